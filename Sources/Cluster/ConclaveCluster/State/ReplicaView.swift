@@ -47,11 +47,12 @@ package final class ReplicaView: Sendable {
         let wanted = min(state.names.count, Self.listedNameLimit)
         let isListCurrent = isOnlyNames && !hasReleases && latest.withLock { $0.someNames.count == wanted }
         let someNames = isListCurrent ? nil : Array(state.names.prefix(wanted))
-        let reviewsJobsAt = isOnlyNames ? nil : durable.reviewsJobsAt(state.ownership)
+        let mayReviewEarlier = !isOnlyNames || !durable.jobs.deletions.isEmpty
+        let reviewsJobsAt = mayReviewEarlier ? durable.reviewsJobsAt(state.ownership) : nil
         latest.withLock {
             $0.ownership = state.ownership
             $0.shards = durable.map
-            if !isOnlyNames { $0.reviewsJobsAt = reviewsJobsAt }
+            if mayReviewEarlier { $0.reviewsJobsAt = reviewsJobsAt }
             $0.nameCount = state.names.count
             if let someNames { $0.someNames = someNames }
             if isRestored { $0.restores += 1 }

@@ -57,6 +57,17 @@ private struct WrongCredentials: Error {}
         #expect(world.attempts.contains { $0.number == count + 1 })
     }
 
+    @Test("a broken server does not use up the attempts of a backlog", .proves("job-6"))
+    func lastAttempt() throws {
+        let world = try JobWorld(servers: 2, limit: 1, attempts: 2) { job, _, cluster in
+            guard cluster.id == NodeID(2) else { throw WrongCredentials() }
+            try await cluster.system.clock.sleep(for: .seconds(3))
+            return job.name
+        }
+        try world.start((0..<5).map { "\($0)" })
+        #expect(try world.outcomes(after: .seconds(17)).filter { $0.value == [.done($0.key)] }.count == 5)
+    }
+
     @Test("a retry returns to its idle server if the others stay busy", .proves("job-6"))
     func othersBusy() throws {
         let world = try JobWorld(limit: 1) { job, attempt, cluster in

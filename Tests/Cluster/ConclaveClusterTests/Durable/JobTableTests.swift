@@ -114,7 +114,7 @@ struct JobMachine {
             let reports = own.map { record in
                 let results: [JobReport.Result] = [
                     .outcome(record.job.stored.bytes), .running, .released, .returned, .crashed, .unreadable([1]),
-                    .postponed(5), .failed([2], .retry(after: 900_000)), .failed([3], .retry(after: 1)),
+                    .postponed(5), .failed([2], .retry(after: 900_000)), .failed([3], .lastRetry(after: 1)),
                     .failed([4], .pause), .failed([5], .end),
                 ]
                 let result = results[random.number(0...results.count - 1)]
@@ -153,6 +153,7 @@ struct JobMachine {
                     _ = try restored.machine.apply(command[...], wantsResponse: true)
                 }
                 #expect(log.jobs.kinds.values.allSatisfy { $0.claims.values.allSatisfy { $0.takenSlots <= 3 } })
+                #expect(log.jobs.startersWithOutcomes.isEmpty, "a snapshot does not have them")
                 guard round.isMultiple(of: 10) else { continue }
                 try #require(restored.snapshot == log.snapshot, "seed \(seed), round \(round)")
                 try restored.restore(log.snapshot)
@@ -194,6 +195,21 @@ struct JobMachine {
             try copy.report(from: NodeID(1), slots: 100)
         }
         #expect((1..<400).contains(refused))
+    }
+
+    @Test("a large deletion is spread over commands, and spares later jobs", .proves("job-9"))
+    func largeDeletion() throws {
+        var log = try JobMachine()
+        func start(_ key: Int) throws -> CommitStep { .startJob(StoredJob(try JobMachine.id("\(key)"), bytes: [1])) }
+        func cancelledCount() -> Int { log.jobs.records.values.flatMap(\.values).count { $0.isCancelled } }
+        try log.commit("s", (0..<2100).map(start))
+        try log.commit("s", [.cancelOwnJobs, start(2100), .delete])
+        try log.commit("s", [.cancelOwnJobs, .delete])
+        #expect(cancelledCount() == 2000 && log.machine.replicaView.content.reviewsJobsAt == 0)
+        try log.restore(log.snapshot)
+        try log.apply(.reviewJobs)
+        #expect(cancelledCount() == 2100 && log.machine.replicaView.content.reviewsJobsAt == nil)
+        #expect(try log.jobs[JobMachine.id("2100")]?.isCancelled == false)
     }
 
     @Test("an overtaken batch has no effect")

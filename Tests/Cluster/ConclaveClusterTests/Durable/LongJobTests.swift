@@ -79,6 +79,21 @@ private struct Outage: Error, CustomStringConvertible { let description = "no an
         #expect(world.attempts.count == 5)
     }
 
+    @Test("work that saves a new checkpoint before each crash is still found", .proves("job-10"))
+    func falseProgress() throws {
+        let world = try JobWorld(servers: 1) { job, attempt, cluster in
+            try attempt.saveCheckpoint(attempt.number)
+            return try await JobWorld.taking(.seconds(100))(job, attempt, cluster)
+        }
+        try world.start(["a"])
+        for _ in 0..<14 {
+            try world.simulation.advance(by: .seconds(5))
+            world.servers.kill(NodeID(1))
+            try world.servers.restart(NodeID(1))
+        }
+        #expect(try world.outcomes() == ["a": [.crashed]] && world.attempts.count == 12)
+    }
+
     @Test("a checkpoint that is too large, or is read only in part, is refused")
     func refusals() throws {
         struct New: Codable { var row = 1, file = "a" }

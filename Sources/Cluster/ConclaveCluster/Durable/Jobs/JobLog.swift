@@ -23,18 +23,18 @@ struct JobLog {
             counter.add(hasFailed: true)
             let reason = String(forLog: reason)
             switch next {
-            case .retry: write(level(.retry), job, "has failed, and will be tried again: \(reason)")
+            case .retry, .lastRetry: write(level(.retry), job, "has failed, and will be tried again: \(reason)")
             case .pause: write(.error, job, "has no attempt left, and waits until an operator retries it: \(reason)")
             case .end: write(.warning, job, "has failed, and gets no further attempt: \(reason)")
             }
         case .crashed where record.end != nil: write(.error, job, JobRecord.messageFailureText)
         case .crashed:
             if record.needsSlot { counter.add(hasFailed: true) }
-            write(.error, job, "has trapped or ended three processes, and gets no further attempt")
+            write(.error, job, "has trapped or kept ending its process, and gets no further attempt")
         case .unreadable(let reason):
             write(level(.unreadable), job, "waits for another build: \(String(forLog: reason))")
         case .postponed:
-            let text = "has lost its server three times, and waits until that server rejoins or is removed"
+            let text = "has lost three servers, and waits until they have rejoined or are removed"
             write(level(.missingServer), job, text)
         }
     }

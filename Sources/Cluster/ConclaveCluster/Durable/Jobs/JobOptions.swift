@@ -22,9 +22,9 @@ public struct JobOptions: Sendable {
     public var stopGrace: Duration
     /// How long attempts continue after their server has lost its lease; at most a day.
     ///
-    /// Other servers take the jobs of a server that has been away for about 8 s, so an attempt that continues may
-    /// overlap with the next one. With zero, a server cancels its attempts before another may begin them. Each stall of
-    /// a few seconds then restarts them.
+    /// Other servers take the jobs of a server that has been away for about 8 s. Until that server learns of it, its
+    /// attempts overlap with the next ones. With zero, it cancels them first, unless its process is paused. Each stall
+    /// of a few seconds then restarts them.
     public var stallGrace: Duration
 
     /// Makes options. `ActorCluster.run` checks them.
@@ -77,6 +77,7 @@ public struct JobOptions: Sendable {
             (error as? JobRetry)?.delay
             ?? Backoff(minimum: backoff.minimum, maximum: backoff.maximum, jitter: backoff.jitter)
             .delay(afterFailures: failures, random: random)
-        return .failed(reason, .retry(after: min(delay.microseconds, DurableLimit.number)))
+        let time = min(delay.microseconds, DurableLimit.number)
+        return .failed(reason, failures + 2 == attempts ? .lastRetry(after: time) : .retry(after: time))
     }
 }

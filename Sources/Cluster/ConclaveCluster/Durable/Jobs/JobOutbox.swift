@@ -64,7 +64,8 @@ struct JobOutbox {
         let later = exchange(&reports, with: [:])
         for report in batch.reports + later.values { add(report) }
         let lacksSpace = batch.mayGrow && (result == .failure(.outOfMemory) || result == .failure(.diskFull))
-        if lacksSpace { smallUntil = now + times.lease } else { quietUntil = now + times.tick / 2 }
+        guard !lacksSpace else { return smallUntil = now + times.lease }
+        quietUntil = now + times.tick / 2
         isInDoubt = true
     }
 

@@ -7,6 +7,8 @@ extension JobRunner {
 
     mutating func begin(_ claim: RunningClaim, _ context: borrowing Context<Message>) {
         let record = claim.record
+        // A rejoining server may have lifted the blame since the claim.
+        guard record.claim?.takesSlot == record.needsSlot else { return report(.returned, of: claim) }
         if record.isBlamed { return report(verdict(on: record), of: claim) }
         if record.needsSlot {
             // The table learns of an abandoned worker only with the next batch.
@@ -29,7 +31,7 @@ extension JobRunner {
     private func verdict(on record: JobRecord) -> JobReport.Result {
         let members = parts.memberStatus(parts.replicaView.content.ownership)
         let ended = record.losses.map { members.hasEnded($0.process) }
-        return ended.last == true && ended.count { $0 } >= 3 ? .crashed : .postponed(parts.times.lease / 1000)
+        return ended.last == true && ended.count { $0 } >= 3 ? .crashed : .postponed(15 * parts.times.lease / 1000)
     }
 
     /// While a server is missing, a second one must not fail: that could end the majority.

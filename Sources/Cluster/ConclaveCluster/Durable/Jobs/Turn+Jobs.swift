@@ -24,7 +24,7 @@ extension Turn {
         let bytes = try encodeStored(input, as: "a job", limit: limit)
         // If this fails, it fails again at a cancellation, and the log then says why.
         let cancellation =
-            kind.preparesCancellation ? try? encodeStored(kind.message(input, .cancelled), limit: limit) : nil
+            kind.preparesCancellation ? try? encodeStored(kind.message(input, .cancelled)) : nil
         let trace = parts.durable.instrument?.boundedTrace ?? ""
         let job = StoredJob(try id.stored, bytes: bytes, trace: Array(trace.utf8), cancellation: cancellation ?? [])
         try add(.startJob(job))

@@ -89,7 +89,7 @@ enum DurableCommand: Equatable, Sendable {
 
     // The following commands need `machineVersion` 2.
 
-    /// The first one upgrades the table. Each converts old jobs, and ends the claims of failed processes.
+    /// The first one upgrades the table. Each converts old jobs, continues deletions, and ends lost claims.
     case reviewJobs
     case jobs(JobBatch)
     case intervene(JobIntervention, inJob: ActorKey)

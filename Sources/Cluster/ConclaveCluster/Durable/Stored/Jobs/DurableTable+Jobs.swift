@@ -1,22 +1,20 @@
 // Where jobs meet durable actors: outcomes enter inboxes, and the jobs of release 0.3.0 become records.
 extension DurableTable {
-    /// A command converts shards until it has this many jobs, so that it does not hold up the log.
-    private static let conversionLimit = 2000
-
     /// When a server should propose `reviewJobs`. 0 means at once.
     func reviewsJobsAt(_ ownership: Ownership) -> Microseconds? {
-        map.hasJobRecords && oldJobShards.isEmpty ? jobs.reviewsAt(ownership) : 0
+        map.hasJobRecords && oldJobShards.isEmpty && jobs.deletions.isEmpty ? jobs.reviewsAt(ownership) : 0
     }
 
     mutating func reviewJobs(at now: Microseconds, _ ownership: Ownership) {
         if !map.hasJobRecords { upgradeJobs() }
         var count = 0
-        while count < Self.conversionLimit, let shard = oldJobShards.popLast() {
+        while count < JobLimit.perCommand, let shard = oldJobShards.popLast() {
             let keys = shards[shard].map { Set($0.states.keys).union($0.inboxes.keys) } ?? []
             for key in keys.sorted() { convert(ActorKey(kind: shard.kind, key: key), at: now) }
             removeIfEmpty(shard)
             count += keys.count
         }
+        jobs.continueDeletions()
         jobs.review(at: now, ownership)
     }
 

@@ -3,6 +3,8 @@ struct JobReport: Equatable, Sendable {
     /// What follows a failed attempt.
     enum Next: Equatable, Sendable {
         case retry(after: Microseconds)
+        /// One attempt is left.
+        case lastRetry(after: Microseconds)
         case pause
         case end
     }
@@ -112,6 +114,7 @@ extension FieldWriter {
             case .returned: (8, nil, nil)
             case .unreadable(let reason): (9, reason, nil)
             case .postponed(let delay): (10, nil, delay)
+            case .failed(let reason, .lastRetry(let delay)): (11, reason, delay)
             }
         put(byte: code)
         if let blob { put(blob: blob) }
@@ -175,6 +178,7 @@ extension FieldReader {
         case 8: .returned
         case 9: try .unreadable(reason())
         case 10: try .postponed(short())
+        case 11: try .failed(reason(), .lastRetry(after: short()))
         default: throw UnreadableClusterData()
         }
     }

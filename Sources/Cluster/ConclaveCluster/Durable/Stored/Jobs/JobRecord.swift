@@ -230,6 +230,11 @@ enum JobLimit {
     /// The claims of one kind on one server that take no slot.
     static let endings = 64
     static let losses = 5
+    /// After this many attempts that were lost or released, a checkpoint clears no losses. Work may save a new one each
+    /// time before it crashes.
+    static let interruptions: UInt64 = 10
+    /// How many jobs one step converts, detaches or makes due, so that a backlog does not hold up the log.
+    static let perCommand = 2000
     /// What a report may add to a cluster that is short of space. Otherwise a backlog that fills it could not end.
     static let smallReportBytes = 4096
     /// How long a retry prefers other servers, by `JobRecord.repeatedFailures`.

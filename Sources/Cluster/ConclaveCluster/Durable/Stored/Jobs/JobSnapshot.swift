@@ -15,6 +15,14 @@ extension JobTable {
                 writer.put(short: time)
             }
         }
+        for deletion in deletions {
+            try emit { writer in
+                writer.put(byte: 15)
+                writer.put(deletion.starter)
+                writer.put(short: deletion.through)
+                writer.put(byte: deletion.cancels ? 1 : 0)
+            }
+        }
         for (name, kind) in kinds.sorted(by: { $0.key < $1.key }) {
             try emit { writer in
                 writer.put(byte: 12)
@@ -60,6 +68,7 @@ extension JobTable {
             add(record, rank: try from.short())
             changes = Changes()
             startersWithOutcomes = []
+        case 15: deletions.append(try Deletion(starter: from.actor(), through: from.short(), cancels: from.flag()))
         default: throw UnreadableClusterData()
         }
     }

@@ -71,7 +71,8 @@ extension JobTable {
     }
 
     private mutating func ringAlarms(of kind: ClusterName, at now: Microseconds) {
-        while let alarm = kinds[kind]?.alarms.first, alarm.time <= now {
+        for _ in 0..<JobLimit.perCommand {
+            guard let alarm = kinds[kind]?.alarms.first, alarm.time <= now else { return }
             change(alarm.job.id) { if $0.state == .waiting { $0.preference = nil } else { $0.state = .waiting } }
         }
     }
@@ -103,11 +104,12 @@ extension JobRecord {
         if !report.checkpoint.isEmpty, report.checkpoint != checkpoint {
             checkpoint = report.checkpoint
             // Work that makes progress will end, even if it crashes now and then.
-            losses = []
+            if attempts <= failures + JobLimit.interruptions { losses = [] }
         }
         if report.result == .running { return }
         lastServer = process.server
         state = .waiting
+        if preference?.server != nil { preference = nil }
         switch report.result {
         case .outcome, .running, .released: break
         case .returned: if held.takesSlot { attempts -= min(attempts, 1) }
@@ -142,7 +144,7 @@ extension JobRecord {
         switch next {
         case .end: endWithoutValue(.failed)
         case .pause: state = .paused
-        case .retry(let delay):
+        case .retry(let delay), .lastRetry(let delay):
             let due = min(now + delay, DurableLimit.number)
             state = .delayed(until: due)
             let others = runners.map(\.server).filter { $0 != server }
@@ -152,7 +154,9 @@ extension JobRecord {
             let kept = others.allSatisfy(failedOn.contains) ? [] : others.filter(failedOn.contains)
             failedOn = (kept + [server]).sorted()
             let time = JobLimit.avoidance[Int(min(repeatedFailures, UInt64(JobLimit.avoidance.count - 1)))]
-            preference = Preference(server: nil, until: min(due + time, DurableLimit.number))
+            // A broken server is always idle, and must not use up a job's attempts.
+            let until = next == .lastRetry(after: delay) ? DurableLimit.number : min(due + time, DurableLimit.number)
+            preference = Preference(server: nil, until: until)
         }
     }
 }

@@ -15,7 +15,10 @@ extension JobTable {
             ownership.membership(of: process).map { $0.phase != .suspended } ?? false
         }
         absentSince = absentSince.filter { ownership.membership(of: $0.key) == nil }
-        for id in withLosses.sorted() where self[id]?.losses.contains(where: { isBack($0.process) }) == true {
+        for id in withLosses.sorted() {
+            // Its verdict has waited for a server, which may be back or may have restarted.
+            if self[id]?.isBlamed == true, case .delayed? = self[id]?.state { change(id) { $0.state = .waiting } }
+            guard self[id]?.losses.contains(where: { isBack($0.process) }) == true else { continue }
             change(id) {
                 $0.losses.removeAll { isBack($0.process) }
                 if $0.preference?.server != nil { $0.preference = nil }
@@ -27,6 +30,7 @@ extension JobTable {
                 ownership.membership(of: $0) == nil && kinds[kind]?.claims[$0] == nil
             }
             for process in gone ?? [] { kinds[kind]?.runners[process] = nil }
+            removeIfUnused(kind)
         }
     }
 

@@ -12,9 +12,19 @@ struct JobTable: Sendable {
         var claims: [(holder: ServerProcess, job: ActorKey)] = []
     }
 
+    /// A deletion of a starter that has not reached all its jobs yet.
+    struct Deletion: Sendable {
+        let starter: ActorKey
+        /// The counter at that time.
+        let through: UInt64
+        let cancels: Bool
+    }
+
     /// The last number of a job, rank of a starter or token of a claim.
     var counter: UInt64 = 0
     var kinds: [ClusterName: JobsOfKind] = [:]
+    /// The oldest first.
+    var deletions: [Deletion] = []
     /// Since when each process with claims has had no membership.
     var absentSince: [ServerProcess: Microseconds] = [:]
     /// By shards, so that after a copy for a snapshot a command copies only those that it changes. None is empty.
@@ -23,6 +33,7 @@ struct JobTable: Sendable {
     /// The jobs that a deletion of their starter cancels or detaches.
     private var attached = SortedSet<StartedJob>()
     private var finished = SortedSet<StartedJob>()
+    /// The jobs that have lost claims, and have not finished.
     private(set) var withLosses: Set<ActorKey> = []
     /// The suspects that each process runs.
     private(set) var suspects: [ServerProcess: [ActorKey: (claim: JobClaim, isAlone: Bool)]] = [:]
@@ -46,14 +57,32 @@ struct JobTable: Sendable {
         add(JobRecord(job: StartedJob(job, starter: starter, number: next(), startedAt: now)))
     }
 
-    /// Ends the bond between a starter that is deleted and its jobs.
+    /// Ends the bond between a starter that is deleted and its jobs. If they are many, `reviewJobs` continues that.
     mutating func detachJobs(of starter: ActorKey, cancels: Bool) {
-        while let job = attached.oldest(of: starter) {
+        guard attached.oldest(of: starter) != nil else { return }
+        let deletion = Deletion(starter: starter, through: counter, cancels: cancels)
+        var budget = JobLimit.perCommand
+        if deletions.contains(where: { $0.starter == starter }) || !finish(deletion, &budget) {
+            deletions.append(deletion)
+        }
+    }
+
+    mutating func continueDeletions() {
+        var budget = JobLimit.perCommand
+        while let deletion = deletions.first, finish(deletion, &budget) { deletions.removeFirst() }
+    }
+
+    /// Returns false if the budget has run out first.
+    private mutating func finish(_ deletion: Deletion, _ budget: inout Int) -> Bool {
+        while let job = attached.oldest(of: deletion.starter), job.number <= deletion.through {
+            guard budget > 0 else { return false }
+            budget -= 1
             change(job.id) {
                 $0.isDetached = true
-                if cancels { $0.cancel() }
+                if deletion.cancels { $0.cancel() }
             }
         }
+        return true
     }
 
     /// Removes the starter's oldest job that has finished, and returns its kind and message.
@@ -65,7 +94,12 @@ struct JobTable: Sendable {
             record.state = .waiting
             add(record)
         }
+        removeIfUnused(job.id.kind)
         return (job.id.kind, message)
+    }
+
+    mutating func removeIfUnused(_ kind: ClusterName) {
+        if kinds[kind]?.count == 0, kinds[kind]?.runners.isEmpty == true { kinds[kind] = nil }
     }
 
     // MARK: Records
@@ -89,7 +123,8 @@ struct JobTable: Sendable {
         sizeBytes += record.sizeBytes
         kinds[id.kind, default: JobsOfKind()].add(record, rank: rank)
         changes.kinds.insert(id.kind)
-        if !record.losses.isEmpty { withLosses.insert(id) }
+        // `follow` must not touch a finished job, because no delivery follows it.
+        if !record.losses.isEmpty, !record.isFinished { withLosses.insert(id) }
         if record.isFinished {
             finished.insert(record.job)
             startersWithOutcomes.append(record.job.starter)
