@@ -1,4 +1,5 @@
 internal import Conclave
+internal import Synchronization
 
 final class MachineScheduler: Scheduler {
     let machine: Int
@@ -29,9 +30,11 @@ final class MachineScheduler: Scheduler {
     }
 }
 
+/// The time of one start of a machine.
 final class MachineTime: TimeSource {
     private let machine: Int
     private let world: SimulatedWorld
+    private let hasCrashed = Mutex(false)
 
     init(machine: Int, _ world: SimulatedWorld) {
         self.machine = machine
@@ -41,6 +44,10 @@ final class MachineTime: TimeSource {
     var now: UInt64 { world.now(on: machine) }
 
     func setAlarm(at deadline: UInt64?, _ handler: @escaping @Sendable () -> Void) {
-        world.setAlarm(of: machine, at: deadline, handler)
+        guard hasCrashed.withLock({ $0 }) else { return world.setAlarm(of: machine, at: deadline, handler) }
+        // A task can outlive the crash, and then set a timer. The machine's one alarm belongs to its next start.
+        if let deadline { world.at(world.now.addingWithoutOverflow(deadline - min(deadline, now)), handler) }
     }
+
+    func noteCrash() { hasCrashed.withLock { $0 = true } }
 }

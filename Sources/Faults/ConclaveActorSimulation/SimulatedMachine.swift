@@ -8,7 +8,7 @@ public final class SimulatedMachine: Sendable {
     private let boot: @Sendable (SimulatedMachine) throws -> Void
     let world: SimulatedWorld
     let number: Int
-    private let running = Mutex<ActorSystem?>(nil)
+    private let running = Mutex<(system: ActorSystem, time: MachineTime)?>(nil)
 
     init(
         _ name: String,
@@ -26,7 +26,7 @@ public final class SimulatedMachine: Sendable {
 
     /// The current actor system. Each restart creates a new one. The machine must be up.
     public var system: ActorSystem {
-        guard let system = running.withLock({ $0 }) else { preconditionFailure("\(name) is down") }
+        guard let system = running.withLock({ $0?.system }) else { preconditionFailure("\(name) is down") }
         return system
     }
 
@@ -34,16 +34,13 @@ public final class SimulatedMachine: Sendable {
     public var isUp: Bool { running.withLock { $0 != nil } }
 
     func start() throws {
-        let system = ActorSystem(
-            name,
-            scheduler: MachineScheduler(machine: number, world),
-            time: MachineTime(machine: number, world)
-        )
+        let time = MachineTime(machine: number, world)
+        let system = ActorSystem(name, scheduler: MachineScheduler(machine: number, world), time: time)
         if world.isExplored {
             // The failures that a crash causes are not the program's.
             system.onEvent { [weak self] in if let self, isUp { world.observe($0, on: name) } }
         }
-        running.withLock { $0 = system }
+        running.withLock { $0 = (system, time) }
         world.note(.boot, machine: number, "")
         try world.onHomeThread { try boot(self) }
     }
@@ -51,7 +48,7 @@ public final class SimulatedMachine: Sendable {
     /// Crashes the machine. Its actors and their messages are lost, and no `stopping` hook runs.
     public func crash() {
         world.finishInterruptedSteps()
-        guard let system = running.withLock({ $0.take() }) else { return }
+        guard let (system, time) = running.withLock({ $0.take() }) else { return }
         world.note(.crash, machine: number, "")
         world.onHomeThread {
             system.kill()
@@ -59,6 +56,7 @@ public final class SimulatedMachine: Sendable {
             system.releaseTimers()
             world.drain(number)
         }
+        time.noteCrash()
     }
 
     /// Reruns the boot closure, first crashing the machine if it is up.

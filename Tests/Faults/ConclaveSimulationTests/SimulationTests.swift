@@ -154,6 +154,22 @@ import Testing
         #expect(try simulation.run { try await new.ask { .total($0) } } == 0)
     }
 
+    @Test("a timer of a crashed system does not stop the timers of the machine's next start")
+    func timerAfterCrash() throws {
+        let simulation = Simulation(seed: 3)
+        let machine = try simulation.machine("one") { _ in }
+        let oldClock = machine.system.clock
+        try machine.restart()
+        let newClock = machine.system.clock
+        try simulation.run {
+            async let newSleep: Void = newClock.sleep(for: .seconds(3))
+            await simulation.sleep(for: .seconds(1))
+            try await oldClock.sleep(for: .seconds(1))
+            try await newSleep
+        }
+        #expect(simulation.time == .seconds(3))
+    }
+
     @Test("a paused machine does nothing, and then handles everything that waited")
     func pause() throws {
         let simulation = Simulation(seed: 4)
