@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveBytes
 package import ConclaveRaft
 
 /// Replicates `ClusterState` and `DurableTable` with Raft, and publishes them to this server's actors.
@@ -90,6 +91,13 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         replicaView.publish(state, durable, isOnlyNames: false, isRestored: true)
         replicaView.jobs.publishAll(in: durable, state.ownership)
         replicaView.watches.publishAll(in: durable)
+    }
+
+    /// Of the snapshot's bytes, which are equal for equal states.
+    package var contentHash: UInt64? {
+        var hash = FNV1a()
+        try? writeSnapshot { hash.add($0) }
+        return hash.value
     }
 
     package var memoryBytes: Int { state.nameBytes + durable.sizeBytes + durable.jobs.sizeBytes }

@@ -226,6 +226,17 @@ extension SimulatedActorCluster {
     /// and may be set before the server's first start.
     package func setClockShift(of server: NodeID, seconds: Int) { world.clocks.set(server, seconds: seconds) }
 
+    /// Lets each running server hash its replica. The simulation fails if two hashes of the same entry differ.
+    package func compareReplicas() {
+        for id in servers {
+            let completion = StateHashCompletion { [weak watch = world.site.watch] state in
+                guard let state, let hash = state.hash else { return }
+                watch?.has(stateHash: hash, after: Int(state.last.index.rawValue), of: id)
+            }
+            server(id)?.hashState(completion)
+        }
+    }
+
     /// The result of a run that ends now.
     package func report(operations: Int, faults: Int) -> RaftRunReport {
         let simulation = world.site.simulation
