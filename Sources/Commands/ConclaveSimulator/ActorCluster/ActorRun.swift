@@ -34,6 +34,8 @@ extension ActorWorkload {
 
     func surround(_ body: () throws -> RaftRunReport) rethrows -> RaftRunReport { try body() }
 
+    func probe(_ person: Operator<Program>) async {}
+
     private func play(_ plan: FaultPlan, _ runState: RunState, _ options: RaftRunOptions) throws -> RaftRunReport {
         let simulation = runState.simulation
         let servers = try SimulatedActorCluster(simulation, servers: options.nodes, options: configure) { cluster in
@@ -94,6 +96,7 @@ private final class Rounds<Workload: ActorWorkload> {
             await work(for: gap)
             // The load around a fault stays the same when shrinking leaves out earlier faults.
             random = SimulationRandom(seed: seed ^ UInt64(time / .milliseconds(1)))
+            person.servers.compareReplicas()
             if gap > .zero { await burst() }
         }
         try await recover()
@@ -139,7 +142,9 @@ private final class Rounds<Workload: ActorWorkload> {
             await pass(.milliseconds(400))
             do {
                 try await verify()
-                return runState.note("everything works")
+                runState.note("everything works")
+                person.servers.compareReplicas()
+                return await workload.probe(person)
             } catch {
                 guard now < deadline else { throw Unsettled(description: "\(error)") }
             }

@@ -25,6 +25,8 @@ protocol ActorWorkload: SeededWorkload {
     /// Throws unless everything works and nothing is left over. Called after each repair, until it returns.
     /// - Parameter programs: of all members, which are up and connected.
     func verify(_ programs: [Program]) async throws
+    /// Tests promises that hold only in a healthy cluster, and repairs its own faults. Called after `verify`.
+    func probe(_ person: Operator<Program>) async
 }
 
 extension WorkloadKind {

@@ -35,6 +35,8 @@ final class Operator<Program: Sendable>: @unchecked Sendable {
     private var wrongClocks: [NodeID] = []
     /// The faults that had an effect on the cluster, without the operators' own changes.
     private(set) var faultCount = 0
+    /// All faults so far, with the times of the simulation.
+    private(set) var history: [FaultPlan.Step] = []
 
     init(_ servers: SimulatedActorCluster<Program>, _ runState: RunState) {
         self.servers = servers
@@ -52,6 +54,7 @@ final class Operator<Program: Sendable>: @unchecked Sendable {
     /// Handles the faults that need operators, and passes the others to the cluster.
     func inject(_ fault: Fault) throws {
         runState.note("fault: \(fault)")
+        history.append(FaultPlan.Step(time: runState.simulation.time, fault: fault))
         func on(_ place: NodeID, _ body: (NodeID) -> Void) { servers.member(in: place).map(body) }
         switch fault {
         case .stop(let place): return on(place, stop)

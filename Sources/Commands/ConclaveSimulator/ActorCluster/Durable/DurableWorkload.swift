@@ -76,6 +76,7 @@ final class DurableWorkload: ActorWorkload {
 
     func verify(_ programs: [DurableProgram]) async throws {
         guard let first = programs.first else { return }
+        jobs.repairService()
         try await retrySetAsideMessages(first.cluster.durableActors)
         let inOrder = !hasRetriedMail.withLock { $0 }
         try await bank.verify(programs, inOrder: inOrder)
@@ -88,6 +89,8 @@ final class DurableWorkload: ActorWorkload {
         try await sessions.tendFailingTimer(first)
         bank.endRound()
     }
+
+    func probe(_ person: Operator<DurableProgram>) async { await jobs.probe(person) }
 
     /// Neither a partition nor a full inbox may set a message aside.
     private func retrySetAsideMessages(_ directory: DurableDirectory) async throws {
@@ -131,6 +134,7 @@ struct DurableProgram: Sendable {
 
     let cluster: ActorCluster
     let process: SimulatedProcess
+    let build: Build
     let accounts: Keyed<Account>
     let sessions: Keyed<Session>
     let services: Keyed<Service>
@@ -140,6 +144,7 @@ struct DurableProgram: Sendable {
     init(_ cluster: ActorCluster, _ process: SimulatedProcess, _ build: Build) throws {
         self.cluster = cluster
         self.process = process
+        self.build = build
         accounts = try cluster.host(Account.self)
         sessions = try cluster.host(Session.self)
         services = try cluster.host(Service.self)

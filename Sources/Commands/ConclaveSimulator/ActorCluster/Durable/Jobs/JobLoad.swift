@@ -2,118 +2,180 @@ import ConclaveCluster
 import ConclaveSimulation
 import Synchronization
 
-/// Starts and cancels jobs, whose service is slow and fails before or after its effect.
+/// Starts, cancels and retries jobs, and checks their outcomes after a repair.
 final class JobLoad: Sendable {
-    private struct Unavailable: Error {}
+    /// A customer that deletes itself. Nothing else ends its imports.
+    private static let guest = "guest"
+
+    private enum Call {
+        case start(Customer.Order, throwsAfterwards: Bool)
+        case cancelLast
+        case visit(Import, for: Duration)
+        case intervene(JobIntervention, key: String, kind: String)
+    }
 
     private struct State {
         var random: SimulationRandom
         var lastNumber = 0
-        /// The keys with which work has begun.
-        var begun: Set<String> = []
-        /// The keys for which work has returned a value.
-        var returned: Set<String> = []
+        var checkCount = 0
+        /// The keys that an operator has tried to cancel.
+        var cancelled: Set<String> = []
     }
 
+    private let jobWork: JobWork
     private let runState: RunState
     private let callers: Callers
     private let watchers: Watchers
+    /// Where all work fails, except after a repair. Half of the seeds have such a server.
+    private let brokenServers: Set<NodeID>
     private let state: Mutex<State>
 
     init(_ runState: RunState, _ callers: Callers) {
         self.runState = runState
         self.callers = callers
+        jobWork = JobWork(runState)
         watchers = Watchers(runState, keys: (0..<2).map { "customer-\(runState.simulation.seed % 100)-\($0)" })
-        state = Mutex(State(random: runState.simulation.makeRandom()))
+        var random = runState.simulation.makeRandom()
+        brokenServers = random.oneIn(2) ? [NodeID(UInt64(random.number(1...3)))] : []
+        state = Mutex(State(random: random))
     }
 
     func setUp(_ program: DurableProgram) throws {
-        let cluster = program.cluster
-        let backoff = RestartBackoff(.milliseconds(100), upTo: .seconds(2))
-        try cluster.run(Charge.self, limit: 2, timeout: .seconds(2), backoff: backoff) { [weak self, weak cluster] in
-            guard let self, let cluster else { throw Unavailable() }
-            return try await charge($0, key: $1.key, on: cluster)
-        }
+        try jobWork.register(on: program)
         watchers.start(on: program)
     }
 
     /// Starts an operation at each third call. It has its own random numbers, so the other loads keep their mix.
     func work(on program: DurableProgram) {
-        let (key, choice, number) = state.withLock { [keys = watchers.keys] state in
-            state.lastNumber += 1
-            return (state.random.pick(keys), state.random.number(1...24), state.lastNumber)
+        jobWork.setService(isRepaired: false, brokenServers: brokenServers)
+        let key = state.withLock { $0.random.pick(watchers.keys) }
+        let call = state.withLock { choose(for: program.build, &$0) }
+        guard let key, let call else { return }
+        callers.call(on: program) { try await self.send(call, to: key, $0, timeout: $1) }
+    }
+
+    private func choose(for build: Build, _ state: inout State) -> Call? {
+        state.lastNumber += 1
+        let number = state.lastNumber
+        let order: Customer.Order
+        switch state.random.number(1...72) {
+        case 1...11: order = .charge(number, currency: build == .new && state.random.oneIn(3) ? "JPY" : nil)
+        case 12...14: order = .import(Import(number: number, steps: state.random.number(1...30), trouble: .random))
+        case 15, 16: order = .report(number)
+        case 17: return .visit(Import(number: number, steps: nil), for: state.random.milliseconds(0...2_000))
+        case 18...21: return .cancelLast
+        case 22...24:
+            guard let attempt = state.random.pick(Array(jobWork.ledger.attempts.suffix(8))) else { return nil }
+            return .intervene(state.random.oneIn(3) ? .cancel : .retry, key: attempt.key, kind: attempt.kind)
+        default: return nil
         }
-        guard let key, choice <= 8 else { return }
-        callers.call(on: program) { [watchers] program, timeout in
-            let turnCount = try await program.customers.ask(key, timeout: timeout) {
-                choice <= 2 ? .cancelLast($0) : .start(number, throwsAfterwards: choice == 3, $0)
+        return .start(order, throwsAfterwards: state.random.oneIn(6))
+    }
+
+    private func send(_ call: Call, to key: String, _ program: DurableProgram, timeout: Duration) async throws {
+        let customers = program.customers
+        switch call {
+        case .start(let order, let throwsAfterwards):
+            let count = try await customers.ask(key, timeout: timeout) {
+                .start([order], throwsAfterwards: throwsAfterwards, $0)
             }
-            watchers.noteAnswer(turnCount: turnCount, of: key)
+            watchers.noteAnswer(turnCount: count, of: key)
+        case .cancelLast:
+            watchers.noteAnswer(turnCount: try await customers.ask(key, timeout: timeout) { .cancelLast($0) }, of: key)
+        case .visit(let job, let time):
+            _ = try await customers.ask(Self.guest, timeout: timeout) { .visit(job, for: time, $0) }
+        case .intervene(.cancel, let job, let kind): try await cancel(job, of: kind, program, timeout: timeout)
+        case .intervene(.retry, let job, let kind):
+            try await program.cluster.durableActors.retryJob(job, of: kind, timeout: timeout)
         }
     }
 
-    private func charge(_ job: Charge, key: String, on cluster: ActorCluster) async throws -> String {
-        let (delay, luck) = state.withLock { state in
-            state.begun.insert(key)
-            return (state.random.milliseconds(0...2_400), state.random.number(1...8))
-        }
-        // A read is often faster than a commit. `verify` finds the work of turns that are never committed.
-        if luck <= 2 {
-            let customer = try await cluster.wait(for: Customer.self, key: job.customer) { _ in true }
-            if !customer.entries.contains(where: { $0.job.key == key }) { failUncommitted(key) }
-        }
-        try await cluster.system.clock.sleep(for: luck.isMultiple(of: 2) ? delay : .zero)
-        if luck >= 7 { throw Unavailable() }
-        if job.isRefused { throw JobFailure("refused") }
-        state.withLock { _ = $0.returned.insert(key) }
-        return key
-    }
-
-    private func failUncommitted(_ key: String) {
-        runState.fail("jobs", "the work of \(key) has begun before its commit")
+    private func cancel(_ key: String, of kind: String, _ program: DurableProgram, timeout: Duration) async throws {
+        state.withLock { _ = $0.cancelled.insert(key) }
+        try await program.cluster.durableActors.cancelJob(key, of: kind, timeout: timeout)
     }
 
     // MARK: After a repair
 
+    /// Lets the open jobs end soon.
+    func repairService() { jobWork.setService(isRepaired: true) }
+
+    /// Runs the next probe after each third check. The seed decides where they begin.
+    func probe(_ person: Operator<DurableProgram>) async {
+        let count = state.withLock { state in
+            defer { state.checkCount += 1 }
+            return state.checkCount
+        }
+        guard count.isMultiple(of: 3) else { return }
+        let probes = JobProbe.allCases
+        let first = Int(runState.simulation.seed % UInt64(probes.count))
+        await probes[(first + count / 3) % probes.count].run(person, runState, jobWork)
+    }
+
     func verify(_ programs: [DurableProgram]) async throws {
         let cluster = programs[0].cluster
-        let begun = state.withLock { $0.begun }
+        // The imports of the guest and of the probes have other starters.
+        let begun = jobWork.ledger.attempts.filter { $0.kind != Import.kind }.map(\.key)
         var customers: [Customer] = []
         for key in watchers.keys {
             customers.append(try await cluster.wait(for: Customer.self, key: key) { _ in true })
         }
-        let kind = "conclave.job/" + Charge.kind
-        let stored = try await cluster.durableActors.keys(of: kind)
-        // A key without state has only messages, such as a cancellation that has come after the outcome.
-        var withState: Set<String> = []
-        for key in stored where try await cluster.durableActors.actor(key, of: kind).stateJSON != nil {
-            withState.insert(key)
+        var stored: [String] = []
+        for kind in [NewCharge.kind, Import.kind, Report.kind.name] {
+            stored += try await cluster.durableActors.keys(of: "conclave.job/" + kind)
         }
         let entries = customers.flatMap(\.entries)
-        if let key = begun.subtracting(entries.map(\.job.key)).min() { return failUncommitted(key) }
+        if let key = Set(begun).subtracting(entries.compactMap(\.job?.key)).min() {
+            return jobWork.failUncommitted(key)
+        }
         for entry in entries {
-            if let finding = finding(entry, isStored: withState.contains(entry.job.key)) {
-                return runState.fail("jobs", "\(entry.job.key) \(finding)")
+            guard let key = entry.job?.key else { return runState.fail("jobs", "no job belongs to \(entry.outcomes)") }
+            if let finding = finding(entry, key, isStored: stored.contains(key)) {
+                return runState.fail("jobs", "\(key) \(finding)")
             }
         }
-        let open = entries.filter(\.outcomes.isEmpty).map(\.job.key)
-        try Unsettled.unless(open.isEmpty && stored.isEmpty, "the jobs \(open + stored) have no outcome")
+        let open = entries.filter(\.outcomes.isEmpty)
+        for entry in open { try await help(entry, programs) }
+        let keys = Set(open.compactMap(\.job?.key) + stored).sorted()
+        try Unsettled.unless(keys.isEmpty, "the jobs \(keys) have no outcome")
         try watchers.requireLatest(customers, on: programs)
     }
 
-    private func finding(_ entry: Customer.Entry, isStored: Bool) -> String? {
+    /// Does what an operator must: cancels a job that no member can run, and retries an import that is paused.
+    private func help(_ entry: Customer.Entry, _ programs: [DurableProgram]) async throws {
+        guard let key = entry.job?.key else { return }
+        let directory = programs[0].cluster.durableActors
+        let lacksBuild = entry.needsNewBuild && programs.allSatisfy { $0.build == .old }
+        let lacksServer = entry.kind == Report.kind.name && !programs.contains { $0.cluster.id == jobWork.reportServer }
+        if lacksBuild || lacksServer {
+            try await cancel(key, of: entry.kind, programs[0], timeout: Callers.usualTimeout)
+        } else if entry.kind == Import.kind, try await directory.isPaused(import: key) {
+            try await directory.retryJob(key, of: entry.kind)
+        }
+    }
+
+    private func finding(_ entry: Customer.Entry, _ key: String, isStored: Bool) -> String? {
         guard let outcome = entry.outcomes.first else { return nil }
         guard entry.outcomes.count == 1, !isStored else {
             return "must have one outcome, but has had \(entry.outcomes) and is \(isStored ? "still" : "not") stored"
         }
         let hasCause =
             switch outcome {
-            case .done(let key): key == entry.job.key && state.withLock { $0.returned.contains(key) }
+            case .done(let value): value == key && jobWork.ledger.attempts(of: key).contains(where: \.hasValue)
+            case .failed(let failure) where entry.kind == NewCharge.kind:
+                failure.description == "refused" && OldCharge.isRefused(entry.number)
             case .failed(let failure):
-                failure.description == "refused" && Charge(customer: "", number: entry.number).isRefused
-            case .cancelled: entry.isCancelled
+                entry.kind == Report.kind.name
+                    && (failure.description == "\(JobWork.Unavailable())" || failure.description.contains("timed out"))
+            case .cancelled: entry.isCancelled || state.withLock { $0.cancelled.contains(key) }
             case .crashed: runState.endedProcessCount >= 3
             }
         return hasCause ? nil : "has the outcome \(outcome) without a cause"
+    }
+}
+
+extension DurableDirectory {
+    func isPaused(import key: String) async throws -> Bool {
+        try await actor(key, of: "conclave.job/" + Import.kind).stateJSON?.contains(#""state":"paused""#) == true
     }
 }

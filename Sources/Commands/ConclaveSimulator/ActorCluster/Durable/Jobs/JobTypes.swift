@@ -1,0 +1,55 @@
+import ConclaveCluster
+
+/// Short work, as the old build knows it.
+struct OldCharge: DurableJob {
+    static let kind = "charge"
+
+    let customer: String
+    /// Different for each job of any kind.
+    let number: Int
+    /// Whether the job was started with a currency, whether or not the build can read it.
+    let hasCurrency: Bool
+
+    /// Whether the service refuses this charge for good.
+    static func isRefused(_ number: Int) -> Bool { number.isMultiple(of: 7) }
+
+    func message(for outcome: JobOutcome<String>) -> Customer.Message { .ended(number, outcome) }
+}
+
+/// The new build adds an optional field.
+struct NewCharge: DurableJob {
+    static let kind = OldCharge.kind
+
+    let customer: String
+    let number: Int
+    let hasCurrency: Bool
+    let currency: String?
+
+    func message(for outcome: JobOutcome<String>) -> Customer.Message { .ended(number, outcome) }
+}
+
+/// Long work, which saves a checkpoint after each step.
+struct Import: DurableJob {
+    static let kind = "import"
+    static let stepTime = Duration.milliseconds(500)
+
+    enum Trouble: Codable, Equatable, Sendable {
+        case none
+        /// Some attempts fail or hang.
+        case random
+        /// The first attempt throws `JobRetry` after one step.
+        case retry(after: Duration)
+    }
+
+    let number: Int
+    /// Nil if only a cancellation ends the job.
+    let steps: Int?
+    var trouble = Trouble.none
+
+    func message(for outcome: JobOutcome<String>) -> Customer.Message { .ended(number, outcome) }
+}
+
+/// A kind in the short form, which only one server runs.
+enum Report {
+    static let kind = JobKind("report", input: Int.self, outcome: Customer.Message.reported)
+}
