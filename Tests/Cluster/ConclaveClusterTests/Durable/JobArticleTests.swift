@@ -132,9 +132,9 @@ private struct Services {
             try cluster.host(Nightly.self).send(.begin, to: "reports")
         }
         var busyHours = 0
-        for _ in 0..<40 where dates.value.count < 2 {
-            try simulation.advance(by: .seconds(4))
-            servers.machine(of: NodeID(1)).jumpClock(by: .seconds(2 * 3600))
+        for step in 1...40 where dates.value.count < 2 {
+            try simulation.advance(by: .seconds(2))
+            servers.setClockShift(of: NodeID(1), seconds: step * 2 * 3600)
             busyHours += 2 * dates.value.count
             isBusy.value = busyHours < 30
         }
