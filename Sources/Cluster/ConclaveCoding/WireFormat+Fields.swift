@@ -15,7 +15,7 @@ extension WireFormat {
         return bytes + content
     }
 
-    /// The encoded value that these names of fields lead to. Nil if there is none, or if `bytes` are malformed.
+    /// The encoded value that these names of fields lead to. Nil if a field is missing, or if `bytes` are malformed.
     package static func field(_ path: [String], in bytes: [UInt8]) -> [UInt8]? {
         bytes.withUnsafeBytes { bytes in
             guard let input = try? WireBytes(checking: bytes) else { return nil }

@@ -11,7 +11,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     private(set) var durable = DurableTable()
     /// Belongs to one start of one server.
     package let replicaView: ReplicaView
-    /// Whether all commands of this batch concern names, commits or reports of jobs. Nil if it has none, as after an election.
+    /// Whether all commands of this batch concern names, commits or jobs. Nil for no command, as after an election.
     private var isOnlyNames: Bool?
     private var hasReleases = false
 

@@ -118,7 +118,7 @@ private struct Services {
         #expect(catalog.outcome == .done(9500) && written.value == (0..<10).map { $0 * 1000 })
     }
 
-    @Test("a schedule runs at 03:00 in its time zone, and skips a day while the last run is busy")
+    @Test("a schedule runs at 03:00 in its time zone, and skips a day while it is busy")
     func schedule() throws {
         let simulation = Simulation(seed: 1)
         let dates = SharedValue<[Date]>([])

@@ -138,7 +138,7 @@ struct JobMachine {
         return mail.map { Int($0.message[0]) }
     }
 
-    @Test("under any commands each job has one outcome, and a restored replica decides alike", .proves("job-1"))
+    @Test("under any commands each job has one outcome, and restored replicas agree", .proves("job-1"))
     func anyCommands() throws {
         for seed in testSeeds(count: testSize(quick: 2, full: 6)) {
             var random = TestRandom(seed: seed)

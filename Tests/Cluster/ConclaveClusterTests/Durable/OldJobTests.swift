@@ -97,7 +97,7 @@ private enum Old {
         #expect(log.machine.durable.inbox(of: unstarted.starter)?.mail.map(\.message) == [[7]])
     }
 
-    @Test("after the upgrade, old owners commit nothing, and sends in the old form still count")
+    @Test("after the upgrade, old owners commit nothing, and old sends still count")
     mutating func lateCommands() throws {
         try store("a", Old.Status())
         var old = log

@@ -130,7 +130,7 @@ private struct Tally<Value: Codable & Sendable>: DurableBehavior {
         #expect(state.outcomes.allSatisfy { $0.value == [.done($0.key)] })
     }
 
-    @Test("an outcome that its starter's build cannot read is kept, with the job's kind as the reason")
+    @Test("an unreadable outcome is kept, and the reason names the job's kind")
     func changedValue() throws {
         let simulation = Simulation(seed: 1)
         let servers = try SimulatedActorCluster(simulation, servers: 1, options: { $0.lease = .seconds(60) }) {
@@ -148,7 +148,7 @@ private struct Tally<Value: Codable & Sendable>: DurableBehavior {
         #expect(setAside.first?.reason.hasPrefix(#"the outcome of a job of the kind "conclave.job/count""#) == true)
     }
 
-    @Test("a type that prepares no cancellation makes messages only for outcomes that happen")
+    @Test("without preparesCancellation, a job makes a message only for its outcome")
     func unprepared() throws {
         let simulation = Simulation(seed: 1)
         let servers = try SimulatedActorCluster(simulation, servers: 1) { try $0.host(Careful.self) }

@@ -23,14 +23,14 @@ public struct JobAttempt: Sendable {
     /// The call does not wait, so make it as often as you like. The server commits the latest checkpoint at most once
     /// a second, and when the attempt fails or is cancelled. After a crash, the next attempt may get an earlier one.
     ///
-    /// - Throws: `ClusterError`, with `limit` above 64 KiB, or with `invalid` if the value cannot be encoded and decoded
-    ///   again. `CancellationError` if the task is cancelled; the checkpoint is then still recorded.
+    /// - Throws: `ClusterError`, with `limit` above 64 KiB, or with `invalid` if the value cannot be encoded and
+    ///   decoded again. `CancellationError` if the task is cancelled; the checkpoint is then still recorded.
     public func saveCheckpoint(_ value: some Codable) throws {
         checkpoints.replace(with: try encodeStored(value, as: "a checkpoint", limit: JobLimit.checkpointBytes))
         try Task.checkCancellation()
     }
 
-    /// The latest checkpoint of this attempt, or else of an earlier one. Nil if there is none.
+    /// The latest checkpoint of this attempt, or else of an earlier one. Nil before the first.
     ///
     /// - Throws: `ClusterError`, with `incompatible` if the type cannot read all of it. To start over, use `try?`.
     public func lastCheckpoint<Value: Codable>(as type: Value.Type) throws -> Value? {

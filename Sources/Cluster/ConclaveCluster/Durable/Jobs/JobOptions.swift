@@ -2,7 +2,7 @@ public import Conclave
 
 /// How one server runs the jobs of a kind. The options are not stored, so they also apply to earlier jobs.
 public struct JobOptions: Sendable {
-    /// How many of these jobs this server runs at the same time, 1 to 10,000. A job counts until its result is committed.
+    /// How many of these jobs this server runs at once, 1 to 10,000. A job counts until its result is committed.
     public var limit: Int
     /// How long one attempt may take. An attempt that times out has failed.
     public var timeout: Duration

@@ -125,7 +125,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         if !turn.isDeleted { opened = state }
     }
 
-    /// Adds what to do about a message that this build cannot read. The cause comes last, because reasons are shortened.
+    /// Adds what to do about an unreadable message. The cause comes last, because reasons are shortened.
     private func advised(_ error: ClusterError, about input: TurnInput) -> ClusterError {
         guard case .item(let item) = input else { return ClusterError(.incompatible, "\(error). Upgrade that server") }
         let origin = item.job.map { "the outcome of a job of the kind \($0)" } ?? "a stored message"

@@ -5,7 +5,7 @@ final class StoredJob: Sendable {
     /// The kind has `ClusterName.jobPrefix`, and the key is the idempotency key.
     let id: ActorKey
     let bytes: [UInt8]
-    /// See `DurableWork.trace`. Empty if there is none.
+    /// See `DurableWork.trace`. Empty for nil.
     let trace: [UInt8]
     /// The starter's message for the outcome `cancelled`. If it is empty, a server must make it from the job.
     let cancellation: [UInt8]
@@ -136,7 +136,7 @@ struct JobRecord: Equatable, Sendable {
     var unreadableFor: [UInt64] = []
     /// Since the last failure or progress. Invariant: at most `JobLimit.losses`.
     var losses: [JobLoss] = []
-    /// Empty if there is none.
+    /// Empty before the first.
     var checkpoint: [UInt8] = []
     /// Whether a claim was ever lost, or work was abandoned. All later attempts then run with trap isolation.
     var needsIsolation = false
@@ -177,7 +177,7 @@ struct JobRecord: Equatable, Sendable {
         return losses.count > 3 || losses.last?.company == .earlierSuspects ? .alone : .staggered
     }
 
-    /// Whether it has lost three claims, the last one as the only suspect. It is `crashed` if those processes have ended.
+    /// Whether it has lost three processes, the last one as the only suspect. If they have ended, it is `crashed`.
     var isBlamed: Bool { losses.count >= 3 && losses.last?.company == .noSuspect }
 
     /// Whether a claim is for an attempt. Other claims only end the job, and must not wait for long work.

@@ -3,8 +3,8 @@
 // Work that ends its process leaves no report. So lost claims are counted, as `TurnPlan` counts failed owners:
 //
 // 1. After one loss, a job runs again with trap isolation.
-// 2. After two, it is a suspect. The suspects of a process begin one after another, and other jobs do not wait for them.
-// 3. A suspect that is lost beside others runs apart from them: at once if it had begun last, and else after one more loss.
+// 2. After two, it is a suspect. A process's suspects begin one after another. Other jobs do not wait for them.
+// 3. A suspect that is lost beside others runs apart from them, if it had begun last or has four losses.
 // 4. A suspect that is lost apart from the others is blamed.
 //
 // Each attempt first waits for the failed server, so that the crashes hit one server and the majority remains.
