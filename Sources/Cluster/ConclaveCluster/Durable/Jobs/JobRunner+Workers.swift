@@ -102,6 +102,8 @@ extension JobRunner {
         switch (work.fallback, claim.result) {
         case (_, .unreadable(let error)?):
             report(.unreadable("the build on \(parts.id) cannot read the job: \(error)".shortened), of: claim)
+        // Making a message is synchronous, so this worker was stopped before it began.
+        case (_, nil) where !claim.record.needsSlot: report(.returned, of: claim)
         case (let fallback?, _): report(fallback, of: claim)
         case (nil, .thrown(let error)?) where claim.record.needsSlot:
             report(options.result(of: error, claim.record), of: claim)
