@@ -97,10 +97,12 @@ extension JobRecord {
         at now: Microseconds
     ) {
         if case .outcome(let message) = report.result { return state = .finished(message) }
-        let held = claim.flatMap { $0.token == report.token ? $0 : nil }
         if report.isAbandoned { needsIsolation = true }
         if report.result == .crashed, end == nil { return endWithoutValue(.crashed) }
-        guard let held else { return losses.removeAll { $0.process == process } }
+        // With `claim` in place of this pattern, the optimizer of Swift 6.3.1 crashes.
+        guard case .running(let held) = state, held.token == report.token else {
+            return losses.removeAll { $0.process == process }
+        }
         if !report.checkpoint.isEmpty, report.checkpoint != checkpoint {
             checkpoint = report.checkpoint
             // Work that makes progress will end, even if it crashes now and then.
