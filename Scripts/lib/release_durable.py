@@ -90,7 +90,7 @@ def running(program: pathlib.Path, data: pathlib.Path, count: int, name: str, so
 
 
 def build(programs: pathlib.Path, work: pathlib.Path) -> pathlib.Path:
-    return link("DurableServers.swift", "demo-shop", "ConclaveShopDemo", programs, work)
+    return link(("DurableServers.swift", "StoredJobs.swift"), "demo-shop", "ConclaveShopDemo", programs, work)
 
 
 # Recording.

@@ -19,30 +19,34 @@ FILE = "library.json"
 OFTEN = 8
 NEVER = 1_000_000
 
+# Source files that earlier releases lack, each with the condition that the programs then get.
+LATER_FILES = {"CodableStateMachine": "WITHOUT_CODABLE_STATE_MACHINE", "JobOptions": "WITHOUT_JOB_OPTIONS"}
+
 
 @functools.cache
-def link(name: str, demo: str, target: str, programs: pathlib.Path, work: pathlib.Path) -> pathlib.Path:
-    """Builds a file of Tests/Releases with the libraries that the product `demo` uses besides its own `target`."""
-    source = pathlib.Path(ROOT, "Tests", "Releases", name)
+def link(names: tuple[str, ...], demo: str, target: str, programs: pathlib.Path, work: pathlib.Path) -> pathlib.Path:
+    """Builds files of Tests/Releases with the libraries that the product `demo` uses besides its own `target`."""
+    sources = [pathlib.Path(ROOT, "Tests", "Releases", name) for name in names]
     listing = programs / f"{demo}.product" / "Objects.LinkFileList"
     if not listing.exists():
         raise ToolMissing(f"{listing}; run 'swift build'")
     objects = [pathlib.Path(path) for path in shlex.split(listing.read_text())]
     objects = [path for path in objects if path.parent.name not in (f"{target}.build", "ConclaveDemoSupport.build")]
-    program = new_folder(work) / source.stem
+    program = new_folder(work) / sources[0].stem
     command = [require_tool("swiftc"), "-parse-as-library", "-swift-version", "6", "-I", str(programs / "Modules")]
     for folder in sorted({path.parent for path in objects if path.name.endswith(".c.o")}):
         command += ["-Xcc", f"-fmodule-map-file={folder / 'module.modulemap'}"]
-    if not any(path.name.startswith("CodableStateMachine.") for path in objects):
-        command.append("-DWITHOUT_CODABLE_STATE_MACHINE")
-    command += [str(source), *map(str, objects), "-o", str(program)]
+    for file, condition in LATER_FILES.items():
+        if not any(path.name.startswith(f"{file}.") for path in objects):
+            command.append(f"-D{condition}")
+    command += [*map(str, sources + objects), "-o", str(program)]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
-    check(done.returncode == 0, f"{name} does not compile:\n{done.stderr}")
+    check(done.returncode == 0, f"{names[0]} does not compile:\n{done.stderr}")
     return program
 
 
 def build(programs: pathlib.Path, work: pathlib.Path) -> pathlib.Path:
-    return link("EmbeddedNodes.swift", "demo-replicated-agent", "ConclaveReplicatedAgentDemo", programs, work)
+    return link(("EmbeddedNodes.swift",), "demo-replicated-agent", "ConclaveReplicatedAgentDemo", programs, work)
 
 
 def append(program: pathlib.Path, data: pathlib.Path, snapshot_after: int, words: list[str], before: list[str]) -> None:

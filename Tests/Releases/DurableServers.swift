@@ -123,6 +123,10 @@ func line(_ text: String, _ number: Int?, _ remark: String?) -> String {
     "\(text) \(number.map(String.init) ?? "-") \(remark ?? "-")"
 }
 
+func parsed(_ json: String?) throws -> Any {
+    try JSONSerialization.jsonObject(with: Data((json ?? "null").utf8), options: .fragmentsAllowed)
+}
+
 struct Clerk: Behavior {
     func receive(_ message: consuming Int, _ context: borrowing Context<Int>) {}
 }
@@ -177,6 +181,7 @@ final class DurableServers: Sendable {
             }
         case "host-archive": _ = try server.host(Archive.self)
         case "run-jobs": try server.run(Errand.self) { job, _ in job.text }
+        case "jobs": return try await JobCommands(server: server).run(Array(words[2...]))
         case "inspect":
             let address = SocketAddress.loopback(port: 0)
             let inspector = try Inspector.start(on: address, in: server.system, cluster: server, allowsChanges: true)
@@ -222,9 +227,6 @@ final class DurableServers: Sendable {
 
     /// All actors in this server's replica. A job shows by its outcome instead.
     private func describe(_ directory: DurableDirectory) async throws -> [String: Any] {
-        func parsed(_ json: String?) throws -> Any {
-            try JSONSerialization.jsonObject(with: Data((json ?? "null").utf8), options: .fragmentsAllowed)
-        }
         let setAside = try await directory.setAsideMessages(timeout: Self.patience)
         var actors: [String: Any] = [:]
         for kind in try await directory.kinds(timeout: Self.patience) where !kind.name.hasPrefix("conclave.job/") {
