@@ -7,7 +7,8 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from cluster import ROOT, ToolMissing, check, require_tool, say
+from cluster import ROOT, ToolMissing, check, eventually, require_tool, say
+from server import Server
 
 COMMITS = {"0.1.0": "24722d5", "0.2.0": "714f3e8", "0.3.0": "0a85742"}
 
@@ -38,6 +39,13 @@ def build_release(release: str, product: str, own_folder: str | None = None) -> 
     done = subprocess.run(command, cwd=folder, stdout=subprocess.PIPE, text=True, check=False)
     check(done.returncode == 0, f"{product} does not build with release {release}:\n{done.stdout[-2000:]}")
     return str(folder / ".build" / "release" / product)
+
+
+def check_refusal(server: Server, release: str) -> None:
+    """For a release that was started on upgraded data: the format has changed, and the release does not misread it."""
+    eventually(lambda: server.process.poll() is not None, 60, f"release {release} refuses the upgraded data")
+    log = server.output()
+    check("Run the newer build" in log, f"release {release} does not say why it has ended: {log[-2000:]}")
 
 
 @contextlib.contextmanager

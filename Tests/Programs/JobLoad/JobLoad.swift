@@ -1,7 +1,8 @@
 // One server of an `ActorCluster`, for the scripts that measure or check jobs and watches on real processes.
 //
 // Its arguments and its protocol are those of ClusterLoad, which cannot have this code because it must compile with
-// release 0.2.0. The variable LOAD_PAYMENTS has the IPv4 address and the port of the payment service.
+// release 0.2.0. This program must compile with release 0.3.0, because `Scripts/job-hosts --upgrade` builds it with
+// that release. The variable LOAD_PAYMENTS has the IPv4 address and the port of the payment service.
 
 import ConclaveCluster
 import Foundation
@@ -15,6 +16,7 @@ struct Failure: Error, CustomStringConvertible {
 
 @main struct JobLoad {
     let cluster: ActorCluster
+    let directory: String
     let rates: JobRates
     let shop: ShopLoad
 
@@ -35,7 +37,7 @@ struct Failure: Error, CustomStringConvertible {
         system.onLog { FileHandle.standardError.write(Data("\($0.level): \($0.text)\n".utf8)) }
         let cluster = try await ActorCluster(options, in: system)
         let shop = ShopLoad(cluster, service: environment["LOAD_PAYMENTS"] ?? "")
-        let load = JobLoad(cluster: cluster, rates: JobRates(cluster), shop: shop)
+        let load = JobLoad(cluster: cluster, directory: words[1], rates: JobRates(cluster), shop: shop)
         while let words = readLine()?.split(separator: " ") {
             let answer: Data
             do {
@@ -70,11 +72,13 @@ struct Failure: Error, CustomStringConvertible {
                 bytes: numbers[3]
             )
         case ("jobs", 2): return try await rates.jobs(milliseconds: numbers[0], callers: numbers[1])
+        case ("slow-jobs", 1): return try await rates.slowJobs(numbers[0])
         case ("watch", 2): try await rates.watch(numbers[0]..<numbers[1])
         case ("unwatch", 0): return await rates.unwatch()
         case ("queue", 1): try await rates.queue(numbers[0])
         case ("release", 0): rates.release()
         case ("drain", 0): try await cluster.finishedAllWork()
+        case ("snapshot", 0): try await cluster.saveBackup(to: directory + ".backup", timeout: .seconds(60))
         case ("use-shop", 0): try shop.start()
         case ("stop-shop", 0): await shop.stop()
         case ("audit", 0): return try await shop.audit()

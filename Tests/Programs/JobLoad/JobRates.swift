@@ -14,11 +14,12 @@ final class JobRates: Sendable {
 
     init(_ cluster: ActorCluster) { self.cluster = cluster }
 
-    /// Hosts the kinds, and reports the fewest shards that one server owns of any.
+    /// Hosts the kinds, and reports the fewest shards that one server owns of any. A runner of jobs counts as an owner.
     func host() async throws -> Figures {
         _ = try (cluster.host(Cell.self), cluster.host(Starter.self))
         if !isRunning.exchange(true, ordering: .relaxed) {
             try cluster.run(Empty.self, limit: 1024) { _, _ in }
+            try cluster.run(Slow.self, limit: 1) { _, _ in try await Task.sleep(for: .seconds(1)) }
             try cluster.run(Waiting.self, limit: 256, timeout: .seconds(3600)) { [self] _, _ in
                 // Holds the slot while the script measures the backlog. The sleep lets a cancellation end the work.
                 while !isReleased.load(ordering: .relaxed) { try await Task.sleep(for: .milliseconds(200)) }
@@ -27,7 +28,7 @@ final class JobRates: Sendable {
         let kinds = try await cluster.durableActors.kinds()
         let members = cluster.status.members
         let shares = kinds.flatMap { kind in members.map { kind.shards[$0.id] ?? 0 } }
-        return ["shards": Double(kinds.count < 4 ? 0 : shares.min() ?? 0)]
+        return ["shards": Double(kinds.count < 5 ? 0 : shares.min() ?? 0)]
     }
 
     /// Replaces the values of random keys.
@@ -69,6 +70,16 @@ final class JobRates: Sendable {
                 _ = try await cluster.wait(for: Starter.self, key: key, timeout: Self.timeout) { $0.open == 0 }
                 return count
             }
+        }
+    }
+
+    /// Starts jobs of one second in one turn. The time ends when each outcome has been handled.
+    func slowJobs(_ count: Int) async throws -> Figures {
+        let starters = try cluster.host(Starter.self)
+        return try await rate(milliseconds: 0) { [cluster] _ in
+            _ = try await starters.ask("slow", timeout: Self.timeout) { .startSlow(count, $0) }
+            _ = try await cluster.wait(for: Starter.self, key: "slow", timeout: Self.timeout) { $0.open == 0 }
+            return count
         }
     }
 
@@ -114,10 +125,6 @@ final class JobRates: Sendable {
             }
             return 0
         }
-        // Polls, because no event tells that the inboxes of real servers are empty.
-        while try await cluster.durableActors.kinds().contains(where: { $0.waitingMessages > 0 }) {
-            try await Task.sleep(for: .milliseconds(20))
-        }
     }
 
     func release() { isReleased.store(true, ordering: .relaxed) }
@@ -155,6 +162,7 @@ private struct Starter: DurableBehavior {
     enum Message: Codable {
         case startEmpty(Reply<Int>)
         case startWaiting(Int, Reply<Done>)
+        case startSlow(Int, Reply<Done>)
         case ended
     }
     /// The jobs without an outcome.
@@ -170,6 +178,10 @@ private struct Starter: DurableBehavior {
             for _ in 0..<count { try turn.start(Waiting()) }
             open += count
             reply()
+        case .startSlow(let count, let reply):
+            for _ in 0..<count { try turn.start(Slow()) }
+            open += count
+            reply()
         case .ended: open -= 1
         }
     }
@@ -177,6 +189,12 @@ private struct Starter: DurableBehavior {
 
 private struct Empty: DurableJob {
     static let kind = "empty"
+
+    func message(for outcome: JobOutcome<Void>) -> Starter.Message { .ended }
+}
+
+private struct Slow: DurableJob {
+    static let kind = "slow"
 
     func message(for outcome: JobOutcome<Void>) -> Starter.Message { .ended }
 }
