@@ -182,6 +182,8 @@ public struct ActorClusterOptions: Sendable {
         raft.memoryLimitBytes = memoryLimitBytes
         if isFounder { raft.members = Set(peers.keys) }
         raft.isNewCluster = isNewCluster && isFounder
+        // Jobs need the current version of the state machine, and a majority may found the cluster alone.
+        raft.internals.ignoresUnseenFounders = raft.isNewCluster
         raft.heartbeat = .nanoseconds(times.tick)
         raft.requestTimeout = lease
         raft.internals.memberLimit = ClusterState.serverLimit

@@ -192,11 +192,13 @@ public struct DurableDirectory: Sendable {
     package func intervene(_ intervention: JobIntervention, inJob key: String, of kind: String, timeout: Duration)
         async throws -> Bool
     {
-        let command = DurableCommand.intervene(intervention, inJob: try ActorKey(job: key, of: kind))
-        guard try await read(timeout, { $0.map.hasJobRecords }) else {
-            throw ClusterError(.incompatible, "not all servers are upgraded. Until then, ask one of release 0.3.0")
+        let id = try ActorKey(job: key, of: kind)
+        let (hasJobRecords, isOld) = try await read(timeout) {
+            ($0.map.hasJobRecords, $0.state(of: id) != nil || $0.inbox(of: id) != nil)
         }
-        return try await submit(command, timeout) == .done
+        if hasJobRecords { return try await submit(.intervene(intervention, inJob: id), timeout) == .done }
+        guard isOld else { return false }
+        throw ClusterError(.incompatible, "not all servers are upgraded. Until then, ask one of release 0.3.0")
     }
 
     static func json(_ bytes: [UInt8]) -> String {

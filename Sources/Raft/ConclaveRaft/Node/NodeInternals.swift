@@ -19,6 +19,8 @@ package struct NodeInternals: Sendable {
     package var shortLogBytes: Int?
     /// See `ConsensusOptions.forwardsWithFullDisk`.
     package var forwardsWithFullDisk = false
+    /// See `ConsensusOptions.ignoresUnseenFounders`.
+    package var ignoresUnseenFounders = false
     /// See `RaftServerConfiguration.hasStandby`.
     package var hasStandby = true
     /// The limit of connections from peers. Nil keeps the transport's default.

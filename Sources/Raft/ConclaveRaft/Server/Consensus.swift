@@ -96,7 +96,8 @@ struct Consensus: Behavior {
         remoteRequests = RemoteRequests(process: process)
         leaderWait = LeaderWait(ticks: options.leaderWaitTicks)
         links = OpenLinks(connectsOnSend: outbox.transport.connectsOnSend)
-        versions = VersionGate(id: core.id, version: codec.machineVersion)
+        let unseen = options.ignoresUnseenFounders && core.term == .zero ? Set(core.configuration.members) : []
+        versions = VersionGate(id: core.id, version: codec.machineVersion, unseen: unseen)
         self.membership = membership
         self.outbox = outbox
         self.applier = applier

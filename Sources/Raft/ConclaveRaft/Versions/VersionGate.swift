@@ -9,20 +9,28 @@ struct VersionGate {
     let id: NodeID
     let own: UInt32
     private var reported: [NodeID: UInt32] = [:]
+    /// The founders of a new cluster that this server has never heard of. Like servers that join, they block nothing.
+    private var unseen: Set<NodeID>
 
-    init(id: NodeID, version: UInt32) {
+    init(id: NodeID, version: UInt32, unseen: Set<NodeID> = []) {
         self.id = id
         own = version
+        self.unseen = unseen
     }
 
-    mutating func report(_ version: UInt32?, of member: NodeID) { reported[member] = version }
+    mutating func report(_ version: UInt32?, of member: NodeID) {
+        reported[member] = version
+        if version != nil { noteLink(to: member) }
+    }
+
+    mutating func noteLink(to member: NodeID) { unseen.remove(member) }
 
     /// Nil if the command is admitted. Names a member that is known to be older before one that has not reported.
     /// - Parameter inUse: the highest version that an applied command has needed.
     func gap(needed: UInt32, inUse: UInt32, members: [NodeID]) -> VersionGap? {
         guard needed <= own else { return VersionGap(member: id, needed: needed, found: own) }
         guard needed > inUse else { return nil }
-        let gaps = members.filter { $0 != id && reported[$0] ?? 0 < needed }
+        let gaps = members.filter { $0 != id && !unseen.contains($0) && reported[$0] ?? 0 < needed }
             .map { VersionGap(member: $0, needed: needed, found: reported[$0]) }
         return gaps.first { $0.found != nil } ?? gaps.first
     }

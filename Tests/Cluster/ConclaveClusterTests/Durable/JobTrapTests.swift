@@ -28,6 +28,26 @@ import Testing
             }
         }
 
+        @Test("a new cluster runs jobs although one founder has not started")
+        func absentFounder() async throws {
+            let ports = Dictionary(uniqueKeysWithValues: try (1...3).map { (NodeID($0), try RaftPort()) })
+            var servers: [ActorCluster] = []
+            for id in [NodeID(1), NodeID(2)] {
+                var options = ActorClusterOptions(
+                    id: id,
+                    peers: ports.mapValues { "127.0.0.1:\($0.number)" },
+                    directory: ""
+                )
+                options.storage = .memory()
+                options.port = ports[id]
+                options.isNewCluster = true
+                servers.append(try await ActorCluster(options, in: ActorSystem("server", workers: 2)))
+            }
+            try servers[0].run(Errand.self) { job, _ in job.name }
+            #expect(try await outcomes(of: [Errand(name: "a")], in: servers[0]) == ["a": [.done("a")]])
+            for server in servers { await server.system.shutdown() }
+        }
+
         @Test("after work has ignored its timeout, a trap of that job ends no process")
         func trapAfterAbandonedWork() async {
             await #expect(processExitsWith: .success) {

@@ -57,7 +57,7 @@ struct JobUpkeep {
             reviewsAt = now + (gap?.found == nil ? parts.times.tick / 2 : parts.times.patience)
         case .counted(let backlogs, let hasOldJobs):
             if let gap, hasOldJobs, upgradeWarnings.allows(at: now, every: 150 * lease) {
-                let text = "jobs run only on servers of release 0.3.0, or wait, until all servers are upgraded: \(gap)"
+                let text = "this server runs no jobs until all members have its release. Older servers still do: \(gap)"
                 parts.log(.warning, text, printed: true)
             }
             warnings = warnings.filter { kind, _ in backlogs.contains { $0.kind == kind } }
