@@ -65,6 +65,11 @@ int conclave_epoll_nest(int epoll, int inner, uint64_t token) {
     return epoll_ctl(epoll, EPOLL_CTL_ADD, inner, &event);
 }
 
+int conclave_epoll_follow(int epoll, int descriptor, int writing) {
+    struct epoll_event event = {.events = writing ? EPOLLOUT : EPOLLIN};
+    return epoll_ctl(epoll, EPOLL_CTL_ADD, descriptor, &event);
+}
+
 int conclave_epoll_modify(int epoll, int descriptor, int writing, uint64_t token) {
     return control(epoll, EPOLL_CTL_MOD, descriptor, writing, token);
 }

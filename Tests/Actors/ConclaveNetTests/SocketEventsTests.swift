@@ -110,6 +110,21 @@ extension Loopback {
             await system.shutdown()
         }
 
+        // On Linux, a source whose descriptor hangs up ends by itself, and Dispatch may then use freed memory.
+        @Test("a hang-up does not end a source of Dispatch")
+        func hangUp() async throws {
+            let pair = try Pair()
+            pair.server.shutdown()
+            let notifications = Notifications()
+            let watch = DispatchSocketEvents().watch(pair.server, for: .readable) { notifications.add() }
+            for _ in 0..<3 {
+                await notifications.next()
+                #expect(watch.take() == .readable)
+                watch.rearm(for: .readable)
+            }
+            watch.cancel()
+        }
+
         @Test("room in a full socket is reported only to an owner that waits for it", arguments: Watcher.allCases)
         func writable(watcher: Watcher) async throws {
             let system = ActorSystem("sockets", workers: 1)

@@ -1,3 +1,4 @@
+import ConclavePlatform
 import Dispatch
 import Synchronization
 
@@ -16,9 +17,14 @@ package final class DispatchSocketEvents: SocketEvents {
         for interest: Readiness,
         notify: @escaping @Sendable () -> Void
     ) -> any SocketWatch {
-        let watch = DispatchWatch(socket, queue: queue, notify: notify)
+        let watch = DispatchWatch(socket, mayHangUp: true, queue: queue, notify: notify)
         watch.rearm(for: interest)
         return watch
+    }
+
+    /// Watches an epoll set, from the first `rearm` on.
+    func watch(set: Socket, notify: @escaping @Sendable () -> Void) -> any SocketWatch {
+        DispatchWatch(set, mayHangUp: false, queue: queue, notify: notify)
     }
 }
 
@@ -41,13 +47,15 @@ private final class DispatchWatch: SocketWatch {
     }
 
     private let socket: Socket
+    private let mayHangUp: Bool
     private let queue: DispatchQueue
     private let notify: @Sendable () -> Void
     private let pending = PendingReadiness()
     private let state = Mutex(State())
 
-    init(_ socket: Socket, queue: DispatchQueue, notify: @escaping @Sendable () -> Void) {
+    init(_ socket: Socket, mayHangUp: Bool, queue: DispatchQueue, notify: @escaping @Sendable () -> Void) {
         self.socket = socket
+        self.mayHangUp = mayHangUp
         self.queue = queue
         self.notify = notify
     }
@@ -88,17 +96,33 @@ private final class DispatchWatch: SocketWatch {
             source.state = .armed(fired)
             fired.resume()
         case .absent:
-            let descriptor = socket.descriptor
+            let set = makeSet(following: kind)
+            let descriptor = (set ?? socket).descriptor
             let made: any DispatchSourceProtocol =
-                kind == .readable
+                kind == .readable || set != nil
                 ? DispatchSource.makeReadSource(fileDescriptor: descriptor, queue: queue)
                 : DispatchSource.makeWriteSource(fileDescriptor: descriptor, queue: queue)
-            // The handlers keep the watch and the descriptor alive until the source is cancelled.
+            // The handlers keep the watch and the descriptors alive until the source is cancelled.
             made.setEventHandler { self.fired(kind) }
-            made.setCancelHandler { withExtendedLifetime(self.socket) {} }
+            made.setCancelHandler { withExtendedLifetime((self.socket, set)) {} }
             source.state = .armed(made)
             made.activate()
         }
+    }
+
+    /// An epoll set that is readable while the socket is ready. Nil on macOS, and if no descriptor is left.
+    ///
+    /// On Linux, Dispatch may use freed memory when a descriptor of a source hangs up: see issue 949 of
+    /// swift-corelibs-libdispatch. An epoll set never hangs up.
+    private func makeSet(following kind: Readiness) -> Socket? {
+        #if os(Linux)
+            guard mayHangUp, let set = try? Socket.epollSet(),
+                conclave_epoll_follow(set.descriptor, socket.descriptor, kind == .writable ? 1 : 0) == 0
+            else { return nil }
+            return set
+        #else
+            return nil
+        #endif
     }
 
     private func fired(_ kind: Readiness) {

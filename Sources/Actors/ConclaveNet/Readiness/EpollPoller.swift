@@ -90,7 +90,7 @@
         }
 
         func notifyOnce(_ handler: @escaping @Sendable () -> Void) {
-            let watch = idleWatch ?? DispatchSocketEvents.shared.watch(urgent.set, for: [], notify: handler)
+            let watch = idleWatch ?? DispatchSocketEvents.shared.watch(set: urgent.set, notify: handler)
             idleWatch = watch
             _ = watch.take()
             watch.rearm(for: .readable)

@@ -18,11 +18,11 @@ final class ClosingSockets: @unchecked Sendable {
     }
 
     /// A socket stays open for 2 to 30 s, unless the other side closes first. Sockets take at most a quarter of the
-    /// process's descriptors.
+    /// process's descriptors, with one more for each watch.
     static let shared = ClosingSockets(
         interval: .seconds(2),
         checks: 15,
-        limit: max(16, sysconf(Int32(_SC_OPEN_MAX)) / 4)
+        limit: max(16, sysconf(Int32(_SC_OPEN_MAX)) / 8)
     )
 
     private let interval: DispatchTimeInterval

@@ -46,6 +46,10 @@ int conclave_epoll_remove(int epoll, int descriptor);
 // Watches another epoll set, which is reported as long as it has events. Returns 0, or -1 with errno set.
 int conclave_epoll_nest(int epoll, int inner, uint64_t token);
 
+// Keeps the set readable as long as the descriptor is readable, or with `writing` writable, or has hung up. Returns 0,
+// or -1 with errno set.
+int conclave_epoll_follow(int epoll, int descriptor, int writing);
+
 // Waits for up to `limit` events (at most CONCLAVE_EPOLL_BATCH). Returns the count, 0 if
 // interrupted, or -1 with errno set. The timeout is in milliseconds; -1 waits forever.
 int conclave_epoll_wait(int epoll, conclave_epoll_event *events, int limit, int timeout);
