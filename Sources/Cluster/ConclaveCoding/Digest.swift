@@ -6,6 +6,8 @@ enum Digest {
     static var root: UInt64 { 0 }
     /// The step of a path to any element of a list or dictionary.
     static var element: UInt64 { 1 }
+    /// The step of a path that stands for a record itself, as opposed to its fields.
+    static var record: UInt64 { .max }
 
     static func of(_ bytes: UnsafeRawBufferPointer) -> UInt64 {
         var hash = FNV1a()

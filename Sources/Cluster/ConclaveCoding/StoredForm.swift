@@ -20,6 +20,16 @@ package struct StoredForm<Value: Codable> {
         var hasPlace = true
     }
 
+    private struct Decoded {
+        let value: Value
+        /// Whether the type has plainly read everything.
+        let isComplete: Bool
+        /// The stored bytes, and the fields at the paths in `added`.
+        let bytes: [UInt8]
+        let added: [[[UInt8]]]
+        let log: ReadLog
+    }
+
     private static var mostDefaults: Int { 1000 }
 
     /// Nil if the build knows all stored fields.
@@ -32,38 +42,25 @@ package struct StoredForm<Value: Codable> {
     ///
     /// - Parameters:
     ///   - defaults: Returns the encoded value that supplies missing fields. It is called only if one is missing.
-    ///   - mayDrop: Whether the unread field with this path was removed on purpose. The path is nil for a value
-    ///     that has no name, or that the type failed to read.
-    package mutating func open(_ stored: [UInt8], defaults: () throws -> [UInt8], mayDrop: (UInt64?) -> Bool) throws
+    ///   - mayDrop: Whether an unread field was removed on purpose. It gets nil for a value that has no name, or
+    ///     that the type failed to read.
+    package mutating func open(_ stored: [UInt8], defaults: () throws -> [UInt8], mayDrop: (FieldPath?) -> Bool) throws
         -> Value
     {
-        var bytes = stored
-        var added = [[[UInt8]]]()
-        var source: [UInt8]?
-        while true {
-            let log = ReadLog(findsPairs: true)
-            let decoded: (value: Value, isComplete: Bool)
-            do { decoded = try WireFormat.decode(Value.self, from: bytes, context: nil, log: log) } catch {
-                guard added.count < Self.mostDefaults, let path = WireFormat.missingField(in: error) else {
-                    throw Problem.undecodable(error)
-                }
-                let all = try source ?? defaults()
-                guard let completed = WireFormat.adding(path, from: all, to: bytes) else {
-                    throw Problem.undecodable(error)
-                }
-                bytes = completed
-                source = all
-                added.append(path)
-                continue
-            }
-            if decoded.isComplete { return decoded.value }
-            Self.note(added, in: bytes, log)
-            let survey = Survey(bytes, log)
-            if survey.unread.isEmpty { return decoded.value }
-            let note = stored.withUnsafeBytes { WriterNote(in: WireBytes(checked: $0)) }
-            try keep(survey, note, of: decoded.value, hasDefaults: !added.isEmpty, mayDrop)
-            return decoded.value
-        }
+        let decoded = try Self.decode(stored, defaults: defaults)
+        if decoded.isComplete { return decoded.value }
+        Self.note(decoded.added, in: decoded.bytes, decoded.log)
+        let survey = Survey(decoded.bytes, decoded.log)
+        if survey.unread.isEmpty { return decoded.value }
+        let note = stored.withUnsafeBytes { WriterNote(in: WireBytes(checked: $0)) }
+        try keep(survey, note, of: decoded.value, hasDefaults: !decoded.added.isEmpty, mayDrop)
+        return decoded.value
+    }
+
+    /// The paths that the type asks for in stored bytes, at every depth. Throws like `open`.
+    package static func knownPaths(in stored: [UInt8], defaults: () throws -> [UInt8]) throws -> Set<UInt64> {
+        let decoded = try decode(stored, defaults: defaults)
+        return Survey(decoded.bytes, decoded.log).knownPaths
     }
 
     /// Returns the bytes to store for the encoding of a changed value. Throws a ``Problem``.
@@ -115,6 +112,31 @@ package struct StoredForm<Value: Codable> {
         return (written ?? []).union(survey.absent + [Digest.root]).sorted()
     }
 
+    /// Takes each field that `stored` lacks from `defaults`.
+    private static func decode(_ stored: [UInt8], defaults: () throws -> [UInt8]) throws -> Decoded {
+        var bytes = stored
+        var added = [[[UInt8]]]()
+        var source: [UInt8]?
+        while true {
+            let log = ReadLog(findsPairs: true)
+            do {
+                let (value, isComplete) = try WireFormat.decode(Value.self, from: bytes, context: nil, log: log)
+                return Decoded(value: value, isComplete: isComplete, bytes: bytes, added: added, log: log)
+            } catch {
+                guard added.count < mostDefaults, let path = WireFormat.missingField(in: error) else {
+                    throw Problem.undecodable(error)
+                }
+                let all = try source ?? defaults()
+                guard let completed = WireFormat.adding(path, from: all, to: bytes) else {
+                    throw Problem.undecodable(error)
+                }
+                bytes = completed
+                source = all
+                added.append(path)
+            }
+        }
+    }
+
     /// Decodes `bytes`, and returns whether the type plainly read everything.
     private static func check(_ bytes: [UInt8], _ log: ReadLog) throws -> Bool {
         do { return try WireFormat.decode(Value.self, from: bytes, context: nil, log: log).isComplete } catch {
@@ -139,11 +161,12 @@ package struct StoredForm<Value: Codable> {
         _ note: WriterNote,
         of value: Value,
         hasDefaults: Bool,
-        _ mayDrop: (UInt64?) -> Bool
+        _ mayDrop: (FieldPath?) -> Bool
     ) throws {
         var unknown = survey.unread.filter { unread in
             let isPlaceholder = unread.kind == .positional && survey.bytes[unread.offset] == Tag.null
-            return !isPlaceholder && !note.isDerived(unread.path) && !mayDrop(unread.kind == .field ? unread.path : nil)
+            let field = unread.kind == .field ? FieldPath(path: unread.path, parent: unread.parent) : nil
+            return !isPlaceholder && !note.isDerived(unread.path) && !mayDrop(field)
         }
         if unknown.isEmpty { return }
         let own = try survey.paths(writtenBy: value, context: nil)

@@ -14,6 +14,8 @@ struct Survey {
 
         let offset: Int
         let path: UInt64
+        /// The path of the record or list that holds it.
+        let parent: UInt64
         let kind: Kind
     }
 
@@ -59,7 +61,7 @@ struct Survey {
         bytes.withUnsafeBytes { bytes in
             let input = WireBytes(checked: bytes)
             if isRead(0, in: input) { return visit(0, Digest.root, input, &lacking) }
-            unread.append(Unread(offset: 0, path: Digest.root, kind: .failed))
+            unread.append(Unread(offset: 0, path: Digest.root, parent: Digest.root, kind: .failed))
         }
         for absence in log.absences {
             let index = lacking.firstIndex(ascendingTo: absence.record) { $0.record }
@@ -88,6 +90,23 @@ struct Survey {
             }
         }
         listing.withUnsafeBytes { collect(0, Digest.root, WireBytes(checked: $0)) }
+        return paths
+    }
+
+    /// The paths of the fields that the type asked for, found or not, and a ``Digest/record`` for each record it read.
+    var knownPaths: Set<UInt64> {
+        var paths = Set(absent)
+        func collect(_ offset: Int, _ path: UInt64, _ input: WireBytes) {
+            let isDictionary = marks[offset].contains(.dictionary)
+            let isRecord = input[offset] == Tag.record && !isDictionary
+            if isRecord { paths.insert(Digest.join(path, Digest.record)) }
+            for child in input.children(at: offset, isDictionary: isDictionary) where isRead(child.offset, in: input) {
+                let childPath = Digest.join(path, isRecord ? child.name : Digest.element)
+                if isRecord { paths.insert(childPath) }
+                collect(child.offset, childPath, input)
+            }
+        }
+        bytes.withUnsafeBytes { collect(0, Digest.root, WireBytes(checked: $0)) }
         return paths
     }
 
@@ -133,7 +152,7 @@ struct Survey {
             let isFailed = isDictionary || marks[child.offset].contains(.failed)
             let kind: Unread.Kind = isFailed ? .failed : isNamed ? .field : .positional
             let step = isDictionary ? Digest.element : child.name
-            unread.append(Unread(offset: child.offset, path: Digest.join(path, step), kind: kind))
+            unread.append(Unread(offset: child.offset, path: Digest.join(path, step), parent: path, kind: kind))
         }
     }
 }

@@ -43,14 +43,29 @@ extension ActorCluster {
             return kinds[kind]?.isHosted == true
         }
         guard !wasHosted else { return front }
-        let fields = KindFields(version: UInt64(Actor.version), digests: Set(declaredFields(of: Actor.self)))
         let turns = WorkCounter()
         parts.counters.withLock { $0.turns[Actor.kind] = turns }
-        let hosting = HostedKind(fields: fields, turns: turns) {
+        guard Actor.version > 0 else {
+            offer(type, kind: kind, turns: turns, surveyedFields: [])
+            return front
+        }
+        Task(executorPreference: system.taskExecutor) { [self] in
+            offer(type, kind: kind, turns: turns, surveyedFields: await surveyFields(of: type, kind: kind))
+        }
+        return front
+    }
+
+    private func offer<Actor: DurableBehavior>(
+        _ type: Actor.Type,
+        kind: ClusterName,
+        turns: WorkCounter,
+        surveyedFields: Set<UInt64>
+    ) {
+        let digests = surveyedFields.union(declaredFields(of: type))
+        let hosting = HostedKind(fields: KindFields(version: UInt64(Actor.version), digests: digests), turns: turns) {
             TurnLoop<Actor>($0, stored: $1, fieldsOfVersion: $2, in: self)
         }
         actors.durable.owner.send(.host(kind, hosting))
-        return front
     }
 
     /// Returns the reference that ``host(_:)`` returns, but runs none of the actors on this server.

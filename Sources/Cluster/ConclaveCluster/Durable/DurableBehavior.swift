@@ -48,8 +48,9 @@ public protocol DurableBehavior: Codable, SendableMetatype {
     /// a rollback within a version. The cluster records the fields of every build that has hosted this version, and a
     /// recorded field is kept.
     ///
-    /// The recorded fields are those of the value of `init()`, including nil optionals. Fields inside an empty
-    /// collection or a nil are not among them. So if you rename such an optional field, older state loses its value.
+    /// The record has the fields of the value of `init()`. To add those inside collections, optionals and enums, the
+    /// first build of a version decodes each state of a lower version once, before it runs a turn. If that survey has
+    /// met no value of a nested type, or has found more than 3,072 fields, what it could not record is kept.
     static var version: Int { get }
 
     /// Whether a request id that comes again with other arguments is refused with `invalid`; false by default.

@@ -1,13 +1,5 @@
 import ConclaveCoding
 
-/// Stable digests of the paths of a type's fields, sorted, at least one and at most 1,024.
-///
-/// These are the fields that the value of `init()` shows, including nil optionals. Finding those of an empty
-/// collection's elements would mean calling `init(from:)` with invented values, which may trap.
-func declaredFields<Actor: DurableBehavior>(of: Actor.Type) -> [UInt64] {
-    Array(StoredForm.fields(of: Actor()).prefix(1024))
-}
-
 /// An actor's decoded value, and what this build knows about the bytes that it came from.
 final class OpenedState<Actor: DurableBehavior> {
     // SAFETY: only one turn at a time has this object, and a handler cannot reach it.
@@ -23,7 +15,7 @@ final class OpenedState<Actor: DurableBehavior> {
 
     private static var version: UInt64 { UInt64(Actor.version) }
 
-    /// - Parameter fieldsOfVersion: The fields that all builds of this version have declared. State of a lower version
+    /// - Parameter fieldsOfVersion: The fields that all builds of this version have recorded. State of a lower version
     ///   loses only others. It is empty while servers of release 0.2.0 are members.
     /// - Throws: `ClusterError`, with `incompatible` if this build must not use the state at all.
     init(_ stored: StoredState?, of actor: ActorKey, fieldsOfVersion: Set<UInt64> = []) throws {
@@ -48,8 +40,8 @@ final class OpenedState<Actor: DurableBehavior> {
                 let bytes = try Self.encode(Actor(), limit: .max)
                 defaults = bytes
                 return bytes
-            } mayDrop: { path in
-                stored.version < Self.version && path.map(fieldsOfVersion.contains) != true
+            } mayDrop: { field in
+                stored.version < Self.version && field?.isRemoved(from: fieldsOfVersion) != false
             }
         } catch let error as ClusterError {
             throw error
