@@ -41,6 +41,19 @@ private struct RetypedJournal: DurableBehavior {
     func receive(_ message: consuming Int, _ turn: inout Turn<Self>) {}
 }
 
+/// Reads a journal, and differs each time that it is decoded.
+private struct MarkedJournal: DurableBehavior {
+    final class Mark: Sendable {}
+    enum CodingKeys: CodingKey { case entries, padding }
+
+    static let kind = Journal.kind
+    let mark = Mark()
+    var entries: [Int] = []
+    var padding: [UInt8]?
+
+    func receive(_ message: consuming Int, _ turn: inout Turn<Self>) {}
+}
+
 @Suite struct WatchTests {
     private let world: DurableWorld
 
@@ -61,6 +74,24 @@ private struct RetypedJournal: DurableBehavior {
         try world.simulation.advance(by: .seconds(1))
         #expect(early.states == [[], [1], [1, 2], []])
         #expect(late.states == [[1], [1, 2], []])
+    }
+
+    @Test("the watches of a key share one decoded value of each state")
+    func sharedValue() throws {
+        try world.ask("a", .append(1))
+        let cluster = try world.cluster(NodeID(1))
+        let journals = try world.journals()
+        let states = try world.simulation.run {
+            var watches = (0..<5).map { _ in cluster.states(of: MarkedJournal.self, key: "a").makeAsyncIterator() }
+            var states: [MarkedJournal] = []
+            for round in 2...3 {
+                for index in watches.indices { states.append(try #require(try await watches[index].next())) }
+                _ = try await journals.ask("a") { .init(steps: [.append(round)], reply: $0) }
+            }
+            return states
+        }
+        #expect(states.map(\.entries.count) == [1, 1, 1, 1, 1, 2, 2, 2, 2, 2])
+        #expect(Set(states.map { ObjectIdentifier($0.mark) }).count == 2)
     }
 
     @Test("the first state has every committed turn, even on a server that lags", .proves("job-4"))

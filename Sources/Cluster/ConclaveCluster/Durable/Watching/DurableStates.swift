@@ -61,6 +61,7 @@ extension ActorCluster {
 /// - States arrive in the order of their commits, whichever server owns the actor. Some may be skipped, but the latest
 ///   always arrives. A slow reader holds one state, and delays no other reader and no turn.
 /// - Each iteration is a watch of its own, which ends with its iterator. A server has at most 100,000.
+/// - The watches of a key on one server share the decoded value of each state.
 ///
 /// The sequence ends only by an error. After `noMajority` or `timeout`, iterate again, on any server.
 ///
@@ -103,8 +104,8 @@ public struct DurableStates<Actor: DurableBehavior & Sendable>: AsyncSequence, S
                 iterator = open
             case .failed: return nil
             }
-            guard let stored = try await iterator.next() else { throw CancellationError() }
-            let state = try states.decode(stored, of: actor)
+            guard let watched = try await iterator.next() else { throw CancellationError() }
+            let state = try watched.value { try states.decode($0, of: actor) }
             phase = .open(actor, iterator)
             return state
         }

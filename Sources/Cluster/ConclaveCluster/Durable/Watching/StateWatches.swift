@@ -7,8 +7,7 @@ import ConclaveFaultSites
 /// and notes later ones. One task at a time passes these on, because a key may have 100,000 readers, and all commits
 /// wait for the applier. So each reader gets its states in the order of the log.
 final class StateWatches: Sendable {
-    /// Nil stands for a key without state.
-    typealias Stream = AsyncThrowingStream<StoredState?, any Error>
+    typealias Stream = AsyncThrowingStream<WatchedState, any Error>
     typealias Number = UInt64
 
     static let limit = 100_000
@@ -22,7 +21,7 @@ final class StateWatches: Sendable {
     }
 
     private struct Watched {
-        var state: StoredState?
+        var state: WatchedState
         /// Counts the changes of `state`.
         var changes = 0
         /// Whether the readers still lack `state`.
@@ -39,8 +38,8 @@ final class StateWatches: Sendable {
         /// Of all readers.
         var count = 0
         var isClosed = false
-        /// Has each actor that is due.
-        var due: [ActorKey] = []
+        /// Has each actor that is due. Its old state may have a value with the user's `deinit`, so the task releases it.
+        var due: [(actor: ActorKey, old: WatchedState)] = []
         var isDelivering = false
         /// Set with the first reader.
         var executor: (any TaskExecutor)?
@@ -71,14 +70,14 @@ final class StateWatches: Sendable {
     }
 
     private func remove(_ number: Number, of actor: ActorKey) {
-        // The continuation is released after the lock.
-        _ = state.withLock { state -> Stream.Continuation? in
+        // The continuation and the state are released after the lock.
+        _ = state.withLock { state -> (Stream.Continuation?, Watched?) in
             let removed =
                 state.opening.removeValue(forKey: number)
                 ?? state.actors[actor]?.readers.removeValue(forKey: number)?.continuation
-            if state.actors[actor]?.readers.isEmpty == true { state.actors[actor] = nil }
             if removed != nil { state.count -= 1 }
-            return removed
+            let isLast = state.actors[actor]?.readers.isEmpty == true
+            return (removed, isLast ? state.actors.removeValue(forKey: actor) : nil)
         }
     }
 
@@ -86,18 +85,19 @@ final class StateWatches: Sendable {
 
     /// Gives a reader its first state, and all later ones from now on. Repeating the call changes nothing.
     func open(_ number: Number, of actor: ActorKey, in table: DurableTable, at now: UInt64) {
-        let stored = table.state(of: actor)
-        let continuation = state.withLock { state -> Stream.Continuation? in
+        let new = WatchedState(table.state(of: actor))
+        let opened = state.withLock { state -> (continuation: Stream.Continuation, state: WatchedState)? in
             guard let continuation = state.opening.removeValue(forKey: number) else { return nil }
             let reader = Reader(
                 continuation: continuation,
                 openedAt: now,
                 firstChange: state.actors[actor]?.changes ?? 0
             )
-            state.actors[actor, default: Watched(state: stored)].readers[number] = reader
-            return continuation
+            state.actors[actor, default: Watched(state: new)].readers[number] = reader
+            let shared = state.actors[actor]?.state ?? new
+            return (continuation, shared.stored == new.stored ? shared : new)
         }
-        continuation?.yield(stored)
+        if let opened { opened.continuation.yield(opened.state) }
     }
 
     /// Notes the states of these actors, unless their readers have them already.
@@ -105,11 +105,11 @@ final class StateWatches: Sendable {
         let (starts, executor) = state.withLock { state in
             for actor in changed where !state.actors.isEmpty {
                 guard let index = state.actors.index(forKey: actor), case let stored = table.state(of: actor),
-                    stored != state.actors.values[index].state
+                    stored != state.actors.values[index].state.stored
                 else { continue }
-                state.actors.values[index].state = stored
+                let old = exchange(&state.actors.values[index].state, with: WatchedState(stored))
                 state.actors.values[index].changes += 1
-                if !exchange(&state.actors.values[index].isDue, with: true) { state.due.append(actor) }
+                if !exchange(&state.actors.values[index].isDue, with: true) { state.due.append((actor, old)) }
             }
             return (!state.due.isEmpty && !exchange(&state.isDelivering, with: true), state.executor)
         }
@@ -136,10 +136,13 @@ final class StateWatches: Sendable {
 
     /// After nil, the next change starts a new task.
     private func takeDue() -> [Watched]? {
-        state.withLock { state in
+        var due: [(actor: ActorKey, old: WatchedState)] = []
+        defer { withExtendedLifetime(due) {} }
+        return state.withLock { state in
             state.isDelivering = !state.due.isEmpty
             guard state.isDelivering else { return nil }
-            return exchange(&state.due, with: []).compactMap { actor in
+            due = exchange(&state.due, with: [])
+            return due.compactMap { actor, _ in
                 guard let index = state.actors.index(forKey: actor),
                     exchange(&state.actors.values[index].isDue, with: false)
                 else { return nil }
