@@ -96,7 +96,7 @@ private struct Cart<Element: Line, Build: Version & SendableMetatype>: DurableBe
     }
 
     @Test(
-        "an idle key keeps a nested field that a later build of its version renames or lacks",
+        "an idle key keeps a nested field that a later build of its version lacks",
         .proves("durable-19"),
         arguments: NestedPlace.allCases
     )

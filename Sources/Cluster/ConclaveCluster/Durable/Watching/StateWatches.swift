@@ -38,7 +38,7 @@ final class StateWatches: Sendable {
         /// Of all readers.
         var count = 0
         var isClosed = false
-        /// Has each actor that is due. Its old state may have a value with the user's `deinit`, so the task releases it.
+        /// Has each actor that is due. The task releases its old state, whose value may have the user's `deinit`.
         var due: [(actor: ActorKey, old: WatchedState)] = []
         var isDelivering = false
         /// Set with the first reader.
