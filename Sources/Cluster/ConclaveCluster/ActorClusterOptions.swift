@@ -79,8 +79,8 @@ public struct ActorClusterOptions: Sendable {
     }
     /// The memory for this server's replica and log, at least 64 MiB; nil (the default) for no limit.
     ///
-    /// Half of it is for durable actors and names. Beyond that, turns that add data fail with `limit`. Use the same
-    /// value on all servers.
+    /// Half of it is for durable actors and names. Beyond that, turns that add data fail with `limit`. From seven
+    /// eighths of that half on, old request ids make room. Use the same value on all servers.
     public var memoryLimitBytes: Int?
 
     /// How long a durable actor keeps a request id beyond its last 64: 1 s to a day, and ten minutes by default.
@@ -92,6 +92,12 @@ public struct ActorClusterOptions: Sendable {
     /// a tenth longer than this time, and at least 7 s longer. So a retry may be delayed by 53 s by default, and by 5 s
     /// with the shortest retention.
     public var requestIDRetention = Duration.seconds(600)
+
+    /// How long a durable actor keeps its last 64 request ids, at least ``requestIDRetention``.
+    ///
+    /// With nil, the default, they stay until the actor is deleted or the cluster is short of memory. Use the same
+    /// value on all servers. It takes effect when no server runs release 0.3.0.
+    public var requestIDLifetime: Duration?
 
     /// Observes this server's turns and jobs, for metrics and traces; nil by default.
     public var durableInstrument: (any DurableInstrument)? {
@@ -153,7 +159,9 @@ public struct ActorClusterOptions: Sendable {
     /// The founders, if this server would found a cluster from empty storage.
     var unconfirmedFounders: Set<NodeID>? { isNewCluster && isFounder ? Set(peers.keys) : nil }
 
-    var requestRetention: RequestRetention { RequestRetention(retention: requestIDRetention.microseconds) }
+    var requestRetention: RequestRetention {
+        RequestRetention(retention: requestIDRetention.microseconds, lifetime: requestIDLifetime?.microseconds)
+    }
 
     var times: LeaseTimes { LeaseTimes(lease: lease.nanoseconds) }
 
@@ -176,6 +184,10 @@ public struct ActorClusterOptions: Sendable {
         try require(
             (.seconds(1) ... .seconds(86_400)).contains(requestIDRetention),
             "a request id is kept for 1 s to a day, not \(requestIDRetention)"
+        )
+        try require(
+            requestIDLifetime ?? requestIDRetention >= requestIDRetention,
+            "requestIDLifetime is at least requestIDRetention, which is \(requestIDRetention)"
         )
         var raft = RaftNodeOptions(joining: name, id: id)
         raft.encryption = encryption

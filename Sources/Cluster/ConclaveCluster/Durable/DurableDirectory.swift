@@ -60,17 +60,20 @@ public struct DurableDirectory: Sendable {
 
     /// All kinds that a server has hosted or a turn has sent to, sorted by name.
     public func kinds(timeout: Duration = .seconds(10)) async throws -> [Kind] {
-        let (table, ownership) = try await read(timeout) { ($0, parts.replicaView.content.ownership) }
-        let contents = Dictionary(grouping: table.shards, by: \.key.kind)
-        return Set(contents.keys).union(table.map.kinds.keys).union(table.jobs.kinds.keys).sorted().map { name in
-            let shards = contents[name]?.map(\.value) ?? []
-            let owners = table.owners(of: name, ownership)
-            return Kind(
-                name: name.text,
-                actorCount: shards.reduce(table.jobs.kinds[name]?.count ?? 0) { $0 + $1.states.count },
-                waitingMessages: shards.flatMap(\.inboxes.values).reduce(0) { $0 + $1.mail.count },
-                shards: Dictionary(owners.map { ($0, 1) }, uniquingKeysWith: +)
-            )
+        // While a copy of the table is kept, each command would have to copy what it changes.
+        try await read(timeout) { table in
+            let ownership = parts.replicaView.content.ownership
+            let contents = Dictionary(grouping: table.shards, by: \.key.kind)
+            return Set(contents.keys).union(table.map.kinds.keys).union(table.jobs.kinds.keys).sorted().map { name in
+                let shards = contents[name]?.map(\.value) ?? []
+                let owners = table.owners(of: name, ownership)
+                return Kind(
+                    name: name.text,
+                    actorCount: shards.reduce(table.jobs.kinds[name]?.count ?? 0) { $0 + $1.states.count },
+                    waitingMessages: shards.reduce(0) { $0 + $1.mailCount },
+                    shards: Dictionary(owners.map { ($0, 1) }, uniquingKeysWith: +)
+                )
+            }
         }
     }
 
@@ -111,16 +114,16 @@ public struct DurableDirectory: Sendable {
     /// The owner, the state and the inbox of one key.
     public func actor(_ key: String, of kind: String, timeout: Duration = .seconds(10)) async throws -> Actor {
         let actor = try ActorKey(kind: kind, key: key)
-        let (owner, state, inbox, job, runners) = try await read(timeout) { table in
+        let (owner, state, inbox, job, runners, time) = try await read(timeout) { table in
             let ownership = parts.replicaView.content.ownership
             return (
                 table.server(of: actor, ownership), table.state(of: actor), table.inbox(of: actor) ?? Inbox(),
-                table.jobs[actor], table.runners(of: actor.kind, ownership)
+                table.jobs[actor], table.runners(of: actor.kind, ownership), table.time
             )
         }
         return Actor(
             owner: owner ?? runners.first?.server,
-            stateJSON: job?.json(among: runners) ?? state.map { Self.json($0.bytes) },
+            stateJSON: job?.json(among: runners, time: time) ?? state.map { Self.json($0.bytes) },
             waitingMessages: inbox.mail.count,
             timers: inbox.timers.compactMap { $0.timer?.text }
         )
@@ -205,7 +208,7 @@ public struct DurableDirectory: Sendable {
         (try? WireFormat.json(bytes) { $0.jsonQuoted }) ?? "null"
     }
 
-    /// `body` runs on the applier, so it only takes copies.
+    /// `body` runs on the applier, so it must not visit each key.
     func read<Value: Sendable>(
         _ timeout: Duration,
         _ body: @escaping @Sendable (DurableTable) -> Value

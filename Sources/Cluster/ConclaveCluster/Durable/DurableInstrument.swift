@@ -8,8 +8,8 @@ import Synchronization
 public protocol DurableInstrument: Sendable {
     /// The calling code's trace as text, such as a W3C `traceparent`. A text of more than 1,024 bytes counts as nil.
     ///
-    /// It is read for each caller's message, and by ``Turn/start(_:)``. For a caller's message, only the task-local
-    /// values are bound that the system's `ActorInstrument` carries.
+    /// It is read for each caller's message, and when a turn sends to a durable actor or starts a timer or a job. For a
+    /// caller's message, only the task-local values are bound that the system's `ActorInstrument` carries.
     var currentTrace: String? { get }
 
     /// Runs one turn on the actor's owner. That is before the commit, so a turn that runs again is seen again.
@@ -40,9 +40,10 @@ public struct DurableWork: Sendable {
     public let kind: String
     /// The actor's key, or the job's idempotency key.
     public let key: String
-    /// ``DurableInstrument/currentTrace`` of the caller, or of the turn that has started the job.
+    /// ``DurableInstrument/currentTrace`` of the caller, or of the turn that has made the send, the timer or the job.
     ///
-    /// Nil for the turns of durable sends, timers and outcomes.
+    /// A job's outcome has the trace of its job. A repeating timer has one only the first time. A send or a timer has
+    /// none if it was stored in a full cluster, or while servers of release 0.3.0 were members.
     public let trace: String?
     /// The kind of the actor that has started the job. Nil for a turn.
     public private(set) var starterKind: String?

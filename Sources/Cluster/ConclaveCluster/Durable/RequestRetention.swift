@@ -7,9 +7,14 @@ import ConclaveFaultSites
 /// actor. Ids expire by the times in the log, so no pause of a process can hide an expiry.
 struct RequestRetention: Sendable {
     var retention: Microseconds = 600_000_000
+    /// See `ActorClusterOptions.requestIDLifetime`.
+    var lifetime: Microseconds?
 
     /// How long an id is kept.
     var keptFor: Microseconds { retention + max(retention / 10, 7_000_000) }
+
+    /// How long the last ids of an actor with state are kept. Nil for as long as memory allows.
+    var lastKeptFor: Microseconds? { lifetime.map { min(max($0, keptFor), DurableLimit.number) } }
 }
 
 extension ClusterParts {
@@ -17,8 +22,11 @@ extension ClusterParts {
     ///
     /// - Parameter forgottenThrough: the time of the latest such id, or 0.
     func isTooOld(_ request: Call.Request, forgottenThrough: Microseconds) -> Bool {
-        forgottenThrough > 0 && !PlantedBug.lateCall.fires
-            && forgottenThrough + requestRetention.retention + DurableLimit.clockSkew >= agreedStart(of: request)
+        // The table keeps `forgottenThrough` only for calls that can still commit.
+        let isLate = age(of: request) >= requestRetention.keptFor
+        guard isLate || forgottenThrough > 0, !PlantedBug.lateCall.fires else { return false }
+        return isLate
+            || forgottenThrough + requestRetention.retention + DurableLimit.clockSkew >= agreedStart(of: request)
     }
 
     /// From this time on, the log refuses the request's turn: the id of a retry that began later may have expired.
@@ -27,10 +35,15 @@ extension ClusterParts {
         return min(agreedStart(of: request) + requestRetention.keptFor, DurableLimit.number)
     }
 
-    /// When the ask began by the agreed clock, or earlier. A process's clock may be slow by up to a tenth.
+    /// When the ask began in log time, or earlier.
     private func agreedStart(of request: Call.Request) -> Microseconds {
-        let timeOfDay = replicaView.timeOfDay
+        let time = replicaView.logTime
+        return time - min(time, age(of: request))
+    }
+
+    /// At least the true age. A process's clock may be slow by up to a tenth.
+    private func age(of request: Call.Request) -> Microseconds {
         let age = UInt64(clamping: Int64(clamping: now) - request.askedAt) / 1000
-        return timeOfDay - min(timeOfDay, age + age / 10)
+        return age + age / 10
     }
 }

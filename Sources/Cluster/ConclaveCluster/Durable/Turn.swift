@@ -18,7 +18,7 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     /// When this turn began, by the time of day that a majority agrees on. In a simulation, the time is virtual.
     ///
     /// In a timer's turn, it is not before the timer's due time. If the actor has moved to another server, it may be
-    /// up to a second earlier than in the previous turn.
+    /// up to a second earlier than in the previous turn. If the time of day makes a step, this time follows it.
     public var now: Date { Date(microseconds: time) }
 
     let time: Microseconds
@@ -28,6 +28,8 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     private(set) var lines: [TurnLine] = []
     private(set) var isDeleted = false
     private(set) var cancelsJobs = false
+    /// The trace of the latest send or timer.
+    private(set) var trace: [UInt8] = []
     private var sizeBytes = 0
 
     init(key: String, at time: Microseconds, in cluster: ActorCluster) {
@@ -49,7 +51,7 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     /// - The inbox holds only timers and set-aside messages.
     public mutating func send<Other: DurableBehavior>(_ message: Other.Message, to type: Other.Type, key: String) throws
     {
-        try add(.send(ActorKey(kind: Other.kind, key: key), encodeStored(message)))
+        try addTraced(.send(ActorKey(kind: Other.kind, key: key), encodeStored(message)))
     }
 
     /// Sends a message to the actor that is registered under this name, at most once.
@@ -70,13 +72,15 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     }
 
     /// Sends this actor a message once, `delay` after the commit. Replaces the timer with this name.
+    ///
+    /// A step of the time of day does not change the delay.
     public mutating func startTimer(_ name: String, after delay: Duration, send message: Actor.Message) throws {
-        try add(.startTimer(timerName(name), delay: delay.microseconds, interval: 0, encodeStored(message)))
+        try addTraced(.startTimer(timerName(name), delay: delay.microseconds, interval: 0, encodeStored(message)))
     }
 
     /// Sends this actor a message once, at a time of day. Replaces the timer with this name.
     ///
-    /// If that time has passed, the timer is due at the commit.
+    /// If that time has passed, the timer is due at the commit. The timer follows a step of the time of day.
     public mutating func startTimer(_ name: String, at date: Date, send message: Actor.Message) throws {
         guard let due = date.microseconds else {
             throw ClusterError(.invalid, "a timer's date is a finite time before the year 38,000")
@@ -85,18 +89,20 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
         let start = CommitStep.startTimer(name, delay: due - min(due, time), interval: 0, try encodeStored(message))
         let move = CommitStep.moveTimer(name, due: due)
         try reserve(start.sizeBytes + move.sizeBytes)
+        try noteTrace()
         steps += [start, move]
     }
 
     /// Sends this actor a message after each `interval`, of at least 1 ms. Replaces the timer with this name.
     ///
-    /// If several intervals pass while the actor cannot run, it gets one message for all of them.
+    /// If several intervals pass while the actor cannot run, it gets one message for all of them. A step of the time of
+    /// day does not change the rhythm.
     public mutating func startTimer(_ name: String, every interval: Duration, send message: Actor.Message) throws {
         guard interval >= .milliseconds(1) else {
             throw ClusterError(.invalid, "a timer's interval is at least 1 ms, not \(interval)")
         }
         let time = interval.microseconds
-        try add(.startTimer(timerName(name), delay: time, interval: time, encodeStored(message)))
+        try addTraced(.startTimer(timerName(name), delay: time, interval: time, encodeStored(message)))
     }
 
     /// Cancels the timer with this name, if there is one. No later turn gets its message.
@@ -124,6 +130,19 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     }
 
     private func timerName(_ name: String) throws -> ClusterName { try ClusterName(name, as: "a timer's name") }
+
+    private mutating func addTraced(_ step: CommitStep) throws {
+        try noteTrace()
+        try add(step)
+    }
+
+    private mutating func noteTrace() throws {
+        guard let instrument = cluster.parts.durable.instrument else { return }
+        let current = instrument.boundedTrace ?? ""
+        guard !current.utf8.elementsEqual(trace) else { return }
+        try add(.trace(Array(current.utf8)))
+        trace = Array(current.utf8)
+    }
 
     mutating func add(_ step: CommitStep) throws {
         try reserve(step.sizeBytes)

@@ -134,7 +134,7 @@ package struct DurableInspection: Sendable {
 
     package func failingJobs(after key: String, limit: Int) -> ReportPage<JobFailureReport> {
         let rest = failingJobs.drop { !key.utf8.lexicographicallyPrecedes($0.record.job.id.key.bytes) }
-        let now = cluster.parts.replicaView.timeOfDay
+        let now = cluster.parts.replicaView.logTime
         let rows = rest.prefix(limit).map { record, state in
             let job = record.job
             let due: Microseconds? =
@@ -180,7 +180,7 @@ package struct DurableInspection: Sendable {
             return (
                 owner: table.server(of: actor, ownership), state: table.state(of: actor),
                 inbox: table.inbox(of: actor) ?? Inbox(), job: table.jobs[actor],
-                runners: table.runners(of: actor.kind, ownership)
+                runners: table.runners(of: actor.kind, ownership), time: table.time
             )
         }
         let rest = [found.inbox.setAside.sorted { $0.id < $1.id }[...], found.inbox.timers[...], found.inbox.mail]
@@ -188,8 +188,8 @@ package struct DurableInspection: Sendable {
         var reader = ValueReader(readable)
         var state: (json: String, isTyped: Bool)?
         if let stored = found.state { state = await reader.state(stored, of: actor.kind) }
-        if let job = found.job { state = await reader.job(job, among: found.runners) }
-        let revised = found.job?.json(among: found.runners).utf8.map { $0 } ?? found.state?.bytes
+        if let job = found.job { state = await reader.job(job, among: found.runners, time: found.time) }
+        let revised = found.job?.json(among: found.runners, time: found.time).utf8.map { $0 } ?? found.state?.bytes
         let rows = await reports(rest.prefix(limit).map { (actor: actor, item: $0) }[...], in: cluster, &reader)
         let next = rows.count < rest.count ? rest.prefix(rows.count).last.map { InboxCursor($0).text } : nil
         return KeyReport(
@@ -215,7 +215,7 @@ package struct DurableInspection: Sendable {
     ) async
         -> [MessageReport]
     {
-        let now = cluster.parts.replicaView.timeOfDay
+        let now = cluster.parts.replicaView.logTime
         var rows = [MessageReport]()
         var shownBytes = 0
         for (actor, item) in items where shownBytes < pageBytes {

@@ -7,8 +7,8 @@ import RaftCore
 extension JobRecord {
     /// The stored state as JSON. The names of release 0.3.0 must stay.
     ///
-    /// - Parameter jobJSON: replaces the stored form of the job.
-    func json(job jobJSON: String? = nil, among runners: [ServerProcess]) -> String {
+    /// It has `jobJSON`, if given, in place of the stored form of the job.
+    func json(job jobJSON: String? = nil, among runners: [ServerProcess], time: LogTime) -> String {
         func object(_ fields: KeyValuePairs<String, String?>) -> String {
             "{" + fields.compactMap { name, value in value.map { "\"\(name)\":\($0)" } }.joined(separator: ",") + "}"
         }
@@ -18,7 +18,8 @@ extension JobRecord {
         func process(_ holder: ServerProcess) -> String {
             object(["server": "\(holder.server.rawValue)", "process": "\(holder.process)", "epoch": "0"])
         }
-        let notBefore = if case .delayed(let time) = state { time } else { job.startedAt }
+        let startedAt = time.date(of: job.startedAt)
+        let notBefore = if case .delayed(let due) = state { time.date(of: due) } else { startedAt }
         let order = object([
             "job": jobJSON ?? DurableDirectory.json(job.stored.bytes), "starterKind": text(job.starter.kind.bytes),
             "starterKey": text(job.starter.key.bytes), "trace": text(job.stored.trace),
@@ -28,7 +29,7 @@ extension JobRecord {
             "claim": claim.map { process($0.holder) },
             "lost": "[" + losses.map { process($0.process) }.joined(separator: ",") + "]",
             "isSuspect": "\(needsIsolation)", "isCancelled": "\(isCancelled)", "lastError": text(lastError),
-            "state": phase(among: runners).rawValue.jsonQuoted, "startedAt": "\(job.startedAt)",
+            "state": phase(among: runners).rawValue.jsonQuoted, "startedAt": "\(startedAt)",
             "lastServer": lastServer.map { "\($0.rawValue)" },
             "checkpoint": checkpoint.isEmpty ? nil : DurableDirectory.json(checkpoint),
         ])

@@ -130,10 +130,12 @@ struct ValueReader {
         return (json ?? DurableDirectory.json(stored.bytes), json != nil)
     }
 
-    mutating func job(_ record: JobRecord, among runners: [ServerProcess]) async -> (json: String, isTyped: Bool) {
+    mutating func job(_ record: JobRecord, among runners: [ServerProcess], time: LogTime) async -> (
+        json: String, isTyped: Bool
+    ) {
         let job = record.job.stored
         let json = await typed(.init(kind: job.id.kind, stateVersion: nil, bytes: job.bytes))
-        return (record.json(job: json, among: runners), json != nil)
+        return (record.json(job: json, among: runners, time: time), json != nil)
     }
 
     mutating func message(_ item: InboxItem, to kind: ClusterName) async -> String {

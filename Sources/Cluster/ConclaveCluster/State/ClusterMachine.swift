@@ -14,6 +14,8 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     /// Whether all commands of this batch concern names, commits or jobs. Nil for no command, as after an election.
     private var isOnlyNames: Bool?
     private var hasReleases = false
+    /// Whether this batch has a command with the leader's time.
+    private var hasStamp = false
 
     package init(clock: AgreedClock = AgreedClock()) { replicaView = ReplicaView(clock: clock) }
 
@@ -28,16 +30,19 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     package var clock: AgreedClock? { replicaView.clock }
 
     package func stamp(_ command: UnsafeMutableRawBufferPointer, memoryLimit: MemoryLimit?) {
-        DurableCommand.stamp(command) { min(Microseconds(clamping: replicaView.clock.latest), DurableLimit.number) }
+        guard DurableCommand.isOne(command) else { return }
+        let (time, timeOfDay) = replicaView.steadyClock.stamp
+        DurableCommand.stamp(command, timeOfDay: timeOfDay) { time }
     }
 
     package mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> ClusterAnswer {
         if DurableCommand.isOne(command) {
             let (command, time) = try DurableCommand.decode(command)
             switch command {
-            case .host, .reviewJobs, .intervene: isOnlyNames = false
+            case .host, .upkeep, .intervene: isOnlyNames = false
             case .commit, .retry, .discard, .jobs: isOnlyNames = isOnlyNames ?? true
             }
+            hasStamp = true
             return try durable.apply(command, at: time, state.ownership)
         }
         let command = try ClusterCommand(decoding: command)
@@ -57,6 +62,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
 
     package mutating func batchEnded() {
         let isOnlyNames = isOnlyNames.take() ?? false
+        if exchange(&hasStamp, with: false), durable.map.hasJobRecords { replicaView.steadyClock.follow(durable.time) }
         replicaView.publish(state, durable, isOnlyNames: isOnlyNames, hasReleases: hasReleases)
         hasReleases = false
         if !isOnlyNames { durable.jobs.changes.kinds.formUnion(replicaView.jobs.kinds) }
@@ -88,6 +94,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         var splitter = SnapshotSplitter(durable.settings)
         try read { try splitter.take($0) }
         (state, durable) = try splitter.finish()
+        if durable.map.hasJobRecords { replicaView.steadyClock.follow(durable.time) }
         replicaView.publish(state, durable, isOnlyNames: false, isRestored: true)
         replicaView.jobs.publishAll(in: durable, state.ownership)
         replicaView.watches.publishAll(in: durable)

@@ -35,6 +35,9 @@ struct ClusterName: Hashable, Comparable, Sendable, CustomStringConvertible {
     /// The number of bytes.
     var count: Int { Int(low & 0xFF) }
 
+    /// See `MemoryCost`.
+    var heapBytes: Int { MemoryCost.array(max(0, count - Self.headBytes)) }
+
     var bytes: [UInt8] {
         var bytes: [UInt8] = []
         forEachPiece { bytes.append(contentsOf: $0) }

@@ -135,10 +135,11 @@ struct ClusterState: Equatable, Sendable {
 
     private mutating func unbind(_ name: ClusterName) {
         if let binding = names.removeValue(forKey: name) { nameBytes -= Self.sizeBytes(name, binding) }
+        names.shrinkIfSparse()
     }
 
     private static func sizeBytes(_ name: ClusterName, _ binding: NameBinding) -> Int {
-        160 + name.count + binding.address.count
+        MemoryCost.slot(NameBinding.self, for: name) + MemoryCost.array(binding.address.count)
     }
 
     // MARK: Singletons

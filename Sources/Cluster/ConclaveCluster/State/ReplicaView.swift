@@ -8,6 +8,10 @@ package final class ReplicaView: Sendable {
         var shards = ShardMap()
         /// See `DurableTable.reviewsJobsAt`.
         var reviewsJobsAt: Microseconds? = 0
+        /// See `DurableTable.upkeepAt`.
+        var upkeepAt: Microseconds?
+        /// See `DurableTable.freesMemoryAt`.
+        var freesMemoryAt: Microseconds?
         /// How many snapshots the replica has restored.
         var restores = 0
         var nameCount = 0
@@ -24,15 +28,19 @@ package final class ReplicaView: Sendable {
     let jobs = JobFeed()
     let watches = StateWatches()
     let clock: AgreedClock
+    let steadyClock: SteadyClock
     private let latest = Guarded(Content())
 
-    init(clock: AgreedClock) { self.clock = clock }
+    init(clock: AgreedClock) {
+        self.clock = clock
+        steadyClock = SteadyClock(clock)
+    }
 
-    /// This server's own clock until it has compared that with a majority.
-    var timeOfDay: Microseconds { min(Microseconds(clamping: clock.now), DurableLimit.number) }
+    /// See `LogTime`. It rests on this server's own clock until the server has compared that with a majority.
+    var logTime: Microseconds { steadyClock.now.logTime }
 
-    /// Like `timeOfDay`, but nil until then.
-    var agreedTime: Microseconds? { clock.comparedNow.map { min(Microseconds(clamping: $0), DurableLimit.number) } }
+    /// Like `logTime`, but nil until then.
+    var agreedTime: Microseconds? { clock.hasMajority ? logTime : nil }
 
     var content: Content { latest.withLock { $0 } }
 
@@ -53,6 +61,8 @@ package final class ReplicaView: Sendable {
             $0.ownership = state.ownership
             $0.shards = durable.map
             if mayReviewEarlier { $0.reviewsJobsAt = reviewsJobsAt }
+            $0.upkeepAt = durable.upkeepAt
+            $0.freesMemoryAt = durable.freesMemoryAt
             $0.nameCount = state.names.count
             if let someNames { $0.someNames = someNames }
             if isRestored { $0.restores += 1 }

@@ -26,8 +26,8 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     /// - Parameters:
     ///   - simulation: the simulation to run in.
     ///   - count: the number of founders, 1 to 9. Their ids begin at 1.
-    ///   - options: changes the options of all servers. Only `lease`, `requestIDRetention`, `durableInstrument`, the
-    ///     declared errors and the limits count.
+    ///   - options: changes the options of all servers. Only `lease`, the times of request ids, `durableInstrument`,
+    ///     the declared errors and the limits count.
     ///   - setUp: your program. Runs as a task on a server's machine at each start, and is cancelled by a crash. Any
     ///     other error fails the simulation. `program(on:)` returns its result.
     /// - Throws: `ClusterError` for invalid options; any error from starting a server.

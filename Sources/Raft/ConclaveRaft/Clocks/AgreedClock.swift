@@ -31,7 +31,12 @@ package final class AgreedClock: Sendable {
     }
 
     package static let systemTimeOfDay: Reading = { microseconds(of: CLOCK_REALTIME) }
-    package static let systemMonotonic: Reading = { microseconds(of: CLOCK_MONOTONIC) }
+    // It also counts the time in which the machine sleeps, which would otherwise look like a step of the time of day.
+    #if os(Linux)
+        package static let systemMonotonic: Reading = { microseconds(of: CLOCK_BOOTTIME) }
+    #else
+        package static let systemMonotonic: Reading = { microseconds(of: CLOCK_MONOTONIC) }
+    #endif
 
     /// In microseconds since 1970.
     package var now: Int64 { now(monotonic: monotonic()) }
@@ -40,10 +45,10 @@ package final class AgreedClock: Sendable {
     package func now(monotonic: Int64) -> Int64 { monotonic + bounds.offset(own: timeOfDay() - monotonic) }
 
     /// The start of a delay that must not end early. `now` lags while all round trips are slow, and this time does not.
-    package var latest: Int64 {
-        let monotonic = monotonic()
-        return monotonic + bounds.latestOffset(own: timeOfDay() - monotonic)
-    }
+    package var latest: Int64 { latest(monotonic: monotonic()) }
+
+    /// For a caller that has just read `monotonic`.
+    package func latest(monotonic: Int64) -> Int64 { monotonic + bounds.latestOffset(own: timeOfDay() - monotonic) }
 
     private var bounds: ClockComparison.Bounds {
         ClockComparison.Bounds(
@@ -64,8 +69,11 @@ package final class AgreedClock: Sendable {
             """
     }
 
-    /// Like `now`, but nil until this server knows the clocks of a majority.
-    package var comparedNow: Int64? { isCompared.load(ordering: .acquiring) ? now : nil }
+    /// Whether this server knows the clocks of a majority.
+    package var hasMajority: Bool { isCompared.load(ordering: .acquiring) }
+
+    /// Like `now`, but nil until `hasMajority`.
+    package var comparedNow: Int64? { hasMajority ? now : nil }
 
     /// Waits until `comparedNow` has a value. Returns nil if the task is cancelled first.
     func firstComparedNow() async -> Int64? {

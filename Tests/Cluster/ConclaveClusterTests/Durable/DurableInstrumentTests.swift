@@ -74,10 +74,22 @@ private let failsOnce: JobWorld.Work = { job, attempt, _ in
         try world.simulation.advance(by: .seconds(2))
         let counts = Dictionary(recorder.lines.map { ($0, 1) }, uniquingKeysWith: +)
         let expected = [
-            "errands web done": 12, "errand web/turn failed": 12, "errand web/turn done": 12, "errands - done": 13,
+            "errands web done": 12, "errand web/turn failed": 12, "errand web/turn done": 12,
+            "errands web/turn done": 12, "errands - done": 1,
         ]
         #expect(counts == expected)
         #expect(try world.running.allSatisfy { try world.cluster($0).status.turns["errands"]?.total ?? 0 > 0 })
+    }
+
+    @Test("a trace follows sends and timers, and a repeating timer only once", .proves("job-5"))
+    func sendsAndTimers() throws {
+        let recorder = Recorder()
+        let world = try DurableWorld { $0.durableInstrument = recorder }
+        recorder.fallback.value = "web"
+        try world.ask("a", .send([.send([.start("t", milliseconds: 400, repeats: true, [])], to: "c")], to: "b"))
+        try world.simulation.advance(by: .seconds(1))
+        let traces = ["web", "web/turn", "web/turn/turn", "web/turn/turn/turn", "-"]
+        #expect(recorder.lines == traces.map { "journal \($0) done" })
     }
 
     // Real threads. The lease is long, so that a busy machine changes nothing.

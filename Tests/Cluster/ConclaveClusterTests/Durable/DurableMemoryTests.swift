@@ -67,6 +67,34 @@ private struct Forgetful: DurableBehavior {
         #expect(try use(20..<31) == 1)
     }
 
+    @Test("a key with a timer takes less than 500 bytes, and the count covers its parts")
+    func timerBytes() throws {
+        var log = try JobMachine()
+        try log.commit("a", [.startTimer(ClusterName("idle"), delay: 1, interval: 0, [1, 2, 3])])
+        let parts = [
+            MemoryLayout<(ClusterName, Inbox)>.stride, MemoryLayout<InboxItem>.stride + 32, 3 + 32,
+            2 * MemoryLayout<Timed<ClusterName>>.stride,
+        ]
+        #expect((parts.reduce(0, +)..<500).contains(log.machine.memoryBytes))
+    }
+
+    @Test("the table gives back the memory of deleted actors")
+    func shrinking() throws {
+        var table = DurableTable()
+        let shard = try ActorKey(kind: "k", key: "a").shard
+        let actors = try (0..<1000).map { ActorKey(try ClusterName("\($0)"), in: shard) }
+        for actor in actors {
+            table.setState(StoredState(version: 0, bytes: []), of: actor)
+            table.send([1], to: actor, trace: [], at: 1)
+        }
+        for actor in actors.dropFirst(10) {
+            table.setState(nil, of: actor)
+            table.changeInbox(of: actor) { $0 = Inbox() }
+        }
+        let content = try #require(table.shards[shard])
+        #expect(content.states.capacity < 40 && content.inboxes.capacity < 40 && content.mailCount == 10)
+    }
+
     @Test("a decoded actor always has the committed state", .proves("durable-3"), arguments: 1...2)
     func model(seed: Int) throws {
         // The log refuses a turn that sends two messages to one inbox.

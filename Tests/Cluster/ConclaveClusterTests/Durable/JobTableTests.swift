@@ -12,14 +12,17 @@ extension TestRandom {
 struct JobMachine {
     static let kind = "conclave.job/errand"
 
-    var machine = ClusterMachine(ActorClusterOptions(directory: "", isNewCluster: true).with(inboxLimit: 4))
+    var machine: ClusterMachine
     var now: Microseconds = 1_000_000
     private(set) var commands: [[UInt8]] = []
 
-    init(hasJobRecords: Bool = true) throws {
+    init(hasJobRecords: Bool = true, requestIDLifetime: Duration? = nil) throws {
+        var options = ActorClusterOptions(directory: "", isNewCluster: true).with(inboxLimit: 4)
+        options.requestIDLifetime = requestIDLifetime
+        machine = ClusterMachine(options)
         for server in 1...3 { try join(server, process: UInt64(server)) }
         try apply(.host(ClusterName("k"), memberEpoch: 1, KindFields(version: 0, digests: [1])))
-        if hasJobRecords { try apply(.reviewJobs) }
+        if hasJobRecords { try apply(.upkeep()) }
     }
 
     var jobs: JobTable { machine.durable.jobs }
@@ -45,6 +48,13 @@ struct JobMachine {
         var bytes = command.encoded
         bytes.withUnsafeMutableBytes { DurableCommand.stamp($0) { now } }
         return try apply(bytes)
+    }
+
+    /// From a leader whose log time is `now`.
+    mutating func upkeep(freesBytes: Int = 0, timeOfDay: Microseconds) throws {
+        var bytes = DurableCommand.upkeep(freesBytes: freesBytes).encoded
+        bytes.withUnsafeMutableBytes { DurableCommand.stamp($0, timeOfDay: timeOfDay) { now | LogTime.steadyFlag } }
+        try apply(bytes)
     }
 
     @discardableResult
@@ -100,7 +110,7 @@ struct JobMachine {
         case 6: try log.commit(starter, random.number(1...3) == 1 ? [.cancelOwnJobs, .delete] : [.delete])
         case 7:
             if let id = records.randomElement(using: &random)?.job.id { try log.apply(.intervene(.retry, inJob: id)) }
-        case 8: try log.apply(.reviewJobs)
+        case 8: try log.apply(.upkeep())
         case 9, 10:
             let server = random.number(2...3)
             guard let epoch = log.machine.state.ownership.membership(of: NodeID(UInt64(server)))?.epoch else {
@@ -191,7 +201,7 @@ struct JobMachine {
             if ClusterMachine.canApply(command[...]) { try copy.apply(command) } else { refused += 1 }
             guard round.isMultiple(of: 2) else { continue }
             guard (try? copy.restore(damaged(snapshot, from: snapshot.count / 4))) != nil else { continue }
-            try copy.apply(.reviewJobs)
+            try copy.apply(.upkeep())
             try copy.report(from: NodeID(1), slots: 100)
         }
         #expect((1..<400).contains(refused))
@@ -207,7 +217,7 @@ struct JobMachine {
         try log.commit("s", [.cancelOwnJobs, .delete])
         #expect(cancelledCount() == 2000 && log.machine.replicaView.content.reviewsJobsAt == 0)
         try log.restore(log.snapshot)
-        try log.apply(.reviewJobs)
+        try log.apply(.upkeep())
         #expect(cancelledCount() == 2100 && log.machine.replicaView.content.reviewsJobsAt == nil)
         #expect(try log.jobs[JobMachine.id("2100")]?.isCancelled == false)
     }

@@ -81,7 +81,7 @@ private enum Old {
         let item = try #require(log.machine.durable.inbox(of: JobMachine.id("set aside"))?.mail.first)
         try log.commit("set aside", of: JobMachine.kind, [.setAside(item.id, reason: [1])])
         #expect(log.snapshot.first == 3)
-        try log.apply(.reviewJobs)
+        try log.apply(.upkeep())
         #expect(log.snapshot.first == 4 && log.jobs.kinds.values.map(\.count) == [8])
         #expect(log.machine.durable.shards.keys.allSatisfy { !$0.kind.isKindOfJob })
 
@@ -102,7 +102,7 @@ private enum Old {
         try store("a", Old.Status())
         var old = log
         try old.commit("a", of: JobMachine.kind, [.delete])
-        try log.apply(.reviewJobs)
+        try log.apply(.upkeep())
         #expect(try log.apply(#require(old.commands.last)) == .committed([CommitResult.stale.rawValue]))
         let id = try JobMachine.id("b")
         try log.commit("s", [.send(id, encodeDurable(Old.Message.start(Old.Order())))])
@@ -114,12 +114,12 @@ private enum Old {
     @Test("many jobs are converted in several commands, also across a snapshot")
     mutating func inParts() throws {
         for key in 0..<2500 { try store("\(key)", Old.Status()) }
-        try log.apply(.reviewJobs)
+        try log.apply(.upkeep())
         try log.restore(log.snapshot)
         #expect(log.machine.replicaView.content.reviewsJobsAt == 0)
         let unconverted = try #require((0..<2500).first { try log.jobs[JobMachine.id("\($0)")] == nil })
         try log.commit("s", [.cancelJob(JobMachine.id("\(unconverted)"))])
-        try log.apply(.reviewJobs)
+        try log.apply(.upkeep())
         #expect(log.jobs.kinds.values.map(\.count) == [2500] && log.machine.replicaView.content.reviewsJobsAt == nil)
         #expect(try record("\(unconverted)").end == .cancelled && log.machine.durable.sizeBytes == 0)
     }

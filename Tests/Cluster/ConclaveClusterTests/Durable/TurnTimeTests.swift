@@ -74,6 +74,18 @@ private struct Alarm: DurableBehavior {
         #expect(rings.count == 1 && rings[0] >= date && rings[0] < date + 0.02, "\(rings.map(date.distance))")
     }
 
+    @Test("a timer for a date follows a step of all clocks", .proves("durable-23"), arguments: [-20, 3600])
+    func stepOfAllClocks(seconds: Int) throws {
+        let date = trueTime + Double(seconds) + 25
+        try world.simulation.run { _ = try await alarms.ask("a") { .set(date, $0) } }
+        for server in world.running { world.servers.setClockShift(of: server, seconds: seconds) }
+        try world.simulation.advance(by: .seconds(24))
+        #expect(try rings().isEmpty)
+        try world.simulation.advance(by: .seconds(2))
+        let rings = try rings()
+        #expect(rings.count == 1 && rings[0] >= date && rings[0] < date + 0.1, "\(rings.map(date.distance))")
+    }
+
     @Test("a timer for a past date fires at once, and one beyond the limit is refused")
     func unusualDates() throws {
         for date in [Date.distantPast, .distantFuture] {

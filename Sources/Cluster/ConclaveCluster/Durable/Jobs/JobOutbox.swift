@@ -72,11 +72,11 @@ struct JobOutbox {
     /// The batch to propose now, if one is needed.
     ///
     /// - Parameter slots: see `JobsOfKind.Runner`.
-    mutating func next(slots: Int?, at now: UInt64, timeOfDay: () -> Microseconds) -> JobBatch? {
+    mutating func next(slots: Int?, at now: UInt64, logTime: () -> Microseconds) -> JobBatch? {
         guard hasJobRecords, inFlight == nil, now >= quietUntil else { return nil }
         let taken = takeReports(onlySmall: now < smallUntil)
         if taken.isEmpty, !isInDoubt, known?.slots == slots, claimsAt != 0 {
-            guard let claimsAt, now >= timedUntil, claimsAt <= timeOfDay() else { return nil }
+            guard let claimsAt, now >= timedUntil, claimsAt <= logTime() else { return nil }
             timedUntil = now + times.tick / 2
         }
         lastSequence += 1

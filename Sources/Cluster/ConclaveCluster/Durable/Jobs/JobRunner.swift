@@ -97,7 +97,7 @@ struct JobRunner: Behavior {
     mutating func batchEnded(_ context: borrowing Context<Message>) {
         let now = parts.now
         let free = takesClaims(at: now) ? max(0, options.limit - slots.abandoned.count) : nil
-        if let batch = outbox.next(slots: free, at: now, timeOfDay: { [parts] in parts.replicaView.timeOfDay }) {
+        if let batch = outbox.next(slots: free, at: now, logTime: { [parts] in parts.replicaView.logTime }) {
             parts.server.propose(
                 DurableCommand.jobs(batch).encoded,
                 CommandCompletion<ClusterMachine> { [myself = context.myself, sequence = batch.sequence] in

@@ -78,6 +78,7 @@ extension DurableOwner {
         guard gates[slot].endLoad(), let kind = kinds[id.actor.kind] else { return }
         let situation = TurnPlan.Situation(
             now: now,
+            timeOfDay: owned.now.timeOfDay,
             ownedFor: (parts.now - (owned.shards[id.actor.shard]?.since ?? 0)) / 1000,
             lease: parts.times.lease / 1000,
             mayRunAlone: isolatedRetries.first ?? id == id,

@@ -13,7 +13,8 @@ struct DurableOwner: Behavior {
         case host(ClusterName, HostedKind)
         /// This server runs jobs, perhaps without hosting a kind.
         case runsJobs
-        case jobs(JobUpkeep.Event)
+        case countedJobs([JobBacklogs.Backlog], hasOldJobs: Bool)
+        case upkept(Result<ClusterAnswer, RaftError>)
         case offered(ClusterName, memberEpoch: UInt64, Result<ClusterAnswer, RaftError>)
         case calls([RoutedCall])
         case wakes([DurableTable.Wake])
@@ -43,7 +44,8 @@ struct DurableOwner: Behavior {
     private var pendingFlush = PendingFlush()
     var kinds: [ClusterName: HostedKind] = [:]
     var owned: OwnedShards
-    private var jobs: JobUpkeep
+    private var upkeep: Upkeep
+    private var jobs: JobBacklogs
     private var isFollowing = false
     var pendingCommits: PendingCommits
     var runners: TurnRunners
@@ -68,7 +70,8 @@ struct DurableOwner: Behavior {
         self.parts = parts
         self.noticeSender = noticeSender
         owned = OwnedShards(parts)
-        jobs = JobUpkeep(parts)
+        upkeep = Upkeep(parts)
+        jobs = JobBacklogs(parts)
         pendingCommits = PendingCommits(parts)
         runners = TurnRunners(parts)
         outboxes = Outboxes(parts)
@@ -84,7 +87,8 @@ struct DurableOwner: Behavior {
             owned.add(kind, hosted.fields)
             beginFollowing(context)
         case .runsJobs: beginFollowing(context)
-        case .jobs(let event): jobs.take(event)
+        case .countedJobs(let backlogs, let hasOldJobs): jobs.counted(backlogs, hasOldJobs: hasOldJobs, gap: upkeep.gap)
+        case .upkept(let result): upkeep.proposed(result)
         case .offered(let kind, let memberEpoch, let result): owned.offered(kind, memberEpoch: memberEpoch, result)
         case .calls(let calls): for (call, epoch) in calls { admit(call, epoch) }
         case .wakes(let wakes):
@@ -96,7 +100,7 @@ struct DurableOwner: Behavior {
                 }
             }
         case .loaded(let actors):
-            let now = owned.timeOfDay
+            let now = owned.now.logTime
             for (slot, loaded) in actors { run(slot, loaded, at: now, context) }
         case .rooms(let rooms): endWaits(rooms)
         case .ran(let runner, let runnerState): if let result = runners.finished(runner, runnerState) { hold(result) }
@@ -127,7 +131,7 @@ struct DurableOwner: Behavior {
     }
 
     mutating func batchEnded(_ context: borrowing Context<Message>) {
-        let now = owned.timeOfDay
+        let now = owned.now.logTime
         advanceGates(at: now, context)
         if !gates.passivated.isEmpty {
             let passivator = try? context.spawn(nil, options: SpawnOptions(restart: .temporary)) { Passivator() }
@@ -182,7 +186,9 @@ struct DurableOwner: Behavior {
 
     mutating func follow(_ myself: ActorRef<Message>) {
         // First, so that a new cluster has records of jobs before its first turn.
-        jobs.follow(parts.replicaView.content, myself)
+        let content = parts.replicaView.content
+        upkeep.follow(content, myself)
+        jobs.follow(content, myself)
         if owned.follow(myself) { for slot in gates.busy where hasMoved(slot) { finishCommit(slot, .stale) } }
         for (call, epoch) in exchange(&early, with: []) { place(call, epoch) }
     }

@@ -14,6 +14,11 @@ enum TurnInput: Sendable {
         case .decided(let turn): turn.call
         }
     }
+
+    var trace: String? {
+        guard case .item(let item) = self else { return call?.trace }
+        return item.trace.isEmpty ? nil : String(decoding: item.trace, as: UTF8.self)
+    }
 }
 
 /// A turn that has run. Its outcome, notices and lines wait for its commit.

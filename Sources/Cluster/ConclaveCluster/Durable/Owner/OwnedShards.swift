@@ -32,10 +32,11 @@ struct OwnedShards {
         content.ownership.memberships.first { $0.server == parts.id && $0.process == parts.process }
     }
 
-    /// The time by which inbox items are due. This server hosts nothing until it has compared its clock.
-    var timeOfDay: Microseconds {
-        if PlantedBug.ownClock.fires { return Microseconds(clamping: parts.replicaView.clock.timeOfDay()) }
-        return parts.replicaView.timeOfDay
+    /// The times by which inbox items are due. This server hosts nothing until it has compared its clock.
+    var now: (logTime: Microseconds, timeOfDay: Microseconds) {
+        guard PlantedBug.ownClock.fires else { return parts.replicaView.steadyClock.now }
+        let own = Microseconds(clamping: parts.replicaView.clock.timeOfDay())
+        return (own, own)
     }
 
     mutating func add(_ kind: ClusterName, _ fields: KindFields) {
@@ -62,17 +63,18 @@ struct OwnedShards {
                 shards[id] = kept ?? Shard(epoch: shard.epoch, since: now)
             }
         }
+        for id in before.keys where shards[id] == nil { dueQueue.removeAll(in: id) }
         let gained = shards.filter { isRestored || before[$0.key]?.epoch != $0.value.epoch }.keys.sorted()
         guard !gained.isEmpty else { return true }
         parts.readReplica(
             DurableQuery { table in
-                // The due queue puts them in order.
-                let wakes = gained.flatMap { id in
-                    (table.shards[id]?.inboxes ?? [:]).compactMap { key, inbox in
-                        inbox.nextDue.map { (ActorKey(kind: id.kind, key: key), $0) }
+                // One message for each shard, so that no array holds all inboxes. The due queue puts them in order.
+                for id in gained {
+                    let wakes = (table.shards[id]?.inboxes ?? [:]).compactMap { key, inbox in
+                        inbox.nextDue.map { (ActorKey(key, in: id), $0) }
                     }
+                    if !wakes.isEmpty { owner.send(.wakes(wakes)) }
                 }
-                owner.send(.wakes(wakes))
             }
         )
         return true

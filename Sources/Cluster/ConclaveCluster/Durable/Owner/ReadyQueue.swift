@@ -22,6 +22,8 @@ struct ReadyQueue {
         guard let kind = kinds.popFirst(), let actor = queues[kind]?.popFirst() else { return nil }
         if queues[kind]?.isEmpty == true { queues[kind] = nil } else { kinds.append(kind) }
         members.remove(actor)
+        // A burst must not keep its memory.
+        if members.isEmpty, members.capacity > 4096 { members = [] }
         return actor
     }
 }

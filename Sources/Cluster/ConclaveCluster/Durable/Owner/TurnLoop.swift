@@ -67,7 +67,9 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
     private func run(_ input: TurnInput, _ replies: TurnReplies) -> HeldTurn {
         var turn: HeldTurn
         let message: [UInt8]
-        time = max(time, cluster.parts.replicaView.timeOfDay)
+        let (logTime, timeOfDay) = cluster.parts.replicaView.steadyClock.now
+        // It goes back only with a step of the clocks.
+        if time < timeOfDay || time > timeOfDay + LogTime.tolerance { time = timeOfDay }
         switch input {
         case .decided(let turn): return turn
         case .call(let call):
@@ -77,12 +79,12 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
             turn = HeldTurn(item: .init(item), steps: [.consume(item.id)])
             message = item.message
             // A later send can prove that a timer is due before this server's clock says so.
-            time = max(time, item.due)
+            time = max(time, item.date, timeOfDay + item.due - min(item.due, logTime))
         }
         var isUnreadable = false
         do {
             if let instrument {
-                let work = DurableWork(kind: Actor.kind, key: keyText, trace: input.call?.trace)
+                let work = DurableWork(kind: Actor.kind, key: keyText, trace: input.trace)
                 try instrument.observeTurn(work) { try handle(message, &turn, replies, &isUnreadable) }
             } else {
                 try handle(message, &turn, replies, &isUnreadable)
@@ -112,6 +114,8 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         let saved = turn.isDeleted ? nil : try state.save()
         if turn.cancelsJobs { held.steps.append(.cancelOwnJobs) }
         if !turn.steps.isEmpty { held.steps += turn.steps }
+        // Later turns may share the commit.
+        if !turn.trace.isEmpty { held.steps.append(.trace([])) }
         if let saved { held.steps.append(.save(saved)) }
         if turn.isDeleted { held.steps.append(.delete) }
         if let request = held.call?.request {

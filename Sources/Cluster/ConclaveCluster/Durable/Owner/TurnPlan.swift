@@ -27,10 +27,11 @@ struct LoadedActor: Sendable {
         nextDue = inbox?.nextDue
         hasRequests = !calls.requests.isEmpty
         if hasRequests {
-            let log = table.requests(of: actor)
-            for request in calls.requests { done[request.id] = log?.find(request.id) }
+            for request in calls.requests { done[request.id] = table.find(request.id, of: actor) }
             forgottenThrough = table.shards[actor.shard]?.forgottenThrough ?? 0
-            filter = RequestFilter(log, forgottenThrough: forgottenThrough)
+            // A filter knows nothing of fingerprints.
+            guard table.shards[actor.shard]?.fingerprints.isEmpty != false else { return }
+            filter = RequestFilter(table.requests(of: actor), forgottenThrough: forgottenThrough)
         }
     }
 
@@ -81,6 +82,7 @@ struct TurnPlan {
     /// What the owner knows.
     struct Situation {
         let now: Microseconds
+        let timeOfDay: Microseconds
         /// How long this server has had the shard.
         let ownedFor: Microseconds
         let lease: Microseconds
@@ -102,7 +104,13 @@ struct TurnPlan {
     /// - Parameter isTooOld: whether the request may repeat one whose id is forgotten.
     init(_ gate: Gate, _ loaded: LoadedActor, _ situation: Situation, isTooOld: (Call.Request) -> Bool) {
         if loaded.items.isEmpty { wakesAt = loaded.nextDue }
-        if !situation.holdsInbox { addItems(Self.unhandled(loaded.items, after: gate.held), loaded.shard, situation) }
+        var items = loaded.items
+        // The time of day has stepped back, and the table has not moved this timer yet.
+        if let early = items.firstIndex(where: { $0.time == 0 && $0.date > situation.timeOfDay + LogTime.tolerance }) {
+            items.removeSubrange(early...)
+            wakesAt = situation.now + situation.lease / 4
+        }
+        if !situation.holdsInbox { addItems(Self.unhandled(items, after: gate.held), loaded.shard, situation) }
         var seen: Set<ClusterName> = []
         for call in gate.waiting.prefix(loaded.callCount) {
             var outcome: CallOutcome?

@@ -49,7 +49,7 @@ extension ClusterParts {
     /// If the process is paused between the two readings, their order makes the calls seem older, not younger.
     func packetTime(isWriting: Bool) -> PacketTime {
         // A server that gets calls has compared its clock before.
-        guard isWriting else { return PacketTime(now: now, agreed: replicaView.timeOfDay) }
+        guard isWriting else { return PacketTime(now: now, agreed: replicaView.logTime) }
         let agreed = replicaView.agreedTime
         return PacketTime(now: now, agreed: agreed)
     }

@@ -14,6 +14,12 @@ struct ActorKey: Hashable, Comparable, Sendable, CustomStringConvertible {
         self.key = key
     }
 
+    /// - Parameter shard: that of the key.
+    init(_ key: ClusterName, in shard: ShardID) {
+        self.shard = shard
+        self.key = key
+    }
+
     init(kind: String, key: String) throws(ClusterError) {
         try self.init(kind: ClusterName(kind, as: "a kind"), key: ClusterName(key, as: "a key"))
     }
@@ -41,7 +47,7 @@ struct ShardID: Hashable, Comparable, Sendable {
     static func < (a: Self, b: Self) -> Bool { a.kind == b.kind ? a.index < b.index : a.kind < b.kind }
 }
 
-/// Microseconds since 1970, on the clock that the servers agree on; or a length of time in microseconds.
+/// A `LogTime`, a time of day since 1970, or a length of time.
 typealias Microseconds = UInt64
 
 /// The limits of durable actors. They decide what a command does, so a change needs a new `machineVersion`.

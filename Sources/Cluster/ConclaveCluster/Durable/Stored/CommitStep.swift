@@ -9,7 +9,7 @@ enum CommitStep: Equatable, Sendable {
     /// Replaces the timer with this name. An interval of 0 means once.
     case startTimer(ClusterName, delay: Microseconds, interval: Microseconds, [UInt8])
     case cancelTimer(ClusterName)
-    /// Gives the timer that the previous step has started a due time that does not depend on the time of the commit.
+    /// Gives the timer that the previous step has started a time of day, which it then follows.
     case moveTimer(ClusterName, due: Microseconds)
     /// An empty answer is one that is too large to keep. Unless `deadline` is 0, the commit is refused from then on.
     case remember(ClusterName, answer: [UInt8], digest: MessageDigest = .init(), deadline: Microseconds = 0)
@@ -24,6 +24,8 @@ enum CommitStep: Equatable, Sendable {
     case cancelJob(ActorKey)
     /// Cancels the actor's jobs. It comes before the steps of the turn that deletes the actor.
     case cancelOwnJobs
+    /// The trace of the commit's following sends and timers. Empty for none.
+    case trace([UInt8])
 }
 
 extension CommitStep {
@@ -36,7 +38,7 @@ extension CommitStep {
 
     var changesOwnInbox: Bool {
         switch self {
-        case .save, .send, .remember, .mayWait, .startJob, .cancelJob, .cancelOwnJobs: false
+        case .save, .send, .remember, .mayWait, .startJob, .cancelJob, .cancelOwnJobs, .trace: false
         default: true
         }
     }
@@ -77,7 +79,7 @@ extension CommitStep {
         case .startTimer(let name, _, _, let message): 32 + name.count + message.count
         case .remember(let id, let answer, _, _): 32 + id.count + answer.count
         case .cancelTimer(let name), .moveTimer(let name, _): 32 + name.count
-        case .setAside(_, let reason): 32 + reason.count
+        case .setAside(_, let text), .trace(let text): 32 + text.count
         case .startJob(let job):
             64 + job.id.kind.count + job.bytes.count + job.trace.count + job.cancellation.count
         case .cancelJob(let id): 48 + id.kind.count + id.key.count

@@ -1,48 +1,70 @@
-/// The earliest time at which each actor needs attention. A pure value: equal times are ordered by key.
-struct DueQueue: Sendable {
-    private typealias Entry = (time: Microseconds, actor: ActorKey)
+/// Ordered by the time, and then by the value.
+struct Timed<Value: Comparable & Sendable>: Comparable, Sendable {
+    let time: Microseconds
+    let value: Value
 
-    private var times: [ActorKey: Microseconds] = [:]
-    /// A binary heap. An entry whose time is not in `times` was removed, or replaced by an earlier one.
-    private var heap: [Entry] = []
+    static func < (a: Self, b: Self) -> Bool { a.time == b.time ? a.value < b.value : a.time < b.time }
+}
+
+/// The earliest time at which each actor needs attention. A pure value: equal times are ordered by key.
+///
+/// Each shard has its own collections. So an entry needs no kind, and no collection is large.
+struct DueQueue: Sendable {
+    private struct Shard {
+        var times: [ClusterName: Microseconds] = [:]
+        var order = SortedSet<Timed<ClusterName>>()
+
+        /// Returns the shard's earliest time before and after the change.
+        mutating func set(_ key: ClusterName, to time: Microseconds?) -> (old: Microseconds?, new: Microseconds?) {
+            let earliest = order.first?.time
+            if let old = exchange(&times[key], with: time) { order.remove(Timed(time: old, value: key)) }
+            if let time { order.insert(Timed(time: time, value: key)) } else { times.shrinkIfSparse() }
+            return (earliest, order.first?.time)
+        }
+    }
+
+    private var shards: [ShardID: Shard] = [:]
+    /// The earliest time of each shard that has one.
+    private var earliest = SortedSet<Timed<ShardID>>()
+
+    /// What one actor takes in a queue.
+    static func memoryBytes(of key: ClusterName) -> Int {
+        MemoryCost.slot(Microseconds.self, for: key) + MemoryCost.element(Timed<ClusterName>.self)
+    }
 
     /// No actor is due before this time.
-    var next: Microseconds? { heap.first?.time }
+    var next: Microseconds? { earliest.first?.time }
+
+    /// The actor that is due at `next`.
+    var first: ActorKey? {
+        guard let shard = earliest.first?.value, let key = shards[shard]?.order.first?.value else { return nil }
+        return ActorKey(key, in: shard)
+    }
 
     /// Does nothing if the actor already has an earlier time.
     mutating func add(_ actor: ActorKey, at time: Microseconds) {
-        guard time < times[actor] ?? .max else { return }
-        times[actor] = time
-        if heap.count > 2 * times.count + 64 { return heap = times.map { ($0.value, $0.key) }.sorted(by: <) }
-        heap.append((time, actor))
-        var child = heap.count - 1
-        while child > 0, heap[child] < heap[(child - 1) / 2] {
-            heap.swapAt(child, (child - 1) / 2)
-            child = (child - 1) / 2
-        }
+        if time < shards[actor.shard]?.times[actor.key] ?? .max { set(actor, to: time) }
     }
 
-    mutating func remove(_ actor: ActorKey) { times[actor] = nil }
+    mutating func remove(_ actor: ActorKey) {
+        if shards[actor.shard]?.times[actor.key] != nil { set(actor, to: nil) }
+    }
+
+    mutating func removeAll(in shard: ShardID) {
+        guard let time = shards.removeValue(forKey: shard)?.order.first?.time else { return }
+        earliest.remove(Timed(time: time, value: shard))
+    }
 
     mutating func takeDue(at now: Microseconds) -> ActorKey? {
-        while let first = heap.first, first.time <= now {
-            removeFirst()
-            guard times[first.actor] == first.time else { continue }
-            times[first.actor] = nil
-            return first.actor
-        }
-        return nil
+        guard let next, next <= now, let actor = first else { return nil }
+        set(actor, to: nil)
+        return actor
     }
 
-    private mutating func removeFirst() {
-        heap.swapAt(0, heap.count - 1)
-        heap.removeLast()
-        var parent = 0
-        while case var child = 2 * parent + 1, child < heap.count {
-            if child + 1 < heap.count, heap[child + 1] < heap[child] { child += 1 }
-            guard heap[child] < heap[parent] else { return }
-            heap.swapAt(child, parent)
-            parent = child
-        }
+    private mutating func set(_ actor: ActorKey, to time: Microseconds?) {
+        let (old, new) = shards[actor.shard, default: Shard()].set(actor.key, to: time)
+        guard old != new else { return }
+        if let old { earliest.remove(Timed(time: old, value: actor.shard)) }
+        if let new { earliest.insert(Timed(time: new, value: actor.shard)) }
     }
 }

@@ -89,8 +89,10 @@ enum DurableCommand: Equatable, Sendable {
 
     // The following commands need `machineVersion` 2.
 
-    /// The first one upgrades the table. Each converts old jobs, continues deletions, and ends lost claims.
-    case reviewJobs
+    /// Does what needs no turn: removes what has expired, follows a step of the time of day, and reviews the jobs.
+    ///
+    /// A server that is short of memory sets `freesBytes`: see `removeOldestRequests`. The leader sets `timeOfDay`.
+    case upkeep(freesBytes: Int = 0, timeOfDay: Microseconds = 0)
     case jobs(JobBatch)
     case intervene(JobIntervention, inJob: ActorKey)
 }
@@ -98,12 +100,22 @@ enum DurableCommand: Equatable, Sendable {
 extension DurableCommand {
     private enum Code: UInt8 {
         case host = 32, commit, commitWithoutGrowth, retry, discard
-        case reviewJobs, jobs, jobsWithGrowth, retryJob, cancelJob
+        case upkeep, jobs, jobsWithGrowth, retryJob, cancelJob
 
-        var lowestVersion: UInt8 { rawValue < Self.reviewJobs.rawValue ? 0 : 2 }
+        var lowestVersion: UInt8 { rawValue < Self.upkeep.rawValue ? 0 : 2 }
     }
 
+    static let freesLimitBytes = 512 << 10
     private static let stampRange = 2..<10
+    private static let timeOfDayRange = 10..<18
+
+    /// Whether the first such command raises the table to `machineVersion` 2.
+    var upgradesTable: Bool {
+        switch self {
+        case .upkeep, .intervene: true
+        case .host, .commit, .retry, .discard, .jobs: false
+        }
+    }
 
     private static func code(of bytes: some Collection<UInt8>) -> Code? {
         guard let version = bytes.first, let code = bytes.dropFirst().first.flatMap(Code.init) else { return nil }
@@ -115,9 +127,20 @@ extension DurableCommand {
     static func mayGrow(_ bytes: [UInt8]) -> Bool { [.commit, .jobsWithGrowth].contains(code(of: bytes)) }
 
     /// Writes the leader's time into a durable command. Leaves other commands as they are.
-    static func stamp(_ bytes: UnsafeMutableRawBufferPointer, _ now: () -> Microseconds) {
-        guard bytes.count >= stampRange.upperBound, isOne(bytes) else { return }
-        bytes.storeBytes(of: now().littleEndian, toByteOffset: stampRange.lowerBound, as: UInt64.self)
+    ///
+    /// - Parameters:
+    ///   - timeOfDay: nil if the stamp is the time of day.
+    ///   - now: returns the stamp. See `LogTime.steadyFlag`.
+    static func stamp(_ bytes: UnsafeMutableRawBufferPointer, timeOfDay: Microseconds? = nil, _ now: () -> UInt64) {
+        guard bytes.count >= stampRange.upperBound, let code = code(of: bytes) else { return }
+        let stamp = now()
+        bytes.storeBytes(of: stamp.littleEndian, toByteOffset: stampRange.lowerBound, as: UInt64.self)
+        guard code == .upkeep, bytes.count >= timeOfDayRange.upperBound else { return }
+        bytes.storeBytes(
+            of: (timeOfDay ?? stamp).littleEndian,
+            toByteOffset: timeOfDayRange.lowerBound,
+            as: UInt64.self
+        )
     }
 
     var encoded: [UInt8] {
@@ -141,7 +164,10 @@ extension DurableCommand {
             if case .retry = self { begin(.retry) } else { begin(.discard) }
             writer.put(actor)
             writer.put(short: item)
-        case .reviewJobs: begin(.reviewJobs)
+        case .upkeep(let freesBytes, let timeOfDay):
+            begin(.upkeep)
+            writer.put(timeOfDay)
+            writer.put(count: freesBytes)
         case .jobs(let batch):
             begin(batch.mayGrow ? .jobsWithGrowth : .jobs)
             writer.put(batch)
@@ -158,7 +184,7 @@ extension DurableCommand {
     }
 
     /// Leaves the commits of a batch unread.
-    static func decode(_ bytes: ArraySlice<UInt8>) throws(UnreadableClusterData) -> (Self, time: Microseconds) {
+    static func decode(_ bytes: ArraySlice<UInt8>) throws(UnreadableClusterData) -> (Self, stamp: UInt64) {
         guard let code = code(of: bytes) else { throw UnreadableClusterData() }
         var from = FieldReader(bytes.dropFirst(2))
         let time = try from.number()
@@ -169,11 +195,11 @@ extension DurableCommand {
             case .commit, .commitWithoutGrowth: try .commit(from.batch(mustNotGrow: code != .commit, version))
             case .retry: try .retry(from.actor(), item: from.short())
             case .discard: try .discard(from.actor(), item: from.short())
-            case .reviewJobs: .reviewJobs
+            case .upkeep: try from.upkeep()
             case .jobs, .jobsWithGrowth: try .jobs(from.jobBatch())
             case .retryJob, .cancelJob: try .intervene(code == .retryJob ? .retry : .cancel, inJob: from.jobID())
             }
-        try from.require(from.isAtEnd && time <= DurableLimit.number)
+        try from.require(from.isAtEnd && time & ~LogTime.steadyFlag <= DurableLimit.number)
         return (command, time)
     }
 }
@@ -278,6 +304,9 @@ extension FieldWriter {
             put(byte: 15)
             put(id)
         case .cancelOwnJobs: put(byte: 16)
+        case .trace(let trace):
+            put(byte: 17)
+            put(blob: trace)
         }
     }
 }
@@ -306,6 +335,12 @@ extension FieldReader {
         var fields = KindFields(version: try short(), digests: [])
         for _ in 0..<(try count(atMost: DurableLimit.fields)) { fields.digests.insert(try number()) }
         return fields
+    }
+
+    fileprivate mutating func upkeep() throws(UnreadableClusterData) -> DurableCommand {
+        let timeOfDay = try number()
+        try require(timeOfDay <= DurableLimit.number)
+        return try .upkeep(freesBytes: count(atMost: DurableCommand.freesLimitBytes), timeOfDay: timeOfDay)
     }
 
     fileprivate mutating func batch(mustNotGrow: Bool, _ version: UInt8) throws(UnreadableClusterData) -> CommitBatch {
@@ -342,6 +377,7 @@ extension FieldReader {
         case 14: try .startJob(job())
         case 15: try .cancelJob(jobID())
         case 16: .cancelOwnJobs
+        case 17: try .trace(blob(atMost: DurableWork.traceLimitBytes))
         default: throw UnreadableClusterData()
         }
     }

@@ -25,6 +25,7 @@ extension DurableTable {
         }
         try emit([Self.formats[Int(map.version)]])
         writePlacement(to: &writer)
+        if map.hasJobRecords { writeTimes(to: &writer) }
         for (name, kind) in map.kinds.sorted(by: { $0.key < $1.key }) {
             for (version, digests) in kind.fields.sorted(by: { $0.key < $1.key }) {
                 try begin(9, ShardID(kind: name, index: 0), nil)
@@ -56,6 +57,11 @@ extension DurableTable {
                     if map.isUpgraded { writer.put(entry.digest) }
                 }
             }
+            for fingerprint in content.fingerprints.sorted() {
+                try begin(18, id, nil)
+                writer.put(count: id.index)
+                writer.put(fingerprint)
+            }
             guard content.forgottenThrough > 0 else { continue }
             try begin(8, id, nil)
             writer.put(count: id.index)
@@ -67,8 +73,8 @@ extension DurableTable {
                 record(&writer)
             }
         }
-        for id in oldJobShards {
-            try begin(14, id, nil)
+        for (record, id) in oldJobShards.map({ (UInt8(14), $0) }) + steppedShards.map({ (UInt8(17), $0) }) {
+            try begin(record, id, nil)
             writer.put(count: id.index)
         }
         try endChunk()
@@ -98,6 +104,32 @@ extension DurableTable {
                 writer.put(short: lane.sequence)
                 writer.put(blob: lane.results)
             }
+        }
+    }
+
+    private func writeTimes(to writer: inout FieldWriter) {
+        writer.put(byte: 16)
+        writer.put(UInt64(bitPattern: time.shift))
+        for number in [time.now, time.undatedThrough, expiries.skippedAt, expiries.fingerprintedThrough] {
+            writer.put(short: number)
+        }
+    }
+
+    /// Reads a record that format 4 has added.
+    private mutating func readRecord(_ code: UInt8, _ from: inout FieldReader) throws(UnreadableClusterData) {
+        switch code {
+        case 14: oldJobShards.append(try ShardID(kind: from.jobKind(), index: from.count(atMost: ShardID.count - 1)))
+        case 16:
+            let shift = Int64(bitPattern: try from.number())
+            try from.require(shift.magnitude <= DurableLimit.number)
+            time = try LogTime(now: from.short(), shift: shift, undatedThrough: from.short())
+            expiries.skippedAt = try from.short()
+            expiries.fingerprintedThrough = try from.short()
+        case 17: steppedShards.append(try from.shard())
+        case 18:
+            let shard = try from.shard()
+            add(fingerprint: try from.number(), to: shard)
+        default: try jobs.readRecord(code, &from)
         }
     }
 
@@ -143,15 +175,13 @@ extension DurableTable {
                 $0.waitsFor = waitsFor
             }
         case 8 where map.isUpgraded:
-            let shard = try ShardID(kind: from.name(), index: from.count(atMost: ShardID.count - 1))
+            let shard = try from.shard()
             noteForgotten(through: try from.short(), in: shard)
         case 9 where map.isUpgraded:
             let name = try from.name()
             let fields = try from.fields()
             map.kinds[name]?.record(fields)
-        case 14 where map.hasJobRecords:
-            oldJobShards.append(try ShardID(kind: from.jobKind(), index: from.count(atMost: ShardID.count - 1)))
-        case let code where map.hasJobRecords: try jobs.readRecord(code, &from)
+        case let code where map.hasJobRecords: try readRecord(code, &from)
         default: throw UnreadableClusterData()
         }
     }
@@ -209,7 +239,10 @@ extension FieldWriter {
         guard version >= 1 else { return }
         put(short: item.time)
         put(item.failedOwners)
-        if version >= 2 { put(optional: item.job) }
+        guard version >= 2 else { return }
+        put(optional: item.job)
+        put(short: item.date)
+        put(blob: item.trace)
     }
 
     fileprivate mutating func put(_ processes: [ServerProcess]) {
@@ -231,8 +264,15 @@ extension FieldReader {
         guard version >= 1 else { return item }
         item.time = try short()
         item.failedOwners = try processes(atMost: InboxItem.failedOwnerLimit)
-        if version >= 2 { item.job = try optionalName() }
+        guard version >= 2 else { return item }
+        item.job = try optionalName()
+        item.date = try short()
+        item.trace = try blob(atMost: DurableWork.traceLimitBytes)
         return item
+    }
+
+    fileprivate mutating func shard() throws(UnreadableClusterData) -> ShardID {
+        try ShardID(kind: name(), index: count(atMost: ShardID.count - 1))
     }
 
     fileprivate mutating func processes(atMost limit: Int) throws(UnreadableClusterData) -> [ServerProcess] {

@@ -85,28 +85,32 @@ extension DurableTable {
 
     /// An estimate. A commit that ends with a deletion counts as freeing space.
     ///
-    /// A job of release 0.3.0 may add a little, for its status or its value.
+    /// It decides what a command does, so its sizes are part of the format, and are no `MemoryCost`. A job of release
+    /// 0.3.0 may add a little, for its status or its value.
     func grows(_ commit: Commit) -> Bool {
-        let isJob = map.isUpgraded && commit.actor.kind.isKindOfJob
+        let overhead = 160
         let actor = commit.actor
-        let inbox = inbox(of: commit.actor)
-        let before = state(of: actor).map { Self.sizeBytes($0, actor) } ?? 0
+        func size(_ state: StoredState) -> Int { overhead + actor.key.count + state.bytes.count }
+        func size(_ item: InboxItem) -> Int { overhead + item.message.count + (item.timer?.count ?? 0) }
+        let isJob = map.isUpgraded && actor.kind.isKindOfJob
+        let inbox = inbox(of: actor)
+        let before = state(of: actor).map { size($0) } ?? 0
         let deletes = before > 0 && commit.steps.last(where: \.changesState) == .delete
         if deletes, !isJob { return false }
         var bytes = deletes ? -before : 0
         for step in commit.steps {
             switch step {
             case .save where deletes: break
-            case .save(let state): bytes += Self.sizeBytes(state, actor) - before
-            case .consume(let id): bytes -= inbox?.item(id).map { $0.interval > 0 ? 0 : $0.sizeBytes } ?? 0
-            case .send(_, let message): bytes += InboxItem.overheadBytes + message.count
+            case .save(let state): bytes += size(state) - before
+            case .consume(let id): bytes -= inbox?.item(id).map { $0.interval > 0 ? 0 : size($0) } ?? 0
+            case .send(_, let message): bytes += overhead + message.count
             case .startTimer(let name, _, _, let message):
-                bytes += InboxItem.overheadBytes + name.count + message.count
-                bytes -= inbox?.timer(named: name)?.sizeBytes ?? 0
-            case .remember(_, let answer, _, _): bytes += RequestLog.overheadBytes + answer.count
+                bytes += overhead + name.count + message.count
+                bytes -= inbox?.timer(named: name).map { size($0) } ?? 0
+            case .remember(_, let answer, _, _): bytes += overhead + answer.count
             case .startJob(let job): bytes += job.sizeBytes
             case .delete, .cancelTimer, .moveTimer, .postpone, .setAside, .attempt, .mayWait: break
-            case .cancelJob, .cancelOwnJobs: break
+            case .cancelJob, .cancelOwnJobs, .trace: break
             }
         }
         return bytes > (isJob ? JobLimit.smallReportBytes : 0)

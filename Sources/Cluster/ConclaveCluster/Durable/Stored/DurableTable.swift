@@ -12,9 +12,13 @@ struct DurableTable: Sendable {
         var states: [ClusterName: StoredState] = [:]
         /// Invariant: none is empty.
         var inboxes: [ClusterName: Inbox] = [:]
+        /// The sends in `inboxes`.
+        var mailCount = 0
         var requests: [ClusterName: RequestLog] = [:]
-        /// The time of the latest request id that has expired since the upgrade, or 0.
+        /// The time of the latest request id that has expired since the upgrade. 0 once no call can depend on it.
         var forgottenThrough: Microseconds = 0
+        /// The fingerprints of request ids that were removed within their retention. See `RequestExpiries.skippedAt`.
+        var fingerprints: Set<UInt64> = []
     }
 
     /// The last batch of a lane.
@@ -33,26 +37,26 @@ struct DurableTable: Sendable {
     /// An actor's inbox has changed, and its next item is due at this time; `.max` if it has none.
     typealias Wake = (actor: ActorKey, due: Microseconds)
 
-    private static let stateOverheadBytes = 160
-
     /// The last shard epoch or item id.
     var counter: UInt64 = 0
     var map = ShardMap()
     /// By the epoch of each membership that hosts a kind.
     var lanes: [UInt64: [Lane]] = [:]
-    private(set) var shards: [ShardID: Content] = [:]
+    var time = LogTime()
+    var shards: [ShardID: Content] = [:]
     var jobs = JobTable()
     /// The shards whose jobs are still to be converted, the next one last.
     var oldJobShards: [ShardID] = []
-    /// An estimate of the memory that `shards` takes.
-    private(set) var sizeBytes = 0
+    /// The shards whose timers have not followed the last step of the time of day yet, the next one last.
+    var steppedShards: [ShardID] = []
+    /// The `MemoryCost` of `shards`, and of their entries in the queues.
+    var sizeBytes = 0
     /// Not replicated: the machine takes them after each batch.
     var wakes: [Wake] = []
     /// The actors whose state was saved or deleted, perhaps repeatedly. Not replicated, like `wakes`.
     var changed: [ActorKey] = []
     var settings = Settings()
-    /// Has each actor no later than the next expiry of its request ids.
-    private var expiries = DueQueue()
+    var expiries = RequestExpiries()
 
     func state(of actor: ActorKey) -> StoredState? { shards[actor.shard]?.states[actor.key] }
 
@@ -67,9 +71,15 @@ struct DurableTable: Sendable {
         jobs.follow(ownership)
     }
 
-    mutating func apply(_ command: DurableCommand, at now: Microseconds, _ ownership: Ownership)
+    mutating func apply(_ command: DurableCommand, at stamp: UInt64, _ ownership: Ownership)
         throws(UnreadableClusterData) -> ClusterAnswer
     {
+        if !map.hasJobRecords, command.upgradesTable {
+            time.undatedThrough = counter
+            upgradeJobs()
+            beginRequestLifetime()
+        }
+        let now = map.hasJobRecords ? time.advance(to: stamp) : stamp & ~LogTime.steadyFlag
         removeExpiredRequests(at: now)
         defer { if !jobs.startersWithOutcomes.isEmpty { deliverOutcomes(at: now) } }
         switch command {
@@ -102,6 +112,7 @@ struct DurableTable: Sendable {
             guard let old = changeInbox(of: actor, { $0.removeSetAside(id) }) else { return .absent }
             var item = makeSend(old.message, at: now)
             item.job = old.job
+            item.trace = old.trace
             if let name = old.timer, inbox(of: actor)?.timer(named: name) == nil {
                 item.timer = name
                 item.interval = old.interval
@@ -114,7 +125,9 @@ struct DurableTable: Sendable {
         case .discard(let actor, let id):
             if jobs.hasOutcomes { jobs.startersWithOutcomes.append(actor) }
             return changeInbox(of: actor) { $0.removeSetAside(id) } == nil ? .absent : .done
-        case .reviewJobs:
+        case .upkeep(let freesBytes, let timeOfDay):
+            follow(timeOfDay: timeOfDay)
+            removeOldestRequests(bytes: freesBytes)
             reviewJobs(at: now, ownership)
             return .done
         case .jobs(let batch):
@@ -122,7 +135,6 @@ struct DurableTable: Sendable {
             jobs.apply(batch, at: now, ownership)
             return .done
         case .intervene(let intervention, let id):
-            if !map.hasJobRecords { reviewJobs(at: now, ownership) }
             return intervene(intervention, inJob: id, at: now) ? .done : .absent
         }
     }
@@ -158,7 +170,12 @@ struct DurableTable: Sendable {
             }
         }
         guard mayGrow || !grows(commit) else { return .noSpace }
-        for step in commit.steps { apply(step, to: actor, at: now, ownership) }
+        var trace: [UInt8] = []
+        for step in commit.steps {
+            // A trace must not keep a turn from running in a full cluster.
+            if case .trace(let next) = step, mayGrow, map.hasJobRecords { trace = next }
+            apply(step, to: actor, trace: trace, at: now, ownership)
+        }
         if changesAnInbox, commit.steps.contains(where: \.changesOwnInbox) {
             wake(actor)
             if jobs.hasOutcomes { jobs.startersWithOutcomes.append(actor) }
@@ -176,7 +193,13 @@ struct DurableTable: Sendable {
         return inbox.isInOrder(commit.steps, at: PlantedBug.ownClock.fires ? .max : now)
     }
 
-    private mutating func apply(_ step: CommitStep, to actor: ActorKey, at now: Microseconds, _ ownership: Ownership) {
+    private mutating func apply(
+        _ step: CommitStep,
+        to actor: ActorKey,
+        trace: [UInt8],
+        at now: Microseconds,
+        _ ownership: Ownership
+    ) {
         let isUpgraded = map.isUpgraded
         switch step {
         case .save(let state):
@@ -199,20 +222,16 @@ struct DurableTable: Sendable {
             addTimer(old.timer, to: actor, due: due, interval: old.interval, old.message)
         case .send(let receiver, let message) where map.hasJobRecords && receiver.kind.isKindOfJob:
             sendToOldJob(receiver, message, at: now)
-        case .send(let receiver, let message): send(message, to: receiver, at: now)
+        case .send(let receiver, let message): send(message, to: receiver, trace: trace, at: now)
         case .startTimer(let name, let delay, let interval, let message):
-            apply(.cancelTimer(name), to: actor, at: now, ownership)
-            addTimer(name, to: actor, due: now + delay, interval: interval, message)
+            apply(.cancelTimer(name), to: actor, trace: [], at: now, ownership)
+            addTimer(name, to: actor, due: now + delay, interval: interval, message, trace: trace)
         case .cancelTimer(let name):
             changeInbox(of: actor) {
                 if let id = $0.timer(named: name)?.id { $0.remove(id) }
                 if isUpgraded { $0.removeSetAsideTimers(named: name) }
             }
-        case .moveTimer(let name, let due):
-            changeInbox(of: actor) { inbox in
-                // A timer must not overtake the sends that were committed before it.
-                if let id = inbox.timer(named: name)?.id { inbox.change(id) { $0.due = max(due, now) } }
-            }
+        case .moveTimer(let name, let date): moveTimer(name, of: actor, to: date, at: now)
         case .remember(let id, let answer, let digest, _):
             remember(RequestLog.Entry(id: id, time: now, digest: digest), answer: answer, of: actor)
         case .postpone(let id, let failures, let pause): postpone(id, of: actor, failures, pause: pause, at: now)
@@ -224,10 +243,28 @@ struct DurableTable: Sendable {
                 inbox.change(id) { $0.reason = reason }
             }
         case .attempt(let id): noteAttempt(id, of: actor, ownership)
-        case .mayWait: break
+        case .mayWait, .trace: break
         case .startJob(let job): jobs.start(job, by: actor, at: now)
         case .cancelJob(let id): intervene(.cancel, inJob: id, at: now)
         case .cancelOwnJobs: jobs.detachJobs(of: actor, cancels: true)
+        }
+    }
+
+    private mutating func moveTimer(
+        _ name: ClusterName,
+        of actor: ActorKey,
+        to date: Microseconds,
+        at now: Microseconds
+    ) {
+        guard let id = inbox(of: actor)?.timer(named: name)?.id else { return }
+        // A timer must not overtake the sends that were committed before it.
+        let due = max(time.time(of: date), now)
+        let storedDate = map.hasJobRecords ? date : 0
+        changeInbox(of: actor) { inbox in
+            inbox.change(id) { timer in
+                timer.due = due
+                timer.date = storedDate
+            }
         }
     }
 
@@ -276,7 +313,7 @@ struct DurableTable: Sendable {
         return counter
     }
 
-    private mutating func wake(_ actor: ActorKey) {
+    mutating func wake(_ actor: ActorKey) {
         wakes.append((actor, inbox(of: actor)?.nextDue ?? .max))
     }
 
@@ -284,10 +321,12 @@ struct DurableTable: Sendable {
         _ message: [UInt8],
         to receiver: ActorKey,
         fromJob kind: ClusterName? = nil,
+        trace: [UInt8],
         at now: Microseconds
     ) {
         var item = makeSend(message, at: now)
-        item.job = kind
+        if kind != nil { item.job = kind }
+        if !trace.isEmpty { item.trace = trace }
         changeInbox(of: receiver) { $0.add(item) }
         wake(receiver)
     }
@@ -303,87 +342,48 @@ struct DurableTable: Sendable {
         to actor: ActorKey,
         due: Microseconds,
         interval: Microseconds,
-        _ message: [UInt8]
+        _ message: [UInt8],
+        trace: [UInt8] = []
     ) {
         var item = InboxItem(id: next(), message: message)
+        if !trace.isEmpty { item.trace = trace }
         item.timer = name
         item.due = min(due, DurableLimit.number)
         item.interval = interval
         changeInbox(of: actor) { $0.add(item) }
     }
 
-    static func sizeBytes(_ state: StoredState, _ actor: ActorKey) -> Int {
-        stateOverheadBytes + actor.key.count + state.bytes.count
-    }
-
     mutating func setState(_ state: StoredState?, of actor: ActorKey) {
+        func memoryBytes(_ state: StoredState?) -> Int {
+            state.map { MemoryCost.slot(StoredState.self, for: actor.key) + MemoryCost.array($0.bytes.count) } ?? 0
+        }
         let old = exchange(&shards[actor.shard, default: Content()].states[actor.key], with: state)
-        sizeBytes += (state.map { Self.sizeBytes($0, actor) } ?? 0) - (old.map { Self.sizeBytes($0, actor) } ?? 0)
+        sizeBytes += memoryBytes(state) - memoryBytes(old)
+        if state == nil { shards[actor.shard]?.states.shrinkIfSparse() }
     }
 
     /// Takes the inbox out of its dictionary, so that the change does not copy it.
     @discardableResult
     mutating func changeInbox<Result>(of actor: ActorKey, _ change: (inout Inbox) -> Result) -> Result {
         var inbox = shards[actor.shard]?.inboxes.removeValue(forKey: actor.key) ?? Inbox()
-        sizeBytes -= inbox.sizeBytes
+        sizeBytes -= inbox.memoryBytes(of: actor.key)
+        let mailCount = inbox.mail.count
         let result = change(&inbox)
-        sizeBytes += inbox.sizeBytes
-        if inbox.count > 0 { shards[actor.shard, default: Content()].inboxes[actor.key] = inbox }
+        if inbox.mail.count != mailCount {
+            shards[actor.shard, default: Content()].mailCount += inbox.mail.count - mailCount
+        }
+        sizeBytes += inbox.memoryBytes(of: actor.key)
+        if inbox.count > 0 {
+            shards[actor.shard, default: Content()].inboxes[actor.key] = inbox
+        } else {
+            shards[actor.shard]?.inboxes.shrinkIfSparse()
+        }
         return result
     }
 
     mutating func removeIfEmpty(_ shard: ShardID) {
-        guard let content = shards[shard], content.forgottenThrough == 0 else { return }
+        guard let content = shards[shard], content.forgottenThrough == 0, content.fingerprints.isEmpty else { return }
         if content.states.isEmpty, content.inboxes.isEmpty, content.requests.isEmpty { shards[shard] = nil }
-    }
-
-    // MARK: Request ids
-
-    private var requestsKeptFor: Microseconds {
-        map.isUpgraded ? settings.requests.keptFor : settings.requests.retention
-    }
-
-    mutating func remember(_ entry: RequestLog.Entry, answer: [UInt8], of actor: ActorKey) {
-        func add(to log: inout RequestLog) -> (bytes: Int, mayExpireEarlier: Bool) {
-            let before = log.sizeBytes
-            let wentBack = entry.time < log.lastTime
-            log.remember(entry, answer: answer)
-            return (log.sizeBytes - before, wentBack || log.count == 1 || log.count == RequestLog.keptCount + 1)
-        }
-        let (bytes, mayExpireEarlier) = add(
-            to: &shards[actor.shard, default: Content()].requests[actor.key, default: RequestLog()]
-        )
-        sizeBytes += bytes
-        if mayExpireEarlier { noteExpiry(of: actor) }
-    }
-
-    mutating func noteForgotten(through time: Microseconds, in shard: ShardID) {
-        guard map.isUpgraded, time > shards[shard]?.forgottenThrough ?? 0 else { return }
-        shards[shard, default: Content()].forgottenThrough = time
-    }
-
-    /// An actor without state also loses its last ids, all at once.
-    private mutating func noteExpiry(of actor: ActorKey) {
-        guard let log = requests(of: actor) else { return }
-        if let time = log.surplusSince { expiries.add(actor, at: time + requestsKeptFor) }
-        if state(of: actor) == nil { expiries.add(actor, at: log.lastTime + requestsKeptFor) }
-    }
-
-    /// The result depends only on the contents, so it is the same on a server that has restored a snapshot.
-    private mutating func removeExpiredRequests(at now: Microseconds) {
-        while let actor = expiries.takeDue(at: now) {
-            guard var log = shards[actor.shard]?.requests.removeValue(forKey: actor.key) else { continue }
-            let end = now + 1 - min(now + 1, requestsKeptFor)
-            sizeBytes -= log.sizeBytes
-            guard state(of: actor) != nil || log.lastTime >= end else {
-                noteForgotten(through: log.lastTime, in: actor.shard)
-                continue
-            }
-            noteForgotten(through: log.removeSurplus(before: end), in: actor.shard)
-            sizeBytes += log.sizeBytes
-            shards[actor.shard]?.requests[actor.key] = log
-            noteExpiry(of: actor)
-        }
     }
 }
 

@@ -1,84 +1,37 @@
-/// A stored message: a durable send or a timer.
-struct InboxItem: Equatable, Sendable {
-    /// From the table's counter. A repeating timer gets a new one each time.
-    var id: UInt64
-    var message: [UInt8]
-    /// Not delivered before this time. 0 for a send that has not failed.
-    var due: Microseconds = 0
-    /// For a send, the time of its commit; 0 if that came before the upgrade. For a timer, the due time that a failure
-    /// has postponed, or 0.
-    var time: Microseconds = 0
-    /// Nil for a send.
-    var timer: ClusterName?
-    /// 0 unless the timer repeats.
-    var interval: Microseconds = 0
-    var failures: UInt64 = 0
-    /// How often it was delivered again after its owner had failed, before the upgrade.
-    var attempts: UInt64 = 0
-    /// The owners that failed while they held it, since the upgrade. See `TurnPlan`.
-    var failedOwners: [ServerProcess] = []
-    /// The table's counter when it was stored, or at its last attempt.
-    var since: UInt64
-    /// Why it was set aside. Empty for other items.
-    var reason: [UInt8] = []
-    /// The kind of the job whose outcome it is.
-    var job: ClusterName?
-
-    init(id: UInt64, message: [UInt8]) {
-        self.id = id
-        self.message = message
-        since = id
-    }
-
-    static let overheadBytes = 160
-    static let failedOwnerLimit = 16
-
-    var sizeBytes: Int { Self.overheadBytes + message.count + reason.count + (timer?.count ?? 0) }
-
-    /// The failures of owners that it may have caused.
-    var suspectedCrashes: Int { Int(attempts) + failedOwners.count }
-
-    /// Parts of `reason`.
-    static let trapText = "the handler did not return"
-    static let failedServerText = "its server failed three times while it was delivered"
-
-    /// Whether it has trapped, or may have ended a server.
-    var mayTrap: Bool {
-        let text = String(decoding: reason, as: UTF8.self)
-        return suspectedCrashes > 0 || text.contains(Self.trapText) || text.contains(Self.failedServerText)
-    }
-
-    /// `failedOwners` and `latest`, without the processes that have rejoined: those were only cut off or paused.
-    func suspectedOwners(after latest: ServerProcess?, _ ownership: Ownership) -> [ServerProcess] {
-        let all = failedOwners.filter { $0 != latest } + (latest.map { [$0] } ?? [])
-        let absent = all.filter { owner in
-            !ownership.memberships.contains { $0.holder == owner && $0.phase != .suspended }
-        }
-        return absent.suffix(Self.failedOwnerLimit)
-    }
-
-    /// Whether this timer can be delivered, if `send` is the first one that is not handled.
-    func mayFire(before send: InboxItem?, at now: Microseconds) -> Bool {
-        guard let send, send.time > 0 else { return due <= now }
-        // If the timer existed when the send was committed, the send's time proves that the timer is due.
-        return (due, id) < (send.time, send.id) && (due <= now || id < send.id)
-    }
-}
-
 /// The stored messages of one actor. A pure value.
 ///
 /// Sends and timers are delivered in one order: that of the sends' commits and the timers' due times.
 struct Inbox: Sendable {
+    private struct Rare: RareFields {
+        var delayedThrough: UInt64 = 0
+        var waitsFor: ActorKey?
+    }
+
     /// In the order of their commits. Only the first can be delivered.
     private(set) var mail: ArraySlice<InboxItem> = []
     /// Invariant: ascending by time and id, with distinct names.
     private(set) var timers: [InboxItem] = []
     private(set) var setAside: [InboxItem] = []
-    private(set) var sizeBytes = 0
+    private var itemBytes = 0
+    private var rare = Boxed<Rare>()
+
     /// The sends up to this id have waited closely behind one that was set aside.
-    var delayedThrough: UInt64 = 0
+    var delayedThrough: UInt64 {
+        get { rare.fields.delayedThrough }
+        set { rare.fields.delayedThrough = newValue }
+    }
+
     /// The actor whose full inbox has refused the turn of this one's next item.
-    var waitsFor: ActorKey?
+    var waitsFor: ActorKey? {
+        get { rare.fields.waitsFor }
+        set { if newValue != waitsFor { rare.fields.waitsFor = newValue } }
+    }
+
+    /// With its places in the table and in its owner's `DueQueue`.
+    func memoryBytes(of key: ClusterName) -> Int {
+        guard count > 0 else { return 0 }
+        return MemoryCost.slot(Self.self, for: key) + DueQueue.memoryBytes(of: key) + rare.memoryBytes + itemBytes
+    }
 
     var count: Int { mail.count + timers.count + setAside.count }
 
@@ -125,7 +78,7 @@ struct Inbox: Sendable {
     func timer(named name: ClusterName) -> InboxItem? { timers.first { $0.timer == name } }
 
     mutating func add(_ item: InboxItem) {
-        sizeBytes += item.sizeBytes
+        itemBytes += item.memoryBytes
         guard item.reason.isEmpty else { return setAside.append(item) }
         guard item.timer != nil else { return mail.append(item) }
         let earlier = timers.lastIndex { ($0.due, $0.id) < (item.due, item.id) }
@@ -137,18 +90,18 @@ struct Inbox: Sendable {
     mutating func remove(_ id: UInt64) -> InboxItem? {
         waitsFor = nil
         guard let index = mail.firstIndex(where: { $0.id == id }) else {
-            return timers.firstIndex { $0.id == id }.map { removed(timers.remove(at: $0)) }
+            return timers.firstIndex { $0.id == id }.map { removed(timers.removeAndShrink(at: $0)) }
         }
         let item = mail[index]
         // A slice keeps the elements before its start until it grows.
-        mail[index].message = []
+        mail[index] = InboxItem(id: id, message: [])
         if index == mail.startIndex { mail.removeFirst() } else { mail.remove(at: index) }
-        if mail.isEmpty { mail = [] }
+        if mail.isEmpty { mail = [] } else if mail.startIndex > mail.count { mail = mail.map { $0 }[...] }
         return removed(item)
     }
 
     mutating func removeSetAside(_ id: UInt64) -> InboxItem? {
-        setAside.firstIndex { $0.id == id }.map { removed(setAside.remove(at: $0)) }
+        setAside.firstIndex { $0.id == id }.map { removed(setAside.removeAndShrink(at: $0)) }
     }
 
     /// Removes the timers with this name that are set aside, or all of them.
@@ -168,13 +121,35 @@ struct Inbox: Sendable {
         guard var item = item(id) else { return }
         change(&item)
         waitsFor = nil
-        if item.reason.isEmpty, let index = mail.firstIndex(where: { $0.id == id }) { return mail[index] = item }
+        if item.reason.isEmpty, let index = mail.firstIndex(where: { $0.id == id }) {
+            itemBytes += item.memoryBytes - mail[index].memoryBytes
+            return mail[index] = item
+        }
         remove(id)
         add(item)
     }
 
+    /// Moves the timers that wait for a date, after a step of the time of day. None overtakes a committed send.
+    mutating func followDates(_ time: LogTime) {
+        for index in timers.indices {
+            guard let date = time.date(of: timers[index]) else { continue }
+            timers[index].date = date
+            let due = max(time.time(of: date), time.now)
+            if due != max(timers[index].due, time.now) { timers[index].due = due }
+        }
+        timers.sort { ($0.due, $0.id) < ($1.due, $1.id) }
+    }
+
     private mutating func removed(_ item: InboxItem) -> InboxItem {
-        sizeBytes -= item.sizeBytes
+        itemBytes -= item.memoryBytes
+        return item
+    }
+}
+
+extension [InboxItem] {
+    fileprivate mutating func removeAndShrink(at index: Int) -> InboxItem {
+        let item = remove(at: index)
+        if count < capacity / 3 { self = map { $0 } }
         return item
     }
 }

@@ -27,12 +27,11 @@ struct RequestLog: Sendable {
 
     static let keptCount = 64
     static let answerLimitBytes = 4096
-    static let overheadBytes = 160
     /// A longer log has a hash table.
     private static let scannedCount = 256
 
     private(set) var count = 0
-    private(set) var sizeBytes = 0
+    private var entryBytes = 0
     /// When the latest id was added.
     private(set) var lastTime: Microseconds = 0
     /// The `tag` of each id, oldest first. It may begin with those of removed ids.
@@ -45,8 +44,22 @@ struct RequestLog: Sendable {
     /// A hash table of places in `records`, with linear probing and -1 for a free slot. It keeps removed ids.
     private var slots: [Int] = []
 
-    /// The time of the oldest id, if it is not among the last `keptCount`.
-    var surplusSince: Microseconds? { count > Self.keptCount ? entry(at: start).entry.time : nil }
+    /// The time of the oldest id.
+    var firstTime: Microseconds? { count > 0 ? entry(at: start).entry.time : nil }
+
+    /// With the headers of three arrays, and its places in the table and in two queues.
+    func memoryBytes(of key: ClusterName) -> Int {
+        guard count > 0 else { return 0 }
+        let places = MemoryCost.slot(Self.self, for: key) + 2 * DueQueue.memoryBytes(of: key)
+        return places + 3 * MemoryCost.array(1) + entryBytes
+    }
+
+    /// An id has about 20 further bytes in `records` and `tags`, and three of `slots`.
+    private static func memoryBytes(id: ClusterName) -> Int { (id.count + 20) * 3 / 2 + 24 }
+
+    private static func memoryBytes(answer: [UInt8]) -> Int {
+        MemoryCost.element((Int, [UInt8]).self) + MemoryCost.array(answer.count)
+    }
 
     func find(_ id: ClusterName) -> Done? {
         place(of: id).map { place in (entry(at: place).entry.digest, answers.first { $0.place == place }?.answer ?? [])
@@ -66,7 +79,7 @@ struct RequestLog: Sendable {
     /// Does nothing if the id is known.
     mutating func remember(_ entry: Entry, answer: [UInt8]) {
         guard place(of: entry.id) == nil else { return }
-        if answers.count == Self.keptCount { sizeBytes -= answers.removeFirst().answer.count }
+        if answers.count == Self.keptCount { entryBytes -= Self.memoryBytes(answer: answers.removeFirst().answer) }
         let place = records.bytes.count
         answers.append((place, answer))
         tags.append(entry.id.tag)
@@ -75,25 +88,34 @@ struct RequestLog: Sendable {
         records.put(entry.digest)
         count += 1
         lastTime = entry.time
-        sizeBytes += Self.overheadBytes + entry.id.count + answer.count
+        entryBytes += Self.memoryBytes(id: entry.id) + Self.memoryBytes(answer: answer)
         guard count > Self.scannedCount || !slots.isEmpty else { return }
         if 4 * tags.count <= 3 * slots.count { index(entry.id, at: place) } else { compact() }
     }
 
-    /// Removes the oldest ids while they are older than `time` and not among the last `keptCount`.
+    /// Removes the oldest ids while they are older than `time` and not among the last `kept`.
     ///
     /// - Returns: the latest time of a removed id, or 0.
     @discardableResult
-    mutating func removeSurplus(before time: Microseconds) -> Microseconds {
+    mutating func removeSurplus(before time: Microseconds, keeping kept: Int = keptCount) -> Microseconds {
         var latest: Microseconds = 0
-        while count > Self.keptCount, case (let first, let end) = entry(at: start), first.time < time {
-            start = end
-            count -= 1
-            latest = max(latest, first.time)
-            sizeBytes -= Self.overheadBytes + first.id.count
+        while count > kept, let first = firstTime, first < time {
+            latest = max(latest, first)
+            removeFirst()
         }
-        if start > records.bytes.count / 2 { compact() }
         return latest
+    }
+
+    /// - Precondition: the log is not empty.
+    @discardableResult
+    mutating func removeFirst() -> (entry: Entry, answerBytes: Int) {
+        let (first, end) = entry(at: start)
+        let answer = answers.count == count ? answers.removeFirst().answer : nil
+        start = end
+        count -= 1
+        entryBytes -= Self.memoryBytes(id: first.id) + (answer.map { Self.memoryBytes(answer: $0) } ?? 0)
+        if start > records.bytes.count / 2 { compact() }
+        return (first, answer?.count ?? 0)
     }
 
     private func entry(at place: Int) -> (entry: Entry, end: Int) {
@@ -135,7 +157,7 @@ struct RequestLog: Sendable {
             records = FieldWriter()
             records.put(raw: kept)
             tags = Array(tags.suffix(count))
-            for index in answers.indices { answers[index].place -= start }
+            answers = answers.map { [start] in ($0.place - start, $0.answer) }
         }
         start = 0
         slots = []

@@ -45,7 +45,7 @@ struct ShardMap: Equatable, Sendable {
     var kinds: [ClusterName: Kind] = [:]
     /// Whether a `host` command of `machineVersion` 1 was applied, so that no member runs release 0.2.0.
     var isUpgraded = false
-    /// Whether `reviewJobs` was applied, so that no member runs release 0.3.0.
+    /// Whether an `upkeep` was applied, so that no member runs release 0.3.0.
     var hasJobRecords = false
 
     /// The highest `machineVersion` that all members are known to have.

@@ -1,12 +1,12 @@
 // Where jobs meet durable actors: outcomes enter inboxes, and the jobs of release 0.3.0 become records.
 extension DurableTable {
-    /// When a server should propose `reviewJobs`. 0 means at once.
+    /// When a server should propose `upkeep` for the jobs. 0 means at once.
     func reviewsJobsAt(_ ownership: Ownership) -> Microseconds? {
         map.hasJobRecords && oldJobShards.isEmpty && jobs.deletions.isEmpty ? jobs.reviewsAt(ownership) : 0
     }
 
+    /// Converts old jobs, continues deletions, and ends lost claims.
     mutating func reviewJobs(at now: Microseconds, _ ownership: Ownership) {
-        if !map.hasJobRecords { upgradeJobs() }
         var count = 0
         while count < JobLimit.perCommand, let shard = oldJobShards.popLast() {
             let keys = shards[shard].map { Set($0.states.keys).union($0.inboxes.keys) } ?? []
@@ -38,14 +38,14 @@ extension DurableTable {
     /// Moves outcomes into the inboxes of their starters. What finds no room follows when the starter has made some.
     mutating func deliverOutcomes(at now: Microseconds) {
         for starter in exchange(&jobs.startersWithOutcomes, with: []) {
-            while room(of: starter).free > 0, let (kind, message) = jobs.takeOutcome(for: starter) {
-                send(message, to: starter, fromJob: kind, at: now)
+            while room(of: starter).free > 0, let (job, message) = jobs.takeOutcome(for: starter) {
+                send(message, to: starter, fromJob: job.id.kind, trace: job.trace, at: now)
             }
         }
     }
 
     /// From now on no server owns the shards of jobs, so each late commit of an old job is refused.
-    private mutating func upgradeJobs() {
+    mutating func upgradeJobs() {
         map.isUpgraded = true
         map.hasJobRecords = true
         for kind in map.kinds.keys where kind.isKindOfJob {

@@ -43,6 +43,7 @@ struct FairQueue: Sendable {
 
     private mutating func leave(_ job: StartedJob) -> UInt64? {
         guard let rank = ranks.removeValue(forKey: job.number) else { return nil }
+        ranks.shrinkIfSparse()
         rotation.remove(Place(rank: rank, job: job))
         return rank
     }

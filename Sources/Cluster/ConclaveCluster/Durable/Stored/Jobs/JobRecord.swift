@@ -17,7 +17,7 @@ final class StoredJob: Sendable {
         self.cancellation = cancellation
     }
 
-    /// With an estimate for its record and its entries in the indexes.
+    /// For `DurableTable.grows`.
     var sizeBytes: Int { 1024 + id.kind.count + bytes.count + trace.count + cancellation.count }
 }
 
@@ -148,10 +148,20 @@ struct JobRecord: Equatable, Sendable {
 
     var isFinished: Bool { if case .finished = state { true } else { false } }
 
+    /// See `MemoryCost`.
     var sizeBytes: Int {
+        let stored = job.stored
         let outcomeBytes = if case .finished(let message) = state { message.count } else { 0 }
-        return job.stored.sizeBytes + job.starter.key.count + lastError.count + checkpoint.count + outcomeBytes
+        var bytes = MemoryCost.slot(Self.self, for: job.id.key) + Self.fixedBytes
+        bytes += job.id.kind.heapBytes + job.starter.kind.heapBytes + job.starter.key.heapBytes
+        bytes += MemoryCost.array(stored.bytes.count) + MemoryCost.array(stored.trace.count)
+        bytes += MemoryCost.array(stored.cancellation.count) + MemoryCost.array(outcomeBytes)
+        bytes += MemoryCost.array(lastError.count) + MemoryCost.array(checkpoint.count)
+        return bytes + MemoryCost.array(8 * failedOn.count) + MemoryCost.array(24 * losses.count)
     }
+
+    /// The two objects of a job, and its entries in the indexes.
+    private static let fixedBytes = 2 * MemoryCost.object(MemoryLayout<ActorKey>.stride + 24) + 96
 
     /// When the record changes by itself.
     var changesAt: Microseconds? {

@@ -57,7 +57,7 @@ struct JobTable: Sendable {
         add(JobRecord(job: StartedJob(job, starter: starter, number: next(), startedAt: now)))
     }
 
-    /// Ends the bond between a starter that is deleted and its jobs. If they are many, `reviewJobs` continues that.
+    /// Ends the bond between a starter that is deleted and its jobs. If they are many, `upkeep` continues that.
     mutating func detachJobs(of starter: ActorKey, cancels: Bool) {
         guard attached.oldest(of: starter) != nil else { return }
         let deletion = Deletion(starter: starter, through: counter, cancels: cancels)
@@ -85,8 +85,8 @@ struct JobTable: Sendable {
         return true
     }
 
-    /// Removes the starter's oldest job that has finished, and returns its kind and message.
-    mutating func takeOutcome(for starter: ActorKey) -> (kind: ClusterName, message: [UInt8])? {
+    /// Removes the starter's oldest job that has finished, and returns it with its message.
+    mutating func takeOutcome(for starter: ActorKey) -> (job: StoredJob, message: [UInt8])? {
         guard let job = finished.oldest(of: starter), var record = remove(job.id, thenRank: nil),
             case .finished(let message) = record.state
         else { return nil }
@@ -95,7 +95,8 @@ struct JobTable: Sendable {
             add(record)
         }
         removeIfUnused(job.id.kind)
-        return (job.id.kind, message)
+        records[job.id.shard]?.shrinkIfSparse()
+        return (job.stored, message)
     }
 
     mutating func removeIfUnused(_ kind: ClusterName) {

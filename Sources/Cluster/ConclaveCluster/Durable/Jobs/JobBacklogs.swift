@@ -1,0 +1,65 @@
+import Conclave
+import ConclaveRaft
+
+/// Logs the jobs that no server takes.
+struct JobBacklogs {
+    /// The jobs of one kind that no server takes.
+    struct Backlog: Sendable {
+        let kind: ClusterName
+        let count: Int
+        let hasRunner: Bool
+    }
+
+    private let parts: ClusterParts
+    private var countsAt: UInt64 = 0
+    private var upgradeWarnings = WarningLimit()
+    /// Of the kinds that have had a backlog at each count since their first.
+    private var warnings: [ClusterName: WarningLimit] = [:]
+
+    init(_ parts: ClusterParts) { self.parts = parts }
+
+    mutating func follow(_ content: ReplicaView.Content, _ owner: ActorRef<DurableOwner.Message>) {
+        guard content.ownership.membership(of: parts.own)?.phase == .active else { return }
+        let now = parts.now
+        guard now >= countsAt, parts.hasMajority else { return }
+        countsAt = now + 5 * parts.times.lease
+        parts.readReplica(
+            DurableQuery { [parts] table in
+                let hasOldJobs = !table.map.hasJobRecords && table.shards.keys.contains(where: \.kind.isKindOfJob)
+                let backlogs = table.jobs.backlogs(parts.replicaView.content.ownership)
+                owner.send(.countedJobs(backlogs, hasOldJobs: hasOldJobs))
+            }
+        )
+    }
+
+    /// - Parameter gap: why the table is not upgraded.
+    mutating func counted(_ backlogs: [Backlog], hasOldJobs: Bool, gap: VersionGap?) {
+        let now = parts.now
+        let lease = parts.times.lease
+        if let gap, hasOldJobs, upgradeWarnings.allows(at: now, every: 150 * lease) {
+            let text = "this server runs no jobs until all members have its release. Older servers still do: \(gap)"
+            parts.log(.warning, text, printed: true)
+        }
+        warnings = warnings.filter { kind, _ in backlogs.contains { $0.kind == kind } }
+        // A deployment may leave a kind without a server for a moment.
+        for backlog in backlogs
+        where warnings[backlog.kind, default: WarningLimit()].allows(at: now, every: 150 * lease, grace: 10 * lease) {
+            let cause =
+                backlog.hasRunner
+                ? "no server's build can read them. Deploy one that can, or cancel them"
+                : "no server runs this kind. Call ActorCluster.run for it, or cancel them"
+            let text = "jobs of the kind \(backlog.kind) wait, \(backlog.count) in all, because \(cause)"
+            parts.log(.warning, text, ["kind": backlog.kind.text], printed: true)
+        }
+    }
+}
+
+extension JobTable {
+    fileprivate func backlogs(_ ownership: Ownership) -> [JobBacklogs.Backlog] {
+        kinds.sorted { $0.key < $1.key }.compactMap { name, kind in
+            let hasRunner = !kind.activeRunners(ownership).isEmpty
+            let count = hasRunner ? kind.unreadableCount(ownership) : kind.waitingCount + kind.delayedCount
+            return count > 0 ? JobBacklogs.Backlog(kind: name, count: count, hasRunner: hasRunner) : nil
+        }
+    }
+}

@@ -1,0 +1,46 @@
+/// The time by which delays pass. A pure value, as a part of `DurableTable`.
+///
+/// It begins as the time of day, but makes none of its steps, and never goes back. `shift` is the difference. Before
+/// `machineVersion` 2, each command's stamp is its time, and this value does not change.
+struct LogTime: Equatable, Sendable {
+    /// Set in a stamp that is a log time. Any other stamp is a time of day: see `SteadyClock`.
+    static let steadyFlag: UInt64 = 1 << 63
+    /// A larger jump of the time of day is a step. Clocks that agree can cause smaller ones.
+    static let tolerance = 2 * DurableLimit.clockSkew
+
+    /// The time of the latest command.
+    var now: Microseconds = 0
+    /// The log time less the time of day.
+    var shift: Int64 = 0
+    /// The inbox items up to this id were stored without their dates.
+    var undatedThrough: UInt64 = 0
+
+    mutating func advance(to stamp: UInt64) -> Microseconds {
+        now = max(now, stamp & Self.steadyFlag == 0 ? time(of: stamp) : stamp & ~Self.steadyFlag)
+        return now
+    }
+
+    /// Returns by how much the time of day has stepped ahead, or nil if it has made no step.
+    mutating func follow(timeOfDay: Microseconds) -> Int64? {
+        let step = Int64(timeOfDay) + shift - Int64(now)
+        guard step.magnitude > Self.tolerance else { return nil }
+        shift -= step
+        return step
+    }
+
+    func time(of date: Microseconds) -> Microseconds { Microseconds(bounding: Int64(date) + shift) }
+
+    func date(of time: Microseconds) -> Microseconds { Microseconds(bounding: Int64(time) - shift) }
+
+    /// The time of day that a timer waits for. Nil if it waits for a delay, or for the end of a pause.
+    ///
+    /// Releases do not store which single timers have a date. All of theirs count as such, as they did there.
+    func date(of timer: InboxItem) -> Microseconds? {
+        guard timer.interval == 0, timer.time == 0 else { return nil }
+        return timer.date > 0 ? timer.date : timer.id <= undatedThrough ? timer.due : nil
+    }
+}
+
+extension Microseconds {
+    init(bounding time: Int64) { self = Swift.min(Microseconds(clamping: time), DurableLimit.number) }
+}
