@@ -3,6 +3,7 @@
 // Its arguments and its protocol are those of ClusterLoad, which cannot have this code because it must compile with
 // release 0.2.0. This program must compile with release 0.3.0, because `Scripts/job-hosts --upgrade` builds it with
 // that release. The variable LOAD_PAYMENTS has the IPv4 address and the port of the payment service.
+// LOAD_MEMORY_MIB sets the memory limit.
 
 import ConclaveCluster
 import Foundation
@@ -32,6 +33,7 @@ struct Failure: Error, CustomStringConvertible {
         let secret = Secret(try Data(contentsOf: URL(filePath: words[2])))
         var options = ActorClusterOptions(id: NodeID(id), peers: peers, secret: secret, directory: words[1])
         options.isNewCluster = peers.count == 1
+        options.memoryLimitBytes = environment["LOAD_MEMORY_MIB"].flatMap { Int($0) }.map { $0 << 20 }
         let workers = environment["LOAD_WORKERS"].flatMap { Int($0) } ?? ActorSystem.processorCount
         let system = ActorSystem("load", workers: workers, failureOutput: .none)
         system.onLog { FileHandle.standardError.write(Data("\($0.level): \($0.text)\n".utf8)) }
@@ -55,7 +57,11 @@ struct Failure: Error, CustomStringConvertible {
     }
 
     private func run(_ command: String, _ numbers: [Int]) async throws -> Figures {
+        if command.hasPrefix("fill-"), let thing = MemoryLoad.Thing(rawValue: String(command.dropFirst(5))) {
+            return try await MemoryLoad(cluster: cluster).fill(with: thing)
+        }
         switch (command, numbers.count) {
+        case ("host-fillers", 0): return try await MemoryLoad(cluster: cluster).host()
         case ("status", 0):
             let status = cluster.status
             return [
