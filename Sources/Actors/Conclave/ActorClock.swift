@@ -31,6 +31,9 @@ public struct ActorClock: Clock {
     /// The current time.
     public var now: Instant { Instant(nanoseconds: timers.now) }
 
+    /// Like `now`, in nanoseconds, but without the time that a simulation has skipped. For leases and heartbeats.
+    package var steadyNow: UInt64 { timers.now - timers.skipped }
+
     /// One nanosecond.
     public var minimumResolution: Duration { .nanoseconds(1) }
 
@@ -93,7 +96,7 @@ extension ActorSystem {
 extension Context {
     /// The time on the system's clock, which is virtual in a simulation.
     public var now: ActorClock.Instant {
-        ActorClock.Instant(nanoseconds: header.pointee.cellReference._withUnsafeGuaranteedRef { $0.now })
+        ActorClock.Instant(nanoseconds: header.pointee.cellReference._withUnsafeGuaranteedRef { $0.ownTime })
     }
 
     /// Suspends an asynchronous handler without holding a thread, while this actor's messages wait.

@@ -247,14 +247,15 @@ public final class ActorSystem: @unchecked Sendable {
     }
 
     /// What the caller of `shutdown` or `shutdownAfterMail` has asked for. The deadline is in nanoseconds of the
-    /// system's clock, or nil without a time limit.
+    /// steady clock, or nil without a time limit.
     package typealias ShutdownPlan = (deadline: UInt64?, isAfterMail: Bool)
 
     /// Nil until a shutdown begins.
     package var shutdownPlan: ShutdownPlan? {
         let deadline = shutdownDeadline.load(ordering: .relaxed)
         guard deadline > 0 else { return nil }
-        return (deadline: deadline < .max ? deadline : nil, isAfterMail: stopsAfterMail.load(ordering: .relaxed))
+        let steady = deadline - min(deadline, timers.skipped)
+        return (deadline: deadline < .max ? steady : nil, isAfterMail: stopsAfterMail.load(ordering: .relaxed))
     }
 
     /// Waits until the system has ended, by `shutdown` or because actors exceeded its restart intensity.

@@ -42,7 +42,7 @@ public struct Reply<Value>: Sendable {
     }
 
     /// Whether the asker is still waiting: false after a reply, a timeout or a cancellation.
-    public var isAwaited: Bool { token.promise.isPending }
+    public var isAwaited: Bool { token.promise.isWanted }
 
     /// The time until the ask times out, on the asked actor's clock. Zero if the asker is no longer waiting.
     ///

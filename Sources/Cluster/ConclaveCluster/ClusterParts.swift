@@ -76,7 +76,7 @@ final class ClusterParts: Sendable {
         }
     }
 
-    var now: UInt64 { system.clock.now.nanoseconds }
+    var now: UInt64 { system.clock.steadyNow }
 
     /// The epoch of the running lease. The first caller that finds the lease expired ends it for all.
     var epoch: UInt64? { shared.withLock { [now] in $0.lease.epoch(at: now) } }

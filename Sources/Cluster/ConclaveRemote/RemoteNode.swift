@@ -83,6 +83,9 @@ package final class RemoteNode: Sendable {
     /// Ends all associations, and stops the node's actors and the transport. Returns at once.
     package func stop() { supervisor.stop() }
 
+    /// The ancestor of this node's actors.
+    package var topActor: ActorHandle { ActorHandle(supervisor) }
+
     /// Waits until the node's actors have ended.
     package func stopped() async { _ = await supervisor.terminatedRegardless() }
 }

@@ -38,13 +38,16 @@ package struct InjectedFault: Sendable {
     package typealias Repair = (text: String, run: @Sendable () throws -> Void)
 
     let text: String
+    let kind: String
     let repair: Repair?
 
     /// - Parameters:
     ///   - text: what happens, for the story: "server 2 loses power".
+    ///   - kind: for the counts of an exploration: "power-cut".
     ///   - repair: nil if the fault ends by itself within its length, or if its list has the repair.
-    package init(_ text: String, repair: Repair? = nil) {
+    package init(_ text: String, kind: String, repair: Repair? = nil) {
         self.text = text
+        self.kind = kind
         self.repair = repair
     }
 }
@@ -96,7 +99,7 @@ package struct FaultDriver: Sendable {
     package func run(_ faults: some FaultList) async {
         await run(faults) { fault in
             let time = time(of: fault)
-            if time > world.now { await withUnsafeContinuation { world.resume($0, at: time) } }
+            if time > world.now { await world.sleep(SleepingTask(), until: time) }
         }
     }
 
@@ -117,6 +120,9 @@ package struct FaultDriver: Sendable {
         tell {
             injected = try fault.begin()
             return injected?.text
+        }
+        if !fault.isRepair, let kind = injected?.kind {
+            world.locked { $0.explored?.coverage.faults[kind, default: 0] += 1 }
         }
         return injected?.repair
     }

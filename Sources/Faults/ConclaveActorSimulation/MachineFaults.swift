@@ -53,7 +53,7 @@ extension SimulatedMachine {
         guard isUp else { return nil }
         guard random.happens(perMille: 300) else { return disturb(using: &random, for: length) }
         try restart()
-        return InjectedFault("\(name) crashes and restarts")
+        return InjectedFault("\(name) crashes and restarts", kind: "crash")
     }
 
     /// Begins a fault that the machine's process survives.
@@ -63,10 +63,11 @@ extension SimulatedMachine {
             let delay = Duration.milliseconds(Int.random(in: 1...80, using: &random))
             slowDisk(by: delay)
             let repair: InjectedFault.Repair = ("the disk of \(name) is fast again", { self.slowDisk(by: .zero) })
-            return InjectedFault("the disk of \(name) is slower by \(delay.secondsText) s", repair: repair)
+            let text = "the disk of \(name) is slower by \(delay.secondsText) s"
+            return InjectedFault(text, kind: "slow-disk", repair: repair)
         case 1:
             hangDisk(for: length)
-            return InjectedFault("the disk of \(name) hangs for \(length.secondsText) s")
+            return InjectedFault("the disk of \(name) hangs for \(length.secondsText) s", kind: "hang-disk")
         case 2:
             // Leases allow two clocks to differ by less than a tenth.
             let isFast = Bool.random(using: &random)
@@ -74,11 +75,12 @@ extension SimulatedMachine {
             setClockRate(partsPerMillion: isFast ? 45_000 : -45_000)
             return InjectedFault(
                 "the clock of \(name) is 4.5 % too \(isFast ? "fast" : "slow")",
+                kind: "clock-rate",
                 repair: ("the clock of \(name) has its old rate", { self.restoreClockRate(before) })
             )
         default:
             pause(for: length)
-            return InjectedFault("\(name) pauses for \(length.secondsText) s")
+            return InjectedFault("\(name) pauses for \(length.secondsText) s", kind: "pause")
         }
     }
 

@@ -35,6 +35,9 @@ final class MachineTime: TimeSource {
     private let machine: Int
     private let world: SimulatedWorld
     private let hasCrashed = Mutex(false)
+    private let view = Mutex<(any ServerView)?>(nil)
+    // Relaxed, because it changes only between two steps.
+    private let skippedTime = Atomic<UInt64>(0)
 
     init(machine: Int, _ world: SimulatedWorld) {
         self.machine = machine
@@ -43,11 +46,27 @@ final class MachineTime: TimeSource {
 
     var now: UInt64 { world.now(on: machine) }
 
+    var skipped: UInt64 { skippedTime.load(ordering: .relaxed) }
+
+    /// Nil if the machine runs no server, and after its crash.
+    var server: (any ServerView)? {
+        get { view.withLock { $0 } }
+        // The old value is released outside of the lock, because a deinitializer may ask for the time.
+        set { withExtendedLifetime(view.withLock { exchange(&$0, with: newValue) }) {} }
+    }
+
+    func isSteady(_ actor: ActorHandle) -> Bool { server?.isOwn(actor) ?? false }
+
+    func noteSkip(of nanoseconds: UInt64) { skippedTime.add(nanoseconds, ordering: .relaxed) }
+
     func setAlarm(at deadline: UInt64?, _ handler: @escaping @Sendable () -> Void) {
         guard hasCrashed.withLock({ $0 }) else { return world.setAlarm(of: machine, at: deadline, handler) }
         // A task can outlive the crash, and then set a timer. The machine's one alarm belongs to its next start.
         if let deadline { world.at(world.now.addingWithoutOverflow(deadline - min(deadline, now)), handler) }
     }
 
-    func noteCrash() { hasCrashed.withLock { $0 = true } }
+    func noteCrash() {
+        hasCrashed.withLock { $0 = true }
+        server = nil
+    }
 }

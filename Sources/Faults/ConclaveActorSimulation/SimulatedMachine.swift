@@ -33,6 +33,19 @@ public final class SimulatedMachine: Sendable {
     /// Whether the machine is running.
     public var isUp: Bool { running.withLock { $0 != nil } }
 
+    /// The server that runs on the machine. A crash resets it.
+    package var server: (any ServerView)? {
+        get { running.withLock { $0?.time }?.server }
+        set { running.withLock { $0?.time }?.server = newValue }
+    }
+
+    /// Hides a jump of the machine's clock from its server.
+    func noteSkip(of nanoseconds: UInt64) {
+        guard let (system, time) = running.withLock({ $0 }), time.server != nil else { return }
+        time.noteSkip(of: nanoseconds)
+        system.postponeSteadyTimers(by: nanoseconds)
+    }
+
     func start() throws {
         let time = MachineTime(machine: number, world)
         let system = ActorSystem(name, scheduler: MachineScheduler(machine: number, world), time: time)
@@ -50,6 +63,7 @@ public final class SimulatedMachine: Sendable {
         world.finishInterruptedSteps()
         guard let (system, time) = running.withLock({ $0.take() }) else { return }
         world.note(.crash, machine: number, "")
+        if world.isExplored, let work = time.server?.work { world.locked { $0.explored?.coverage.add(work) } }
         world.onHomeThread {
             system.kill()
             world.drain(number)

@@ -83,8 +83,15 @@ package final class SimulatedWorld: @unchecked Sendable {
         lockedBySeam { $0.at(moment, handler) }
     }
 
-    /// Resumes `sleeper` at `moment`. In an explored run, an actor or its task is also resumed when the run ends.
-    func resume(_ sleeper: UnsafeContinuation<Void, Never>, at moment: UInt64) {
+    /// Suspends the calling task. In an explored run, an actor or its task is also resumed when the run ends.
+    func sleep(_ sleeper: SleepingTask, until moment: UInt64) async {
+        await withUnsafeContinuation { continuation in
+            wake(sleeper, at: moment)
+            sleeper.begin(continuation)
+        }
+    }
+
+    private func wake(_ sleeper: SleepingTask, at moment: UInt64) {
         let number: Int? = locked { state in
             guard let run = state.explored else { return nil }
             if let running = run.running, run.schedule.participants.all[running].machine.isEmpty { return nil }
@@ -92,8 +99,8 @@ package final class SimulatedWorld: @unchecked Sendable {
             run.sleepers[run.sleepCount] = sleeper
             return run.sleepCount
         }
-        guard let number else { return at(moment) { sleeper.resume() } }
-        at(moment) { [self] in locked { $0.explored?.sleepers.removeValue(forKey: number) }?.resume() }
+        guard let number else { return at(moment) { sleeper.wake() } }
+        at(moment) { [self] in locked { $0.explored?.sleepers.removeValue(forKey: number) }?.wake() }
     }
 
     // MARK: Called by the simulation
@@ -218,7 +225,7 @@ package final class SimulatedWorld: @unchecked Sendable {
         onHomeThread {
             for _ in 0..<limit where !step(until: now) { break }
             // A condition may have been added after the last step.
-            if let complaint = properties.violation { noteViolation(complaint, after: nil) }
+            if let complaint = properties.check() { noteViolation(complaint, after: nil) }
         }
     }
 
@@ -235,7 +242,7 @@ package final class SimulatedWorld: @unchecked Sendable {
         case .nothing: return false
         }
         let participant = isExplored ? endExploredStep() : nil
-        if let complaint = properties.violation { noteViolation(complaint, after: participant) }
+        if let complaint = properties.check() { noteViolation(complaint, after: participant) }
         return true
     }
 
@@ -277,7 +284,7 @@ package final class SimulatedWorld: @unchecked Sendable {
         let sleepers = locked { $0.explored.map { exchange(&$0.sleepers, with: [:]) } ?? [:] }
         if sleepers.isEmpty { return }
         onHomeThread {
-            for (_, sleeper) in sleepers.sorted(by: { $0.key < $1.key }) { sleeper.resume() }
+            for (_, sleeper) in sleepers.sorted(by: { $0.key < $1.key }) { sleeper.wake() }
             for machine in machines { drain(machine) }
         }
     }

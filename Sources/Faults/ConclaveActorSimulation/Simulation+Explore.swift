@@ -9,9 +9,11 @@ extension Simulation {
     ///
     /// The runs vary the order of actors and tasks, the size of batches, and how late actors are for their timers. They
     /// also let other steps run between the sends of one handler or task. A run fails if `body` throws, if a property
-    /// does not hold, or if an actor fails. <doc:SimulatingYourActors> has an example and the limits.
+    /// does not hold, if an actor fails, or if a durable message is set aside. <doc:SimulatingYourActors> has an
+    /// example and the limits.
     ///
-    /// Without a limit, the search ends after 10,000 seeds or 10 s. Progress goes to standard error every 15 s.
+    /// Without a limit, the search ends after 10,000 seeds or 10 s. Progress goes to standard error every 15 s, and
+    /// so does a line with what was tested.
     ///
     /// - Parameters:
     ///   - seeds: the maximum number of runs, at least 1. With only this limit, the result is the same on any machine,
@@ -27,24 +29,53 @@ extension Simulation {
         for time: Duration? = nil,
         _ body: (Simulation) throws -> Void
     ) throws(ExplorationFailure) -> Int {
+        try explore(seeds: seeds, for: time, startingAt: 0, body)
+    }
+
+    /// Like ``explore(seeds:for:_:)``, but begins with the seed `first`, so that a nightly job covers new seeds.
+    ///
+    /// It first runs `body` with seed 0, because the length of that run determines the others.
+    @discardableResult
+    public static func explore(
+        seeds: Int? = nil,
+        for time: Duration? = nil,
+        startingAt first: UInt64,
+        _ body: (Simulation) throws -> Void
+    ) throws(ExplorationFailure) -> Int {
+        let coverage = try cover(seeds: seeds, for: time, startingAt: first, body)
+        printNotice("passed; \(coverage)")
+        return coverage.runs
+    }
+
+    /// Like `explore`, but returns what it has tested.
+    package static func cover(
+        seeds: Int?,
+        for time: Duration? = nil,
+        startingAt first: UInt64 = 0,
+        _ body: (Simulation) throws -> Void
+    ) throws(ExplorationFailure) -> Coverage {
         precondition(seeds ?? 1 > 0, "an exploration needs at least 1 seed, not \(seeds ?? 0)")
         let hasNoLimit = seeds == nil && time == nil
         let limit = (seeds: hasNoLimit ? 10_000 : seeds ?? .max, time: hasNoLimit ? .seconds(10) : time)
-        return try explore(body) { (exploration) throws(ExplorationFailure) in
+        var seed = first
+        var coverage = try explore(body) { (exploration) throws(ExplorationFailure) -> Coverage in
+            if first != 0 { exploration.measure() }
             let start = ContinuousClock.now
             var runs = 0
-            var seed = UInt64(0)
             var nextNotice = noticeInterval
             while true {
                 if try exploration.search(seed: seed, earlierRuns: runs) { runs += 1 }
-                seed += 1
                 let elapsed = start.duration(to: .now)
-                if runs >= limit.seeds || limit.time.map({ elapsed >= $0 }) == true { return runs }
+                if runs >= limit.seeds || limit.time.map({ elapsed >= $0 }) == true { return exploration.coverage }
+                seed &+= 1
                 guard elapsed >= nextNotice else { continue }
                 printNotice("\(runs) runs in \(elapsed.components.seconds) s, and no failure")
                 nextNotice = elapsed + noticeInterval
             }
         }
+        coverage.seeds = (first, seed)
+        guard coverage.unreached.isEmpty else { throw ExplorationFailure(missing: coverage) }
+        return coverage
     }
 
     /// Repeats one run of an exploration.
@@ -56,7 +87,7 @@ extension Simulation {
     ///   - body: the same as in the exploration.
     /// - Throws: `ExplorationFailure`, with the same story as before.
     public static func explore(repeating seed: UInt64, _ body: (Simulation) throws -> Void) throws(ExplorationFailure) {
-        _ = try explore(body) { (exploration) throws(ExplorationFailure) in
+        _ = try explore(body) { (exploration) throws(ExplorationFailure) -> Int in
             if seed != 0 { exploration.measure() }
             if try exploration.search(seed: seed, earlierRuns: 0) { return 1 }
             printNotice("seed \(seed) has no result, because a step waited for a lock or took too long")
@@ -66,11 +97,11 @@ extension Simulation {
 
     private static let noticeInterval = Duration.seconds(15)
 
-    private static func explore(
+    private static func explore<Value>(
         _ body: (Simulation) throws -> Void,
-        _ search: (inout Exploration) throws(ExplorationFailure) -> Int
-    ) throws(ExplorationFailure) -> Int {
-        try withoutActuallyEscaping(body) { body -> Result<Int, ExplorationFailure> in
+        _ search: (inout Exploration) throws(ExplorationFailure) -> Value
+    ) throws(ExplorationFailure) -> Value {
+        try withoutActuallyEscaping(body) { body -> Result<Value, ExplorationFailure> in
             var exploration = Exploration(body)
             do throws(ExplorationFailure) { return .success(try search(&exploration)) } catch { return .failure(error) }
         }.get()

@@ -14,6 +14,18 @@ extension Simulation {
         world.properties.add(name, condition)
     }
 
+    /// Fails an exploration if `condition` holds in none of its runs, which shows that they miss a case.
+    ///
+    /// The condition is checked after every further step until it holds, and must only read. It has no effect outside
+    /// of `explore`, or when a run is repeated.
+    ///
+    /// - Parameters:
+    ///   - name: what must happen, for the report: "a refund happens". It identifies the condition across the runs.
+    ///   - condition: returns whether it has happened. An error counts as false.
+    public func sometimes(_ name: String, _ condition: @escaping @Sendable () throws -> Bool) {
+        if world.isExplored { world.properties.add(goal: name, condition) }
+    }
+
     /// Runs until all injected faults have healed, and then until `condition` is true. Call this outside of `run`.
     ///
     /// From the end of the faults on, every ready actor gets its turn, and no actor is late for a timer.
@@ -64,6 +76,9 @@ extension Simulation {
 
     /// Lets actors fail without failing a run of `explore`, for a test of supervision.
     ///
+    /// This also covers a durable actor's message that is set aside. Its path is the kind and the key, as in
+    /// `order/17`, and the error's description is the reason.
+    ///
     /// - Parameter isExpected: gets the actor's path and its error. By default, all failures are expected.
     public func allowFailures(
         where isExpected: @escaping @Sendable (_ path: String, _ error: any Error) -> Bool = { _, _ in true }
@@ -76,17 +91,31 @@ extension Simulation {
 final class Properties: Sendable {
     private struct State {
         var invariants: [(name: String, condition: @Sendable () throws -> Bool)] = []
+        /// The conditions of `sometimes` that have not held yet.
+        var goals: [(name: String, condition: @Sendable () throws -> Bool)] = []
+        var reached: [String: Bool] = [:]
         var allowances: [@Sendable (String, any Error) -> Bool] = []
     }
 
     private let state = Mutex(State())
-    // Relaxed, because it only saves the lock. The thread that adds an invariant also runs the next step.
-    private let hasInvariants = Atomic(false)
+    // Relaxed, because it only saves the lock. The thread that adds a condition also runs the next step.
+    private let hasConditions = Atomic(false)
 
     func add(_ name: String, _ condition: @escaping @Sendable () throws -> Bool) {
         state.withLock { $0.invariants.append((name, condition)) }
-        hasInvariants.store(true, ordering: .relaxed)
+        hasConditions.store(true, ordering: .relaxed)
     }
+
+    func add(goal name: String, _ condition: @escaping @Sendable () throws -> Bool) {
+        state.withLock { state in
+            state.goals.append((name, condition))
+            if state.reached[name] == nil { state.reached[name] = false }
+        }
+        hasConditions.store(true, ordering: .relaxed)
+    }
+
+    /// Whether each condition of `sometimes` has held.
+    var reached: [String: Bool] { state.withLock { $0.reached } }
 
     func allow(_ rule: @escaping @Sendable (String, any Error) -> Bool) {
         state.withLock { $0.allowances.append(rule) }
@@ -96,9 +125,15 @@ final class Properties: Sendable {
         state.withLock { $0.allowances }.contains { $0(path, error) }
     }
 
-    /// The complaint about the first invariant that does not hold.
-    var violation: String? {
-        guard hasInvariants.load(ordering: .relaxed) else { return nil }
+    /// Checks all conditions. Returns the complaint about the first invariant that does not hold.
+    func check() -> String? {
+        guard hasConditions.load(ordering: .relaxed) else { return nil }
+        for (name, condition) in state.withLock({ $0.goals }) where (try? condition()) == true {
+            state.withLock { state in
+                state.reached[name] = true
+                state.goals.removeAll { $0.name == name }
+            }
+        }
         for (name, condition) in state.withLock({ $0.invariants }) {
             do { if try !condition() { return "\"\(name)\" does not hold" } } catch {
                 return "\"\(name)\" does not hold: \(error)"

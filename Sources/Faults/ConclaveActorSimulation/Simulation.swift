@@ -59,6 +59,8 @@ public final class Simulation: Sendable {
 
     deinit { dismantle() }
 
+    var allMachines: [SimulatedMachine] { machines.withLock { $0 } }
+
     /// Crashes all machines, and releases everything that may hold the simulation.
     func dismantle() {
         let machines = machines.withLock { exchange(&$0, with: []) }
@@ -152,10 +154,22 @@ public final class Simulation: Sendable {
     /// - Throws: `SimulationError`.
     public func settle() throws { try advance(by: .zero) }
 
-    /// Waits for this much virtual time. For the body of `run` and its child tasks; `Task.sleep` waits for real time.
+    /// Waits for this much virtual time. Use it in place of `Task.sleep`, which waits for real time.
+    ///
+    /// It returns as soon as the task is cancelled, and throws nothing, so follow it with `Task.checkCancellation()`.
+    /// In a task that is already cancelled, it waits for at most 1 ms, so that a loop around it still lets time pass.
     public func sleep(for duration: Duration) async {
-        // The task never resumes if the simulation ends first. A checked continuation would report that as a leak.
-        await withUnsafeContinuation { world.resume($0, at: world.now + duration.nanoseconds) }
+        if Task.isCancelled { return await sleepIgnoringCancellation(for: min(duration, .milliseconds(1))) }
+        let sleeper = SleepingTask()
+        await withTaskCancellationHandler {
+            await world.sleep(sleeper, until: world.now + duration.nanoseconds)
+        } onCancel: {
+            sleeper.wake()
+        }
+    }
+
+    package func sleepIgnoringCancellation(for duration: Duration) async {
+        await world.sleep(SleepingTask(), until: world.now + duration.nanoseconds)
     }
 
     // MARK: Observing

@@ -114,6 +114,8 @@ struct WorldState {
     /// When the last injected fault is repaired.
     var faultsEnd: UInt64 = 0
     var faultLanes = 0
+    /// When a machine last started, or when the last fault or repair happened.
+    private var disturbedAt: UInt64 = 0
     /// Set while a `FaultDriver` begins or repairs a fault. The driver then adds its own line to the story.
     var isInjecting = false
 
@@ -204,7 +206,7 @@ extension WorldState {
         nextOrder += 1
         if due?.machine == machine { due = nil }
         guard let deadline else { return machines[machine].forgetAlarm() }
-        machines[machine].alarm = machines[machine].clock?.world(at: deadline) ?? deadline
+        machines[machine].alarm = moment(of: deadline, on: machine)
         machines[machine].ownAlarm = deadline
         machines[machine].alarmOrder = nextOrder
         machines[machine].handler = handler
@@ -353,6 +355,15 @@ extension WorldState {
 
     func now(on machine: Int) -> UInt64 { machines[machine].clock?.own(at: clock) ?? clock }
 
+    /// When the machine's clock shows `time`.
+    func moment(of time: UInt64, on machine: Int) -> UInt64 { machines[machine].clock?.world(at: time) ?? time }
+
+    /// Whether no machine waits for the end of a fault, and no fault has happened for this many nanoseconds.
+    func isUndisturbed(for time: UInt64) -> Bool {
+        clock >= max(faultsEnd, disturbedAt).addingWithoutOverflow(time) && waitingForDisk.isEmpty
+            && machines.allSatisfy { $0.pausedUntil == nil }
+    }
+
     /// Prepares a machine for a crash. Work that waits for the disk or for the end of a pause becomes ready.
     mutating func beginEnd(of machine: Int) {
         forgetAlarm(of: machine)
@@ -385,6 +396,7 @@ extension WorldState {
     private mutating func resume(_ machine: Int) {
         guard machines[machine].pausedUntil.take() != nil else { return }
         due = nil
+        disturbedAt = clock
         ready += held.filter { $0.machine == machine }
         held.removeAll { $0.machine == machine }
     }
@@ -416,6 +428,7 @@ extension WorldState {
     /// Also adds a line to the story of an explored run.
     mutating func note(_ kind: SimulationTrace.Kind, machine: Int, _ detail: String) {
         signAndRecord(kind, machine: machine, detail)
+        if kind != .note { disturbedAt = clock }
         guard explored?.story != nil, !isInjecting else { return }
         let name = machines[machine].name
         switch kind {
@@ -430,6 +443,7 @@ extension WorldState {
 
     /// Does not change the signature, so that a fault's text may change.
     mutating func noteFault(_ text: String) {
+        disturbedAt = clock
         guard !isInjecting else { return }
         record(.fault, 0, text)
         addToStory(.fault, text)

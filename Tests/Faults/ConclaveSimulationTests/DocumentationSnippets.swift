@@ -1,6 +1,7 @@
 import Conclave
 import ConclaveRaft
 import ConclaveSimulation
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
@@ -132,6 +133,18 @@ import Testing
         var shrinker = StepShrinker<Order>(budget: 200) { orders in fails(orders, seed: 7) }
         let few = shrinker.shrink(orders)
         #expect(few == [3, 8])
+    }
+
+    @Test("a Raft cluster keeps its leader through a skip of a year", .proves("timer-12"))
+    func skip() throws {
+        let simulation = Simulation(seed: 7)
+        let cluster = try SimulatedCluster(simulation, nodes: 3) { _ in Tally() }
+        _ = try simulation.run { try await cluster.submit([5], to: cluster.nodes[0]) }
+        let term = cluster.status(of: cluster.nodes[0])?.term
+        try simulation.skip(by: .seconds(365 * 86_400))
+        try simulation.advance(by: .seconds(1))
+        #expect(try simulation.run { try await cluster.submit([5], to: cluster.nodes[1]) } == 10)
+        #expect(cluster.status(of: cluster.nodes[0])?.term == term)
     }
 
     @Test("the example of SimulatedCluster runs, with every seed and any number of nodes")

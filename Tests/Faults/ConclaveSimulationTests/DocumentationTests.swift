@@ -74,7 +74,7 @@ enum Documentation {
                 }
             }
         }
-        #expect(count == 4)
+        #expect(count == 6)
     }
 
     @Test("each example in the module's comments is compiled")
@@ -92,6 +92,7 @@ enum Documentation {
 
     private func lines(_ text: String) -> [String] {
         text.components(separatedBy: "\n").map { $0.trimmingCharacters(in: .whitespaces) }.filter { !$0.isEmpty }
+            .map { $0.hasPrefix("private ") ? String($0.dropFirst("private ".count)) : $0 }
     }
 
     @Test("names in double backticks belong to the simulation's modules")

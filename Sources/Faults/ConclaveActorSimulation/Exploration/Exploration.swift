@@ -19,6 +19,7 @@ struct Exploration {
         var userMoments: [ExploredRun.Moment]
         var unmetCondition: ExploredRun.UnmetCondition?
         var story: Story?
+        var coverage: Coverage
 
         var faults: [Decision] { decisions.filter(\.isFault) }
     }
@@ -58,6 +59,8 @@ struct Exploration {
     private var length = (steps: 0, sendPoints: 0)
     private var stuckCount = 0
     private var lockHolders: Set<UInt64> = []
+    /// Of the runs that have passed.
+    private(set) var coverage = Coverage()
 
     init(_ body: @escaping (Simulation) throws -> Void) { self.body = body }
 
@@ -79,7 +82,10 @@ struct Exploration {
         if seed == 0 { length = (outcome.steps, outcome.sendPoints) }
         if outcome.stuckStep != nil { noteStuckRun(outcome.lockHolder) }
         if outcome.stuckStep != nil || outcome.hasSkippedInterruption { return false }
-        guard let failure = outcome.failure else { return true }
+        guard let failure = outcome.failure else {
+            coverage.add(run: outcome.coverage)
+            return true
+        }
 
         func replay(_ outcome: Outcome, _ story: Story) -> Outcome {
             run(seed: seed, batch: outcome.batch, ExploredSchedule(replaying: outcome.decisions), story)
@@ -275,9 +281,18 @@ struct Exploration {
         }
         // After a stuck step, helper threads may still run the user's code.
         simulation.world.helpers.wait()
+        if thrown == nil, run.stuckStep == nil { simulation.checkSetAsideMessages() }
         let recorded = simulation.world.currentFailure
+        var isFromLateness = recorded == nil && run.hasTimeoutFromLateness && thrown?.isAskTimeout == true
+        if isFromLateness {
+            var complaint: String?
+            simulation.world.observing { complaint = simulation.complaintAboutKeptReply() }
+            if let complaint { thrown = SimulationError.violation(complaint) }
+            isFromLateness = complaint == nil
+        }
+        for server in simulation.allMachines.compactMap(\.server) { run.coverage.add(server.work) }
+        run.coverage.reached = simulation.world.properties.reached.mapValues { $0 ? 1 : 0 }
         return simulation.world.locked { state in
-            let isFromLateness = recorded == nil && run.hasTimeoutFromLateness && thrown?.isAskTimeout == true
             run.story?.participants = run.schedule.participants.all
             return Outcome(
                 failure: run.isFailureIgnored || isFromLateness || run.stuckStep != nil ? nil : recorded ?? thrown,
@@ -293,7 +308,8 @@ struct Exploration {
                 lastFaultStep: run.lastFaultStep,
                 userMoments: run.userMoments,
                 unmetCondition: run.unmetCondition,
-                story: run.story
+                story: run.story,
+                coverage: run.coverage
             )
         }
     }

@@ -12,6 +12,14 @@ final class ExploredRun {
         var asked: Int?
     }
 
+    /// An ask of the test that has timed out.
+    struct UnansweredAsk {
+        let id: ObjectIdentifier
+        let asked: Int
+        /// Nil once the reply is destroyed.
+        weak var promise: AnyObject?
+    }
+
     struct Moment {
         let time: UInt64
         let step: Int
@@ -54,7 +62,7 @@ final class ExploredRun {
     /// The participant that was interrupted then, if it was the only one.
     var lockHolder: Participant?
     /// The actors and their tasks that wait in `Simulation.sleep`, by the number of the call.
-    var sleepers: [Int: UnsafeContinuation<Void, Never>] = [:]
+    var sleepers: [Int: SleepingTask] = [:]
     var sleepCount = 0
 
     /// The number of steps since no participant was ready. A full batch counts once for each of its messages.
@@ -70,6 +78,9 @@ final class ExploredRun {
     var unsentAsks: [Int: ObjectIdentifier] = [:]
     /// Whether an ask has timed out that might have been answered without the lateness.
     var hasTimeoutFromLateness = false
+    /// The latest one, until an actor uses its reply.
+    var unansweredAsk: UnansweredAsk?
+    var coverage = Coverage()
     /// Whether the run ends without a verdict: an actor has failed with such a timeout, or the step limit is reached.
     var isFailureIgnored = false
     var lastFaultStep: Int?

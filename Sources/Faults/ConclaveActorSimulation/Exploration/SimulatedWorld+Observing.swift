@@ -43,11 +43,20 @@ extension SimulatedWorld {
             let role = locked { state in sender.flatMap { state.explored?.schedule.participants.all[$0].role } }
             let replier = role == .cluster ? ask?.asked ?? sender : sender
             addToStory(from: replier, to: ask?.asker) { "reply " + messageText(value) }
-        case .askFailed(let error, let id, let asked):
-            let asker = endAsk(id, isTimeout: error.isAskTimeout)?.asker
-            let target = locked { $0.explored?.schedule.participants.number(of: asked) }
-            addToStory(from: target, to: asker) { "the ask fails: \(error)" }
+        case .askFailed(let error, let promise, let asked): noteFailure(of: promise, error, asked: asked)
+        case .findsAskOver(let id):
+            locked { if $0.explored?.unansweredAsk?.id == id { $0.explored?.unansweredAsk = nil } }
         }
+    }
+
+    private func noteFailure(of promise: AnyObject, _ error: any Error, asked: ActorInfo) {
+        let id = ObjectIdentifier(promise)
+        let asker = endAsk(id, isTimeout: error.isAskTimeout)?.asker
+        let target = locked { $0.explored?.schedule.participants.number(of: asked) }
+        addToStory(from: target, to: asker) { "the ask fails: \(error)" }
+        guard asker == Participants.test, let target else { return }
+        let isOwnTimeout = if case .timeout? = error as? AskError { true } else { false }
+        locked { $0.explored?.unansweredAsk = isOwnTimeout ? .init(id: id, asked: target, promise: promise) : nil }
     }
 
     /// Fails the run if an actor has failed that should not.

@@ -6,16 +6,33 @@ public struct ExplorationFailure: Error, CustomStringConvertible {
     public let seed: UInt64
     /// What the body threw, or the `SimulationError` that ended the run.
     public let cause: any Error
-    private let runs: Int
+    private let headline: String
     private let story: Story?
-    private let isRepeatable: Bool
+    private let advice: String
 
     init(seed: UInt64, cause: any Error, runs: Int, story: Story?, isRepeatable: Bool) {
         self.seed = seed
         self.cause = cause
-        self.runs = runs
         self.story = story
-        self.isRepeatable = isRepeatable
+        let text = if case .violation(let complaint) = cause as? SimulationError { complaint } else { "\(cause)" }
+        headline = "Run \(runs) failed: " + text.printable(limitBytes: 1_000)
+        advice =
+            isRepeatable
+            ? "To repeat it, call Simulation.explore(repeating: \(seed)) with the same body."
+            : "Seed \(seed) does not repeat this run. Look for real clocks, random numbers, the order of a Set or a "
+                + "Dictionary, and state that outlives a run."
+    }
+
+    /// For conditions of `sometimes` that have held in no run.
+    init(missing coverage: Coverage) {
+        let complaint = "no run has reached " + coverage.unreached.map { "\"\($0)\"" }.joined(separator: ", ")
+        seed = coverage.seeds.first
+        cause = SimulationError.violation(complaint)
+        story = nil
+        headline = "The exploration failed: " + complaint.printable(limitBytes: 1_000)
+        advice =
+            "Run more seeds, or change the test so that it happens. It had "
+            + "\(coverage)".printable(limitBytes: 2_000)
     }
 
     /// The report, in at most 30 lines: the cause, who sent what to whom, the faults, and how to repeat the run.
@@ -51,18 +68,6 @@ public struct ExplorationFailure: Error, CustomStringConvertible {
         </html>
 
         """
-    }
-
-    private var headline: String {
-        let text = if case .violation(let complaint) = cause as? SimulationError { complaint } else { "\(cause)" }
-        return "Run \(runs) failed: " + text.printable(limitBytes: 1_000)
-    }
-
-    private var advice: String {
-        isRepeatable
-            ? "To repeat it, call Simulation.explore(repeating: \(seed)) with the same body."
-            : "Seed \(seed) does not repeat this run. Look for real clocks, random numbers, the order of a Set or a "
-                + "Dictionary, and state that outlives a run."
     }
 }
 

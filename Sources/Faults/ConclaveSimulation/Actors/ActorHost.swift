@@ -131,6 +131,7 @@ final class ActorHost<Program: Sendable>: Sendable {
             process: world.site.draw { $0.next() },
             in: machine.system
         )
+        machine.server = ActorServerView(cluster, raft)
         let task = Task(executorPreference: machine.system.taskExecutor) { [weak self, setUp = world.setUp] in
             guard !Task.isCancelled else { return }
             do {

@@ -20,6 +20,8 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     private let world: ActorWorld<Program>
     private let hosts = Mutex<[ActorHost<Program>]>([])
     private let retired = Mutex<Set<NodeID>>([])
+    /// The latest entry whose effect `state(of:key:)` has shown.
+    private let shownIndex = Mutex(LogIndex.zero)
 
     /// Creates a cluster and starts its servers.
     ///
@@ -54,6 +56,23 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
 
     /// What `setUp` returned at the server's last start; nil while it is down or `setUp` runs.
     public func program(on server: NodeID) -> Program? { actorHost(server).program }
+
+    /// The committed state of a durable actor, for the conditions of `Simulation.always` and `sometimes`.
+    ///
+    /// It reads the replica that is furthest ahead, without a message. So the calls of one condition see the same
+    /// moment, and a later call never sees an earlier one. A key without state gives the value of `init()`.
+    ///
+    /// - Returns: nil if no running server has caught up with an earlier call, as after a power cut of all.
+    /// - Throws: `ClusterError`, with `invalid` for an invalid key, or `incompatible` for an unreadable state.
+    public func state<Actor: DurableBehavior>(of type: Actor.Type, key: String) throws -> Actor? {
+        let replicas = hosts.withLock { $0 }.compactMap { host in
+            host.server?.running?.simulatedReplica.map { (host: host, index: $0.index) }
+        }
+        guard let latest = replicas.max(by: { $0.index < $1.index }), latest.index >= shownIndex.withLock({ $0 })
+        else { return nil }
+        shownIndex.withLock { [index = latest.index] in $0 = index }
+        return try latest.host.cluster?.replicatedState(of: type, key: key)
+    }
 
     /// The machine of a server, to pause it, slow its disk or change its clock. To crash it, use `kill` or `cutPower`.
     public func machine(of server: NodeID) -> SimulatedMachine { actorHost(server).machine }

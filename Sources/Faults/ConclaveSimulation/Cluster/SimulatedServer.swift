@@ -89,8 +89,9 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         state.withLock { $0.startedAt = now }
         let disk = disk
         disk.setFaults(diskFaults.rule)
-        return try RaftServer(
-            configuration(),
+        let configuration = configuration()
+        let server = try RaftServer(
+            configuration,
             machine: replica(),
             disk: site.wrapDisk(disk),
             network: { handshake in
@@ -101,6 +102,9 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
             random: { site.draw { $0.next() } },
             in: machine.system
         )
+        let options = configuration.options
+        machine.server = RaftServerView(server: server, tick: options.tick * options.timing.heartbeatTicks)
+        return server
     }
 
     private func configuration() -> RaftServerConfiguration {

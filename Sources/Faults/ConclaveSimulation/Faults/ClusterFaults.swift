@@ -23,7 +23,7 @@ package struct ClusterFaults: FaultList {
         let step = plan.steps[number]
         let time = start + step.time.nanoseconds
         return PlannedFault(number: number, start: time, isRepair: step.fault == .repair) { [inject] in
-            try inject(step.fault).map { InjectedFault($0) }
+            try inject(step.fault).map { InjectedFault($0, kind: String(step.fault.description.prefix { $0 != " " })) }
         }
     }
 }

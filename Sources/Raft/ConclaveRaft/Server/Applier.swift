@@ -54,7 +54,7 @@ struct Applier<Machine: StateMachine>: Behavior {
     }
 
     private let fresh: Machine
-    private var state: AppliedState<Machine>
+    private(set) var state: AppliedState<Machine>
     private let files: SnapshotFiles
     private let snapshots: ActorRef<SnapshotMessage>
     private let status: StatusBoard

@@ -269,6 +269,11 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
 
     package func read(_ completion: QueryCompletion<Machine>) { consensus.send(.read(completion)) }
 
+    /// The state machine, and the last entry that it has applied. Only for a simulation, between two of its steps.
+    package var simulatedReplica: (machine: Machine, index: LogIndex)? {
+        applier.simulatedState(as: Applier<Machine>.self).map { ($0.state.machine, $0.state.last.index) }
+    }
+
     /// Answers from this server's state as it is, which may be out of date.
     package func readLocally(_ completion: QueryCompletion<Machine>) {
         applier.send(.read([completion], at: .zero, deadline: .max))

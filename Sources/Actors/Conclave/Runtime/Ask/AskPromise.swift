@@ -114,7 +114,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         defer { conclave_leave_section() }
         guard let isAwaited = settle() else { return false }
         if case .failure(let error) = outcome {
-            SimulatedEffect.note(.askFailed(error, ask: ObjectIdentifier(self), ActorInfo(asked)))
+            SimulatedEffect.note(.askFailed(error, ask: self, ActorInfo(asked)))
             fireFailureNotice()
         }
         self.outcome = outcome
@@ -152,7 +152,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
 
     /// The time until the timeout; zero once the ask is settled.
     final var remainingTime: Duration {
-        guard isPending else { return .zero }
+        guard isWanted else { return .zero }
         let timers = asked.system.timers
         guard let deadline = timers.deadline(of: self, in: timerShard) else {
             return (self as? AwaitedAsk)?.timeoutBeforeTimer ?? .zero
@@ -170,7 +170,17 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     final func noteSend() { ThreadState.current.noteSend(in: asked.owningSystem) }
 
     @usableFromInline
-    final func noteLateReply() { asked.owningSystem._withUnsafeGuaranteedRef { $0.noteLateReply() } }
+    final func noteLateReply() {
+        SimulatedEffect.note(.findsAskOver(ObjectIdentifier(self)))
+        asked.owningSystem._withUnsafeGuaranteedRef { $0.noteLateReply() }
+    }
+
+    /// Like `isPending`, for the holder of the reply.
+    final var isWanted: Bool {
+        if isPending { return true }
+        SimulatedEffect.note(.findsAskOver(ObjectIdentifier(self)))
+        return false
+    }
 
     /// Settles the ask and returns whether a task is suspended, or nil if it was already settled.
     final func settle() -> Bool? {

@@ -7,7 +7,9 @@ package enum SimulatedEffect {
     case receivesTimer(Any)
     case asks(ObjectIdentifier)
     case willReply(Any, ask: ObjectIdentifier)
-    case askFailed(any Error, ask: ObjectIdentifier, ActorInfo)
+    case askFailed(any Error, ask: AnyObject, ActorInfo)
+    /// The code has used the reply of an ask that is over.
+    case findsAskOver(ObjectIdentifier)
 
     /// Set only while `Simulation.explore` runs on this thread.
     package static var observer: ((SimulatedEffect) -> Void)? {

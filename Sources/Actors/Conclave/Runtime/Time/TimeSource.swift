@@ -12,6 +12,15 @@ package protocol Alarm: AnyObject, Sendable {
 package protocol TimeSource: Alarm {
     /// Nanoseconds of monotonic time.
     var now: UInt64 { get }
+    /// The part of `now` that a simulation has skipped. The *steady clock* leaves it out.
+    var skipped: UInt64 { get }
+    /// Whether the actor's timers and its `Context.now` follow the steady clock.
+    func isSteady(_ actor: ActorHandle) -> Bool
+}
+
+extension TimeSource {
+    package var skipped: UInt64 { 0 }
+    package func isSteady(_ actor: ActorHandle) -> Bool { false }
 }
 
 /// Uses one Dispatch timer for the earliest deadline, until the system has a poller with a cheaper alarm.

@@ -43,6 +43,9 @@ final class TimerService: Sendable {
 
     var now: UInt64 { isReal ? MonotonicClock.now : source.now }
 
+    /// See `TimeSource.skipped`.
+    var skipped: UInt64 { isReal ? 0 : source.skipped }
+
     /// Timers that have neither fired nor been cancelled, in no order.
     var all: [TimerEntry] {
         emptyShards()

@@ -63,7 +63,7 @@ final class Checkpoints: Sendable {
     var savedAt: UInt64? { state.withLock { $0.savedAt } }
 
     func replace(with bytes: [UInt8]) {
-        let now = clock?.now.nanoseconds
+        let now = clock?.steadyNow
         state.withLock { $0 = State(bytes: bytes, isNew: true, savedAt: now) }
     }
 

@@ -74,7 +74,7 @@ final class Callers: Sendable {
             guard runState.isRunning(program.process) else { return }
             let (isRepeated, pause) = state.withLock { ($0.random.oneIn(4), $0.random.milliseconds(20...3_000)) }
             guard hasFailed || isRepeated else { return close(request) }
-            await runState.simulation.sleep(for: hasFailed ? pause / 20 : pause)
+            await runState.simulation.sleepIgnoringCancellation(for: hasFailed ? pause / 20 : pause)
             if runState.isRunning(program.process) { retry(request, after: program.process) }
         }
     }

@@ -108,8 +108,7 @@ final class JobWork: Sendable {
                 failUncommitted(run.attempt.key)
             }
         }
-        // This sleep ignores a cancellation.
-        if run.luck == 5 { await runState.simulation.sleep(for: run.delay * 2) }
+        if run.luck == 5 { await runState.simulation.sleepIgnoringCancellation(for: run.delay * 2) }
         try await run.sleep(for: run.luck.isMultiple(of: 2) ? run.delay : .zero)
         if run.luck == 13 { throw JobRetry("busy", after: run.delay) }
         if run.luck > 13 { throw Unavailable() }

@@ -1,0 +1,67 @@
+package import Conclave
+import ConclaveRaft
+import ConclaveRemote
+import RaftCore
+
+// What a simulation reads from a server between two of its steps. No other thread may run actors meanwhile.
+extension ActorCluster {
+    /// What the durable actors and jobs wait for, according to this server's replica.
+    package struct Agenda {
+        /// Whether an attempt runs on this server, and its result can be committed.
+        package var runsAttempt = false
+        /// Whether this server and all members are active and connected, and nothing is overdue.
+        package var isSettled = false
+        /// The time until the next thing is due that is not due yet.
+        package var next: Duration?
+    }
+
+    /// The interval at which the server looks for what is due.
+    package var tick: Duration { .nanoseconds(parts.times.tick) }
+
+    /// Whether the actor is a part of the server, and not of the user's program.
+    package func isOwn(_ actor: ActorHandle) -> Bool {
+        if actor.behaviorType == JobRunner.self || actor == ActorHandle(actors.supervisor) { return true }
+        if actor == ActorHandle(parts.server.node) || actor == remote.topActor { return true }
+        guard let parent = actor.parent, parent.behaviorType != SingletonHost.self else { return false }
+        return isOwn(parent)
+    }
+
+    package var agenda: Agenda {
+        guard let machine = parts.server.simulatedReplica?.machine else { return Agenda() }
+        let table = machine.durable
+        let ownership = machine.state.ownership
+        var times = table.shards.values.flatMap { $0.inboxes.values.compactMap(\.nextDue) }
+        times += table.jobs.kinds.keys.compactMap { table.jobs.claimsAt($0, for: parts.own, ownership) }
+        // A cluster without durable actors and jobs proposes no command for them.
+        if table.map.hasJobRecords { times += [table.reviewsJobsAt(ownership)].compactMap { $0 } }
+        let now = parts.replicaView.timeOfDay
+        let areConnected = ownership.memberships.allSatisfy {
+            $0.phase == .active && parts.reaches($0.server, process: $0.process)
+        }
+        let isMember = parts.hasMajority && ownership.membership(of: parts.own) != nil
+        return Agenda(
+            runsAttempt: isMember && table.jobs.kinds.values.contains { $0.claims[parts.own] != nil },
+            isSettled: isMember && areConnected && times.allSatisfy { $0 > now },
+            next: times.filter { $0 > now }.min().map { .microseconds($0 - now) }
+        )
+    }
+
+    /// The messages that are set aside in this server's replica, sorted by their actors.
+    package var setAside: [(kind: String, key: String, reason: String)] {
+        let shards = parts.server.simulatedReplica?.machine.durable.shards ?? [:]
+        let items = shards.flatMap { shard, content in
+            content.inboxes.flatMap { key, inbox in
+                inbox.setAside.map { (shard.kind.text, key.text, String(decoding: $0.reason, as: UTF8.self)) }
+            }
+        }
+        return items.sorted(by: <).map { (kind: $0.0, key: $0.1, reason: $0.2) }
+    }
+
+    /// The state of a durable actor in this server's replica, which may be out of date. Nil if the server has failed.
+    package func replicatedState<Actor: DurableBehavior>(of type: Actor.Type, key: String) throws -> Actor? {
+        guard let table = parts.server.simulatedReplica?.machine.durable else { return nil }
+        let actor = try ActorKey(kind: Actor.kind, key: key)
+        let fields = table.map.kinds[actor.kind]?.fields[UInt64(clamping: Actor.version)]
+        return try OpenedState<Actor>(table.state(of: actor), of: actor, fieldsOfVersion: fields ?? []).value
+    }
+}

@@ -1,0 +1,38 @@
+/// What the runs of an exploration have tested. A pure value.
+package struct Coverage: CustomStringConvertible {
+    package var runs = 0
+    /// The first seed and the last.
+    package var seeds: (first: UInt64, last: UInt64) = (0, 0)
+    /// The faults of `injectFaults`, by kind.
+    package var faults: [String: Int] = [:]
+    package var turns = 0
+    package var attempts = 0
+    /// For each condition of `sometimes`, the number of runs in which it has held.
+    package var reached: [String: Int] = [:]
+
+    /// The conditions of `sometimes` that have held in no run, sorted.
+    var unreached: [String] { reached.filter { $0.value == 0 }.keys.sorted() }
+
+    mutating func add(_ work: (turns: Int, attempts: Int)) {
+        turns += work.turns
+        attempts += work.attempts
+    }
+
+    mutating func add(run: Coverage) {
+        runs += 1
+        add((run.turns, run.attempts))
+        faults.merge(run.faults, uniquingKeysWith: +)
+        reached.merge(run.reached, uniquingKeysWith: +)
+    }
+
+    package var description: String {
+        let kinds = faults.sorted { $0.key < $1.key }.map { "\($0.key) \($0.value)" }.joined(separator: ", ")
+        var parts = [
+            "runs: \(runs), with the seeds \(seeds.first) to \(seeds.last)",
+            "random faults: " + (kinds.isEmpty ? "none" : kinds),
+        ]
+        if turns > 0 || attempts > 0 { parts += ["durable turns: \(turns)", "attempts of jobs: \(attempts)"] }
+        parts += reached.sorted { $0.key < $1.key }.map { "runs in which \($0.key.debugDescription): \($0.value)" }
+        return parts.joined(separator: "; ")
+    }
+}
