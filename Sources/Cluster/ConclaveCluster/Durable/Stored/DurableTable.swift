@@ -180,6 +180,7 @@ struct DurableTable: Sendable {
             wake(actor)
             if jobs.hasOutcomes { jobs.startersWithOutcomes.append(actor) }
         }
+        if changesAnInbox { removeIfEmpty(actor.shard) }
         // The owner's runner needs no command of its own to claim them.
         if !startedKinds.isEmpty, let owner = ownership.membership(epoch: map[actor.shard].owner)?.holder {
             for kind in startedKinds { jobs.claim(kind, for: owner, at: now, ownership) }
