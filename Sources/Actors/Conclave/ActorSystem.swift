@@ -24,6 +24,10 @@ public final class ActorSystem: @unchecked Sendable {
     /// At most one open inquiry for each actor. Repeated snapshots therefore add no mail to a busy actor.
     let inquiries = Guarded<[ObjectIdentifier: Inquiry]>([:])
     let openAsks = OpenAsks()
+    /// By the cells of actors that forward messages. A field in each cell would enlarge all actors.
+    let offerChecks = Guarded<[ObjectIdentifier: OfferCheck]>([:])
+    /// Limits the warnings of `WaitWatch`.
+    let busyWarnings = Guarded(WarningQuota<String>(limit: 100, interval: 60_000_000_000))
     @usableFromInline let taskWatches = TaskWatches()
     /// See `describeInSnapshots`.
     let snapshotAddition = Guarded<@Sendable () -> (any Sendable & CustomStringConvertible)?>({ nil })

@@ -56,7 +56,9 @@ extension ActorSystem {
     ///   - handler: runs on the thread where the event happens, possibly on several at once. It must not block.
     public func onLog(from level: LogLine.Level = .info, _ handler: @escaping @Sendable (LogLine) -> Void) {
         let quota = ShutdownQuota()
+        let blocked = BlockedQuota(clock)
         onEvent { [endReport, name] event in
+            if case .workerBlocked(let worker) = event, !blocked.admit(worker) { return }
             if event.level >= level, event.level == .debug || !endReport.isShuttingDown || quota.admit() {
                 let (kind, fields) = event.facts
                 handler(LogLine(event.level, "\(event)", event: kind, fields).from(system: name))
@@ -66,6 +68,30 @@ extension ActorSystem {
             }
         }
         logLines.observe { [name] in if $0.level >= level { handler($0.from(system: name)) } }
+    }
+}
+
+/// Names each actor that blocks a worker at most once a minute, and no more actors than can block at the same time.
+private final class BlockedQuota: Sendable {
+    private let clock: ActorClock
+    private let quota = Guarded(WarningQuota<String?>(limit: ThreadShares.limit, interval: 60_000_000_000))
+
+    init(_ clock: ActorClock) { self.clock = clock }
+
+    func admit(_ worker: BlockedWorker) -> Bool {
+        quota.withLock { [now = clock.now.nanoseconds] in $0.allows(worker.actor, at: now) }
+    }
+}
+
+extension String {
+    /// One line without control characters. The path of a keyed actor holds its key, which may come from strangers.
+    var forLog: String {
+        unicodeScalars.map { scalar in
+            switch scalar.properties.generalCategory {
+            case .control, .format, .lineSeparator, .paragraphSeparator: scalar.escaped(asASCII: true)
+            default: String(scalar)
+            }
+        }.joined()
     }
 }
 

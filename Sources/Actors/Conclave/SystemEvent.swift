@@ -73,7 +73,7 @@ extension SystemEvent: CustomStringConvertible {
         case .mailboxOverflowed(let path, let overflow, let overflows):
             "the mailbox of \(path) was full for the \(ordinal(overflows)) time: \(overflow)"
         case .workerBlocked(let worker):
-            "\(worker.actor ?? "a task") has kept its thread from other actors for too long"
+            "\(worker.actor?.forLog ?? "a task") has kept its thread from other actors for too long"
         case .restartsNearlyUsedUp(let path, let child, let left):
             "\(child) fails often: after \(left == 0 ? "one more failure" : "\(left + 1) more failures") "
                 + "\(path == "/" ? "the system" : path) gives up"
@@ -84,7 +84,7 @@ extension SystemEvent: CustomStringConvertible {
         case .restartIntensityExceeded(let path, let child):
             "\(path) ends with all its children: \(child) was restarted too often"
         case .handlerOverdue(let handler):
-            "\(handler.actor) had to end while a handler or hook was still running: "
+            "\(handler.actor.forLog) had to end while a handler or hook was still running: "
                 + (handler.isAbandoned ? "that code was abandoned" : "its parent waits for it")
         }
     }

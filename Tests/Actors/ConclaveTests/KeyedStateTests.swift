@@ -124,6 +124,41 @@ import Testing
         await world.shutdown()
     }
 
+    @Test("offer returns what a key's mailbox would drop, and other keys continue", .proves("key-7"))
+    func offer() async throws {
+        let actors = try puppets(mailbox: .bounded(2, overflow: .rejectNewest))
+        var accepted: [String] = []
+        for round in 0..<3 {
+            actors.send(.note("plain"), to: 0)
+            let texts = (0..<5).map { "n\(round)\($0)" }
+            accepted += texts.filter { actors.offer(.to(0, .note($0))) == nil }
+            #expect(actors.offer(.to(1, .note("other"))) == nil)
+            world.settle()
+        }
+        #expect(accepted == ["n00", "n01", "n10", "n11", "n20", "n21"])
+        #expect(journal.entries.filter { $0.hasPrefix("n") } == accepted)
+        await world.shutdown()
+    }
+
+    @Test("the log names keys whose handlers hang, escaped, and at most 100 a minute")
+    func hungKeysInLog() async throws {
+        struct Sleeper: AsyncBehavior {
+            func receive(_ message: consuming Int, _ context: borrowing Context<Int>) async throws {
+                try await context.sleep(for: .seconds(1000))
+            }
+        }
+        world.system.onLog(from: .warning) { [journal] in journal.note($0.text) }
+        let actors = try world.system.spawn { KeyedActors(idleTime: .seconds(600)) { (_: String) in Sleeper() } }
+        for key in 0..<240 { actors.send(0, to: "a\n\(key / 2)") }
+        world.settle()
+        world.advance(by: .seconds(10))
+        #expect(journal.entries.count == 100)
+        world.advance(by: .seconds(60))
+        #expect(Set(journal.entries).count == 120)
+        #expect(journal.entries.allSatisfy { !$0.utf8.contains(10) })
+        await world.shutdown()
+    }
+
     @Test("sendWhenRoom waits for the mailbox of its key, and other keys continue", .proves("key-7"))
     func backpressure() async throws {
         let system = ActorSystem("backpressure")

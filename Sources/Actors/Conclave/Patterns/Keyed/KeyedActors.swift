@@ -144,6 +144,12 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         if context.header.pointee.keyedRole == .none { context.header.pointee.keyedRole = .parent }
         context.superviseDynamically()
         context.call { $0.children.pace = StopPace(width: Self.stopsAtOnce.shutdown) }
+        // An offered message waits in line for its key's mailbox, so each key takes at most one more mailbox of them.
+        guard case .bounded(let capacity, let overflow) = options.mailbox, capacity < .max,
+            overflow == .rejectNewest || overflow == .dropNewest
+        else { return }
+        let offers = OfferLedger<Key> { count, _, _ in count < capacity }
+        context.myself.checkOffers { key, _ in offers.reserve(for: key) }
     }
 
     /// Passes messages on, and starts and stops actors.

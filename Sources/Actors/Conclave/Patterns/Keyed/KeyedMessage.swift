@@ -36,13 +36,14 @@ extension KeyedMessage {
 
     /// Passes on what a caller has sent, for the durable actors that take the same messages.
     ///
-    /// A caller of `sendWhenRoom` waits until the ticket is released: see `ActorHandle.issueRoomTickets`.
+    /// A caller of `sendWhenRoom` waits until the ticket is released: see `ActorHandle.issueRoomTickets`. The
+    /// ticket of an offered message comes from `ActorRef.checkOffers`.
     package consuming func open(
         message: (Key, ChildMessage, RequestID?, _ ticket: (any AnyObject & Sendable)?) -> Void,
         keys: (Reply<[Key]>) -> Void
     ) {
         switch take() {
-        case .deliver(let key, let child, let ticket, _): message(key, child, nil, ticket)
+        case .deliver(let key, let child, let ticket, _): message(key, child, nil, ticket?.reservation ?? ticket)
         case .deliverOnce(let key, let child, let id): message(key, child, id, nil)
         case .keys(let reply): keys(reply)
         case .news, .checkIdle, .reconsider: break

@@ -78,6 +78,11 @@ extension ActorCell {
     @usableFromInline
     func offer(_ message: NodePointer) -> Bool {
         if let proxy, !ThreadState.current.isDiscarding { return proxy.offer(message, to: self) }
+        return mayForward && !ThreadState.current.isDiscarding ? offerToForward(message) : offerHere(message)
+    }
+
+    /// Considers only this actor's own mailbox.
+    func offerHere(_ message: NodePointer) -> Bool {
         guard let lane, !ThreadState.current.isDiscarding else {
             send(message)
             return true

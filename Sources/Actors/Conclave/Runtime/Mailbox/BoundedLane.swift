@@ -36,6 +36,11 @@ final class BoundedLane: @unchecked Sendable {
         change(for: cell) { queue.add(message) }
     }
 
+    /// Returns `ended` also if the message would come behind the stop that ends the actor.
+    func addBeforeEndOfMail(_ message: NodePointer, for cell: ActorCell) -> BoundedQueue.Verdict {
+        change(for: cell) { cell.isMailEnding ? .ended(.shutdown) : queue.add(message) }
+    }
+
     /// Returns `withdrawn` if the waiter had already given up. The caller then keeps the message.
     func addOrWait(_ waiter: RoomWaiter, for cell: ActorCell) -> WaitVerdict {
         change(for: cell) {

@@ -5,11 +5,21 @@ internal import Synchronization
 /// Travels with a forwarded message. Its sender waits until the ticket is released, however that happens.
 @usableFromInline
 final class RoomTicket: Sendable {
-    private let wait: AsyncStream<Never>.Continuation
+    private let wait: AsyncStream<Never>.Continuation?
+    /// The room that `offer` has taken, instead of a sender that waits. See `ActorRef.checkOffers`.
+    let reservation: (any AnyObject & Sendable)?
 
-    init(_ wait: AsyncStream<Never>.Continuation) { self.wait = wait }
+    init(_ wait: AsyncStream<Never>.Continuation) {
+        self.wait = wait
+        reservation = nil
+    }
 
-    deinit { wait.finish() }
+    init(reservation: any AnyObject & Sendable) {
+        wait = nil
+        self.reservation = reservation
+    }
+
+    deinit { wait?.finish() }
 }
 
 /// A message that a supervisor passes on to a child.
@@ -22,12 +32,12 @@ protocol ForwardedMessage {
 }
 
 extension ActorCell {
+    /// A cheap test, which spares other actors a cast or a lock.
+    var mayForward: Bool { header.pointee.runtime.isSupervisor || lane?.issuesTickets.load(ordering: .relaxed) == true }
+
     /// The type of this actor's messages, if it forwards them.
-    private var forwardedKind: (any ForwardedMessage.Type)? {
-        let runtime = header.pointee.runtime
-        // The condition spares other actors the cast.
-        let forwards = runtime.isSupervisor || lane?.issuesTickets.load(ordering: .relaxed) == true
-        return forwards ? runtime.messageType as? any ForwardedMessage.Type : nil
+    var forwardedKind: (any ForwardedMessage.Type)? {
+        mayForward ? header.pointee.runtime.messageType as? any ForwardedMessage.Type : nil
     }
 
     /// Attaches a ticket if this actor forwards the message. The stream has no elements, and ends with the ticket.

@@ -48,7 +48,11 @@ final class WaitWatch: TimerEntry, @unchecked Sendable {
         let age = age
         guard age >= Self.patience else { return startTimer(deadline: cell.now + Self.patience - age) }
         let waiting = cell.countWaitingMail()
-        if waiting > 0 { return warn(seconds: age / 1_000_000_000, waiting) }
+        if waiting > 0,
+            cell.system.busyWarnings.withLock({ [path = cell.path, now = cell.now] in $0.allows(path, at: now) })
+        {
+            return warn(seconds: age / 1_000_000_000, waiting)
+        }
         // In virtual time, these timers alone must not keep a stalled simulation running.
         let timers = cell.system.timers
         guard timers.isReal || timers.all.contains(where: { !($0 is WaitWatch) }) else { return }
@@ -66,7 +70,7 @@ final class WaitWatch: TimerEntry, @unchecked Sendable {
 
     private func warn(seconds: UInt64, _ waiting: Int) {
         let path = cell.path
-        let text = "\(path) has been busy with one message for \(seconds) s, and has \(waiting) in its mailbox"
+        let text = "\(path.forLog) has been busy with one message for \(seconds) s, and has \(waiting) in its mailbox"
         let fields = ["actor": path, "count": "\(waiting)", "milliseconds": "\(seconds * 1000)"]
         cell.system.logLines.publish(LogLine(.warning, text, event: "actorBusy", fields))
     }

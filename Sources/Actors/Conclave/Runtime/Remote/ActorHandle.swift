@@ -55,7 +55,7 @@ package struct ActorHandle: Hashable, Sendable {
     package func setPaused(_ pauses: Bool) { cell.lane?.setPaused(pauses, for: cell) }
 
     /// Makes `sendWhenRoom` to this actor wait for a ticket, as for `KeyedActors`. The actor has a bounded mailbox and
-    /// takes a `KeyedMessage`.
+    /// takes a `KeyedMessage`. `offer` then also refuses a message if the actor has ended or is finishing its mail.
     package func issueRoomTickets() { cell.lane?.issuesTickets.store(true, ordering: .relaxed) }
 
     /// The messages and signals in a bounded mailbox.
