@@ -15,6 +15,14 @@ extension ActorCluster {
     /// One key takes at most 10,000 waiting asks and 20,000 waiting sends, and further ones fail with `limit`. A caller
     /// of `sendWhenRoom` waits for its key instead.
     ///
+    /// `offer` encodes the message on the caller's thread. A message that it accepts gets its turn, unless this server
+    /// or the key's owner fails, or they lose their connection. It returns the message in these cases:
+    ///
+    /// - The reference is full, or this server stops.
+    /// - The key has 20,000 offered messages on their way, or 128 MiB.
+    /// - All keys together have 384 MiB of them, and this key has 64 KiB; or all keys have 512 MiB.
+    /// - The key or the message is invalid or too large. The log then says why, because a retry cannot succeed.
+    ///
     /// A server limits its calls in flight, so that one slow key or kind cannot stop the others. Each call counts as
     /// its size plus 4 KiB. Further calls wait on that server:
     ///
@@ -23,6 +31,10 @@ extension ActorCluster {
     /// | one key | 2 MB, or 500 small calls | as above, with at most 128 MiB |
     /// | one kind | may always have 2.5 MB, or 625 small calls | 10,000 |
     /// | all keys | about 40 MB, or 10,000 small calls | 384 MiB |
+    ///
+    /// A key is *slow* once a turn has run for 0.1 to 0.2 s, or while it waits for a full inbox.
+    /// The calls of up to 1,000 slow keys count only as waiting, and may use a reserve of 128 MiB. While 384 MiB wait,
+    /// a `send` or an ask that would wait behind a slow key's 2 MB fails with `limit`.
     ///
     /// An ask throws `RemoteError` if the handler threw, and `ClusterError` if the cluster refused the turn. After
     /// `AskError.timeout` or `outcomeUnknown`, the message may have taken effect. A failed `send` is a dead letter.
@@ -87,6 +99,7 @@ extension ActorCluster {
             DurableFront<Actor>(kind: kind, parts: parts, router: router, room: room, directory: directory)
         }
         ActorHandle(new).issueRoomTickets()
+        new.checkOffers { [offers = actors.durable.offers] in offers.accept($1, for: $0, of: kind) }
         let first = kinds.withLock { kinds in
             if kinds[kind] == nil, kinds.count < DurableLimit.kinds {
                 kinds[kind] = (Actor.self, ActorHandle(new), isHosted: false)

@@ -4,6 +4,7 @@ import ConclaveRemote
 /// The settings of durable actors that are not public.
 package struct DurableOptions: Sendable {
     static let defaultRouterLimit = 10_000
+    static let defaultKeyLimitBytes = 128 << 20
 
     /// Called with the actor's name if a handler sends a message without its `Turn`. Works only in a simulation.
     package var onDirectSend: (@Sendable (String) -> Void)?
@@ -13,6 +14,8 @@ package struct DurableOptions: Sendable {
     package var inboxLimit = DurableLimit.inboxItems
     /// The small messages that a router has in flight. The limits for one key and one kind follow from it.
     package var routerLimit = defaultRouterLimit
+    /// Of the calls that wait for one key.
+    var keyLimitBytes = defaultKeyLimitBytes
     /// While this many actors have work, mail for further ones waits.
     var gateLimit = 4096
     /// Lets the next turns of an actor hang for a time. A handler cannot do that in a simulation.
@@ -20,6 +23,11 @@ package struct DurableOptions: Sendable {
     var instrument: (any DurableInstrument)?
     /// Of a caller's message, and of its answers.
     var messageLimitBytes = DurableLimit.messageBytes
+
+    /// Of the calls that wait for all keys. Offered calls count apart from the others.
+    var sharedLimitBytes: Int { 3 * keyLimitBytes }
+    /// With a reserve, which keeps a few full keys from stopping the others.
+    var reserveEndBytes: Int { 4 * keyLimitBytes }
 
     func fitting(_ remote: RemoteOptions) -> DurableOptions {
         var options = self
@@ -33,6 +41,7 @@ struct DurableActors: Sendable {
     let owner: ActorRef<DurableOwner.Message>
     let router: ActorRef<DurableRouter.Message>
     let room: RouterRoom
+    let offers: DurableOffers
 
     /// Call this before the `HandoverStep` is spawned: after that has moved the shards, the owner answers the
     /// calls that are still on their way.
@@ -57,6 +66,7 @@ struct DurableActors: Sendable {
         self.owner = owner
         self.router = router
         self.room = room
+        offers = DurableOffers(parts)
     }
 
     /// Call this last, so that a stop first delivers the messages of this server's callers.

@@ -20,8 +20,11 @@ private struct Spinner: DurableBehavior {
     private static let first = NodeID(1)
 
     /// The keys that start with "hung" take 100 s for each batch. A key's window is 5 messages.
-    private func makeWorld() throws -> DurableWorld {
-        try DurableWorld(servers: 1) {
+    private func makeWorld(servers: Int = 1, _ change: (inout ActorClusterOptions) -> Void = { _ in }) throws
+        -> DurableWorld
+    {
+        try DurableWorld(servers: servers) {
+            change(&$0)
             $0.durable.routerLimit = 100
             $0.durable.batchDelay = { _, key in key.hasPrefix("hung") ? .seconds(100) : nil }
         }
@@ -40,6 +43,46 @@ private struct Spinner: DurableBehavior {
             #expect((try? world.ask("other", .append(1))) == (bug == nil ? [1] : nil))
             #expect(world.ledger.now.lines.count { $0.contains(#""journal" "hung" has been in one turn"#) } == 1)
         }
+    }
+
+    @Test("hung keys that fill the router stop no other key", .proves("durable-10"), arguments: [1, 3])
+    func manyHungKeys(servers: Int) throws {
+        let world = try makeWorld(servers: servers)
+        let journals = try world.journals()
+        try world.simulation.run {
+            for key in 0..<90 { for _ in 0..<6 { journals.send(.init(steps: []), to: "hung\(key)") } }
+        }
+        try world.simulation.advance(by: .seconds(2))
+        for number in 0..<10 { try world.ask("other\(number)", timeout: .milliseconds(100)) }
+    }
+
+    @Test("hung keys that fill the memory for waiting calls stop no other key", .proves("durable-10"))
+    func hungKeysFillMemory() throws {
+        let world = try makeWorld { $0.durable.keyLimitBytes = 200_000 }
+        let text = String(repeating: "x", count: 5000)
+        for key in 0..<8 { for _ in 0..<40 { try world.send("hung\(key)", .hook(text)) } }
+        try world.simulation.advance(by: .seconds(1))
+        #expect(try world.ask("other", .append(1), timeout: .milliseconds(100)) == [1])
+    }
+
+    @Test("keys that wait for a hung key's full inbox stop no other key", .proves("durable-10"))
+    func hungReceiver() throws {
+        let world = try makeWorld { $0.durable.inboxLimit = 2 }
+        for key in 0..<30 { for _ in 0..<5 { try world.send("sender\(key)", .send([], to: "hung")) } }
+        try world.simulation.advance(by: .seconds(1))
+        #expect(try world.ask("other", .append(1), timeout: .milliseconds(100)) == [1])
+    }
+
+    @Test("the log names each hung key once, escaped, and at most 100 in 30 s")
+    func hungKeysInLog() throws {
+        let world = try makeWorld()
+        for key in 0..<120 { try world.send("hung\n\(key)") }
+        var lines: [String] { world.ledger.now.lines.filter { $0.contains("has been in one turn") } }
+        try world.simulation.advance(by: .seconds(4))
+        #expect(lines.count == 100)
+        try world.simulation.advance(by: .seconds(30))
+        #expect((lines.count, Set(lines).count) == (120, 120))
+        #expect(lines.allSatisfy { !$0.utf8.contains(10) })
     }
 
     @Test("asks beyond a key's limit are refused, and those that time out free their room")

@@ -170,7 +170,9 @@ import Testing
             (1, .done([.value([1]), .none])), (2, .failed(.stopped)),
         ]
         let packets =
-            [Packet.calls([call]), .outcomes(outcomes)].flatMap { $0.encoded(from: sender, to: 1) }
+            [Packet.calls([call]), .outcomes(outcomes), .slowKeys([call.call.actor])].flatMap {
+                $0.encoded(from: sender, to: 1)
+            }
             + Packet.calls([call]).encoded(from: sender, to: 1, at: Self.time)
         let value = try encodeDurable(["a": [1.5, .nan], "b": []])
         for round in 0..<500 {
@@ -178,13 +180,29 @@ import Testing
             var command = damaged(Self.storedCommands[1 + round % 4])
             let isApplied = (try? machine.apply(command[...], wantsResponse: true)) != nil
             #expect(isApplied == ClusterMachine.canApply(command[...]))
-            command = damaged(packets[round % 3])
+            command = damaged(packets[round % packets.count])
             _ = try? Packet.decode(command, for: 1, at: Self.time)
             _ = try? WireFormat.json(damaged(value)) { $0 }
             guard round % 5 == 0 else { continue }
             _ = try? restored(damaged(stored))
             #expect(try restored(snapshot(machine)).memoryBytes == machine.memoryBytes)
         }
+    }
+
+    @Test("the latest ended memberships keep their lanes, also in a snapshot")
+    func endedLanes() throws {
+        var table = DurableTable()
+        table.map.hasJobRecords = true
+        for epoch in (1...20 as ClosedRange<UInt64>).reversed() {
+            table.lanes[epoch] = Array(repeating: DurableTable.Lane(), count: DurableLimit.lanes)
+            table.follow(Ownership())
+        }
+        var splitter = SnapshotSplitter(table.settings)
+        try table.write { try $0.withUnsafeBytes { try splitter.take($0) } }
+        try ClusterState().write { try $0.withUnsafeBytes { try splitter.take($0) } }
+        let (_, read) = try splitter.finish()
+        #expect(read.endedHosts == (1...18).reversed())
+        #expect(read.lanes.keys.sorted() == Array(1...18))
     }
 
     @Test("request ids stay for ten minutes or 64 requests, also after a deletion", .proves("durable-4"))

@@ -35,9 +35,8 @@ struct DurableOwner: Behavior {
         case settled(ServerProcess)
     }
 
-    /// Twice the room of all routers.
-    private static let weightLimit =
-        2 * ClusterState.serverLimit * DurableOptions.defaultRouterLimit * RouterRoom.usualWeight
+    /// More than all routers can hold, so that only calls that their routers have given up can reach it.
+    private static let callLimitBytes = ClusterState.serverLimit * 9 * DurableOptions.defaultKeyLimitBytes
 
     let parts: ClusterParts
     let noticeSender: ActorRef<Notice>
@@ -58,7 +57,7 @@ struct DurableOwner: Behavior {
     var toCheck: [Gates.Slot] = []
     /// Calls for an epoch that the replica has not reached.
     private var early: [RoutedCall] = []
-    private var weight = 0
+    private var callBytes = 0
     var outboxes: Outboxes
     /// The actors that must retry a suspect item alone. Only the first of them may do so now: see `TurnPlan`.
     var isolatedRetries: [GateID] = []
@@ -168,8 +167,11 @@ struct DurableOwner: Behavior {
     mutating func tick(_ myself: ActorRef<Message>) {
         follow(myself)
         pendingCommits.tick(myself)
-        runners.tick()
-        if weight > 0 { removeExpiredCalls() }
+        let slowGates = runners.tick()
+        if callBytes > 0 {
+            removeExpiredCalls()
+            reportSlowKeys(running: slowGates)
+        }
         if !waits.isEmpty {
             parts.readReplica(
                 DurableQuery { [receivers = waits.receivers] table in
@@ -201,8 +203,8 @@ struct DurableOwner: Behavior {
     }
 
     private mutating func admit(_ call: Call, _ epoch: UInt64) {
-        weight += call.weight
-        guard weight > Self.weightLimit else { return place(call, epoch) }
+        callBytes += call.sizeBytes
+        guard callBytes > Self.callLimitBytes else { return place(call, epoch) }
         finish(call, .failed(ClusterError(.limit, "too many messages wait on \(parts.id). Try again later")))
     }
 
@@ -215,8 +217,23 @@ struct DurableOwner: Behavior {
     }
 
     mutating func finish(_ call: Call, _ outcome: CallOutcome) {
-        weight -= call.weight
+        callBytes -= call.sizeBytes
         outboxes.add(outcome, of: call)
+    }
+
+    /// Tells each router which of its calls wait for a long batch or a full inbox, so that it frees their room.
+    private mutating func reportSlowKeys(running: [Gates.Slot]) {
+        let slots = running + (waits.callCount > 0 ? gates.busy.filter { gates[$0].waitsForRoom } : [])
+        var keys: [ServerProcess: [ActorKey]] = [:]
+        for slot in slots {
+            for origin in Set(gates[slot].waiting.lazy.map(\.origin)) {
+                keys[origin, default: []].append(gates.id(of: slot).actor)
+            }
+        }
+        for (router, actors) in keys.sorted(by: { ($0.key.server, $0.key.process) < ($1.key.server, $1.key.process) })
+        where router == parts.own || owned.content.shards.version >= 2 {
+            outboxes.addSlowKeys(Array(actors.prefix(SideRoom.slowKeyLimit)), for: router)
+        }
     }
 
     /// Frees the room of asks that have timed out behind a slow turn. An ask that waits for a full inbox fails a little

@@ -67,7 +67,8 @@ struct PendingCommits {
         let gates = pending.gates
         switch result {
         case .success(.committed(let results)): return zip(gates, results).map { ($0, CommitResult(rawValue: $1)) }
-        case .success: return gates.map { ($0, pending.isInDoubt ? nil : .stale) }
+        // A batch without a membership is never applied.
+        case .success: return gates.map { ($0, pending.isInDoubt && pending.batch.memberEpoch > 0 ? nil : .stale) }
         case .failure(let error):
             let lacksSpace = (error == .outOfMemory || error == .diskFull) && !pending.batch.mustNotGrow
             if lacksSpace { pending.batch.mustNotGrow = true }

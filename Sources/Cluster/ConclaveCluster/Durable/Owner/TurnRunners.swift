@@ -18,8 +18,12 @@ final class RunnerState: @unchecked Sendable {
         var turns: [HeldTurn] = []
         /// The input whose turn has begun and not ended.
         var running: Int?
-        /// When that turn began. Nil once the log has reported it.
+        /// When that turn began.
         var beganAt: UInt64?
+        /// The `beganAt` of the turn that the log has reported.
+        var logged: UInt64?
+        /// The owner's ticks since the first turn began.
+        var ticks = 0
     }
 
     let replies: TurnReplies
@@ -51,12 +55,22 @@ final class RunnerState: @unchecked Sendable {
         }
     }
 
-    /// The actor whose running turn began by this time. Each turn is returned once.
-    fileprivate func takeTurn(begunBy time: UInt64) -> ActorKey? {
+    /// A batch that has run for more than a tick.
+    fileprivate struct SlowBatch {
+        let runnerState: RunnerState
+        let gate: Gates.Slot
+        let actor: ActorKey
+        /// When the running turn began. `.max` between two turns, and once the log has reported the turn.
+        let beganAt: UInt64
+    }
+
+    fileprivate func tick() -> SlowBatch? {
         work.withLock {
-            guard let beganAt = $0.beganAt, beganAt <= time else { return nil }
-            $0.beganAt = nil
-            return $0.batch?.actor
+            guard let batch = $0.batch, $0.beganAt != nil || !$0.turns.isEmpty else { return nil }
+            $0.ticks += 1
+            guard $0.ticks > 1 else { return nil }
+            let beganAt = $0.beganAt == $0.logged ? nil : $0.beganAt
+            return SlowBatch(runnerState: self, gate: batch.gate, actor: batch.actor, beganAt: beganAt ?? .max)
         }
     }
 
@@ -109,8 +123,12 @@ struct TurnRunners {
     private var runnerStates: [ObjectIdentifier: RunnerState] = [:]
     /// Made for the first suspect batch. It ends with the owner.
     private var guardedSystem: ActorSystem?
+    private var warnings: WarningQuota<ActorKey>
 
-    init(_ parts: ClusterParts) { self.parts = parts }
+    init(_ parts: ClusterParts) {
+        self.parts = parts
+        warnings = WarningQuota(limit: 100, interval: 15 * parts.times.lease)
+    }
 
     mutating func start(_ batch: TurnBatch, needsIsolation: Bool, _ context: borrowing Context<DurableOwner.Message>) {
         let isGuarded = needsIsolation && context.system.forgoesTrapIsolation
@@ -138,14 +156,20 @@ struct TurnRunners {
         return runnerState.clear(after: reason)
     }
 
-    mutating func tick() {
+    /// Logs the turns that hang, the oldest first. Returns the gates whose batches have run for more than a tick.
+    mutating func tick() -> [Gates.Slot] {
         own.retireUnused()
         guarded.retireUnused()
-        guard case let now = parts.now, now >= parts.times.lease else { return }
-        for actor in runnerStates.values.compactMap({ $0.takeTurn(begunBy: now - parts.times.lease) }).sorted() {
+        let slow = runnerStates.values.compactMap { $0.tick() }.sorted { ($0.beganAt, $0.gate) < ($1.beganAt, $1.gate) }
+        let now = parts.now
+        for batch in slow where now - min(now, batch.beganAt) >= parts.times.lease {
+            // A turn that exceeds the quota is reported later, if it still runs.
+            guard warnings.allows(batch.actor, at: now) else { continue }
+            batch.runnerState.work.withLock { $0.logged = batch.beganAt }
             let text = "has been in one turn for more than \(parts.times.lease / 1_000_000) ms. Its messages wait"
-            parts.log(.warning, about: actor, text + ". Keep slow and blocking work out of handlers")
+            parts.log(.warning, about: batch.actor, text + ". Keep slow and blocking work out of handlers")
         }
+        return slow.map(\.gate)
     }
 
     private mutating func spawn(_ isGuarded: Bool, _ context: borrowing Context<DurableOwner.Message>) throws -> Runner

@@ -20,6 +20,8 @@ final class Call: Sendable {
 
     /// About 36 years in nanoseconds. A longer timeout counts as none.
     static let longestTime = DurableLimit.number
+    /// An estimate of the memory of a call, without its message.
+    static let overheadBytes = 300
 
     let actor: ActorKey
     let request: Request?
@@ -52,6 +54,9 @@ final class Call: Sendable {
 
     /// Limits both the number and the size of calls.
     var weight: Int { 4096 + message.count }
+
+    /// An estimate of its memory.
+    var sizeBytes: Int { Self.overheadBytes + message.count + (trace?.utf8.count ?? 0) }
 }
 
 /// A call with its shard's epoch, as the router knows it.

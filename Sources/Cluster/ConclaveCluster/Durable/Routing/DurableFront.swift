@@ -24,8 +24,10 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
         var refused: (message: Actor.Message, error: any Error)?
         (consume message).open { key, message, requestID, ticket in
             do {
-                var pending = try makePendingCall(message, for: key, requestID, share)
-                pending.ticket = ticket
+                let offer = ticket.flatMap { $0 as? AcceptedOffer }
+                var pending = try makePendingCall(message, offer?.message, for: key, requestID, share)
+                pending.ticket = offer?.reservation ?? ticket
+                if ticket != nil { pending.sender = offer == nil ? .sendWhenRoom : .offer }
                 guard room.take(pending.call.weight, of: share, for: ActorHandle(context.myself)) else {
                     return pending.finish(.failed(.stopped), parts)
                 }
@@ -51,33 +53,35 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
         AskError.undeliverable(error).failAsks { refused = nil }
     }
 
-    private func makePendingCall(_ message: Actor.Message, for key: String, _ id: RequestID?, _ share: RouterRoom.Share)
-        throws
-        -> PendingCall
-    {
-        let collector = ReplyCollector()
-        let bytes = try encodeDurable(message, limit: parts.durable.messageLimitBytes, context: collector)
-        let (expiresAt, remaining) = expiry(of: collector.replies)
+    private func makePendingCall(
+        _ message: Actor.Message,
+        _ offered: EncodedMessage?,
+        for key: String,
+        _ id: RequestID?,
+        _ share: RouterRoom.Share
+    ) throws -> PendingCall {
+        let encoded = try offered ?? EncodedMessage(message, parts.durable)
+        let (expiresAt, remaining) = expiry(of: encoded.replies)
         let request = try id.map { id in
             let arguments = Actor.comparesRetriedArguments ? argumentDigest(of: message) : 0
             let timeout = id.timeout.nanoseconds
             let waited = timeout - min(remaining, timeout)
             return try Call.Request(
                 id: ClusterName(id.text, as: "a request id"),
-                digest: MessageDigest(caseName: caseDigest(of: bytes), arguments: arguments),
+                digest: MessageDigest(caseName: caseDigest(of: encoded.bytes), arguments: arguments),
                 askedAt: Int64(clamping: parts.now) - Int64(min(waited, Call.longestTime))
             )
         }
         let call = try Call(
             for: ActorKey(kind: kind, key: ClusterName(key, as: "a key")),
             request: request,
-            message: bytes,
+            message: encoded.bytes,
             expiresAt: expiresAt,
             from: parts.own,
             number: room.nextNumber(),
             trace: parts.durable.instrument?.boundedTrace
         )
-        return PendingCall(call: call, replies: collector.replies, type: Actor.Message.self, share: share)
+        return PendingCall(call: call, replies: encoded.replies, type: Actor.Message.self, share: share)
     }
 
     /// When the last of the asks times out, and how long that is from now.

@@ -12,6 +12,8 @@ struct DurableRouter: Behavior {
         case send(PendingCall)
         case outcomes([(number: UInt64, outcome: CallOutcome)], from: ServerProcess)
         case shutdownNotice(ServerProcess)
+        /// An owner repeats this at each tick.
+        case slowKeys([ActorKey])
         case lost(ServerProcess)
         /// The placement or a connection may have changed.
         case check
@@ -39,15 +41,14 @@ struct DurableRouter: Behavior {
     private var keys: KeyQueues
     /// The calls that have passed `keys`.
     private var pendingCalls: [UInt64: PendingCall] = [:]
-    /// The room that this batch has freed, by share. Empty if it has freed none.
-    private var freedWeights: [Int] = []
-    /// Of the calls that hold no room.
-    private var sideBytes = 0
+    private var side: SideRoom
     /// The replica view's content at the last `check` or `tick`.
     private var content = ReplicaView.Content()
-    private var routes: [ShardID: ShardRoute] = [:]
+    private var routes: [RouteID: ShardRoute] = [:]
+    /// The routes of single keys. Each ends at a tick at which it has no calls.
+    private var keyRoutes: Set<RouteID> = []
     /// The routes whose waiting calls may be free to leave.
-    private var changed: [ShardID] = []
+    private var changed: [RouteID] = []
     private var links: [Link] = []
     private var drained: Reply<Void>?
     /// Set once this server stops.
@@ -59,6 +60,7 @@ struct DurableRouter: Behavior {
         self.owner = owner
         self.room = room
         keys = KeyQueues(parts.durable)
+        side = SideRoom(parts.durable)
     }
 
     func started(_ context: borrowing Context<Message>) {
@@ -79,16 +81,19 @@ struct DurableRouter: Behavior {
                 links[index].isClosed = true
                 links[index].owesSettled = true
             }
+        case .slowKeys(let actors): moveAside(side.noteSlow(actors, at: context.now.nanoseconds))
         case .lost(let server):
             links.removeAll { $0.queue.receiver == server }
-            giveUp(busyShards.filter { routes[$0]?.isAimed(at: server) == true })
+            giveUp(busyRoutes.filter { routes[$0]?.isAimed(at: server) == true })
         case .check: follow(context)
         case .tick:
             let now = context.now.nanoseconds
-            for id in busyShards { removeAbandoned(id, at: now) }
+            for id in busyRoutes { removeAbandoned(id, at: now) }
             for pending in keys.removeWaiting(onlyAsks: true, where: { [parts] in parts.abandons($0, at: now) }) {
                 end(pending, .timedOut)
             }
+            side.forgetSlowKeys(reportedBefore: now - min(now, parts.times.lease))
+            removeIdleKeyRoutes()
             checkDrain(at: now)
             follow(context)
         case .flush:
@@ -111,10 +116,7 @@ struct DurableRouter: Behavior {
             for pending in dispatched { route(pending, context) }
         }
         for index in links.indices { flush(index, context) }
-        if !freedWeights.isEmpty {
-            room.free(freedWeights)
-            freedWeights.removeAll(keepingCapacity: true)
-        }
+        side.takeFreed { [room] in room.free($0) }
         if pendingCalls.isEmpty, fronts.isEmpty { drained.take()?() }
     }
 
@@ -123,7 +125,7 @@ struct DurableRouter: Behavior {
         failAll(because: "the server has stopped")
     }
 
-    private var busyShards: [ShardID] { Set(pendingCalls.values.map(\.call.actor.shard)).sorted() }
+    private var busyRoutes: [RouteID] { Set(pendingCalls.values.map(\.route)).sorted() }
 
     private mutating func adopt(_ front: ActorHandle, _ context: borrowing Context<Message>) {
         let myself = context.myself
@@ -139,49 +141,95 @@ struct DurableRouter: Behavior {
     private mutating func follow(_ context: borrowing Context<Message>) {
         let now = context.now.nanoseconds
         let lease = parts.times.lease
-        changed = busyShards
+        changed = busyRoutes
         content = parts.replicaView.content
-        var overdue: [ShardID] = []
+        var overdue: [RouteID] = []
         for id in changed {
-            let epoch = content.shards[id].epoch
+            let epoch = content.shards[id.shard].epoch
             guard routes[id]?.isOverdue(epoch: epoch, content.ownership, at: now, patience: lease) == true else {
                 continue
             }
             overdue.append(id)
         }
-        giveUp(overdue)
+        guard !overdue.isEmpty else { return }
+        let patient = keepAcceptedCalls(of: Set(overdue), at: now)
+        giveUp(overdue.filter { !patient.contains($0) })
+    }
+
+    /// Gives a route of its own to each key that has an accepted call in flight, and returns these routes. Such a call
+    /// waits for its former owner as long as the connection lasts, but at most 15 leases.
+    private mutating func keepAcceptedCalls(of overdue: Set<RouteID>, at now: UInt64) -> Set<RouteID> {
+        var patient: Set<RouteID> = []
+        for pending in pendingCalls.values where pending.isInFlight && pending.sender != .unconfirmed {
+            guard overdue.contains(pending.route), let movedAt = routes[pending.route]?.movedAt else { continue }
+            if now < movedAt + 15 * parts.times.lease { patient.insert(pending.keyRoute) }
+        }
+        guard !patient.isSubset(of: keyRoutes) else { return patient }
+        let leaving = pendingCalls.filter { !$1.hasKeyRoute && patient.contains($1.keyRoute) }
+        for (number, pending) in leaving {
+            if keyRoutes.insert(pending.keyRoute).inserted {
+                routes[pending.keyRoute] = routes[pending.route]?.branch()
+            }
+            routes[pending.keyRoute]?.adopt(number, isInFlight: pending.isInFlight)
+            pendingCalls[number]?.hasKeyRoute = true
+        }
+        for id in overdue where id.key == nil { _ = routes[id]?.removeWaiting { leaving[$0] != nil } }
+        return patient
+    }
+
+    private mutating func removeIdleKeyRoutes() {
+        for id in keyRoutes where routes[id]?.hasCallsInFlight != true && routes[id]?.hasWaitingCalls != true {
+            routes[id] = nil
+            keyRoutes.remove(id)
+        }
     }
 
     // MARK: Calls
 
     private mutating func admit(_ pending: consuming PendingCall, _ context: borrowing Context<Message>) {
         switch keys.admit(pending) {
-        case .dispatched: route(pending, context)
-        case .waits:
-            // If many keys are slow at once, their calls keep their room, and so slow down their kinds.
-            if sideBytes < 3 * KeyQueues.limitBytes {
-                freeRoom(of: pending)
-                sideBytes += pending.sizeBytes
-                pending.holdsRoom = false
-            }
-            keys.append(pending)
-        case .refused:
-            let text = "too many messages wait for \(pending.call.actor) on \(parts.id). This one has had no effect"
-            end(pending, .failed(ClusterError(.limit, text + ". Try again later, or use sendWhenRoom")))
+        case .dispatched:
+            if side.isSlow(pending.call.actor) { side.moveAside(&pending) }
+            route(pending, context)
+        case .waits: enqueue(pending)
+        case .refused: refuse(pending)
         }
     }
 
+    /// Lets a call wait behind its key's window.
+    private mutating func enqueue(_ pending: consuming PendingCall) {
+        guard !side.refuses(pending) else { return refuse(pending) }
+        side.moveAside(&pending)
+        keys.append(pending)
+    }
+
+    private mutating func refuse(_ pending: PendingCall) {
+        let text = "too many messages wait for \(pending.call.actor) on \(parts.id). This one has had no effect"
+        end(pending, .failed(ClusterError(.limit, text + ". Try again later, or use sendWhenRoom")))
+    }
+
+    /// Frees the room of the calls for keys that have become slow.
+    private mutating func moveAside(_ slowKeys: [ActorKey]) {
+        guard !slowKeys.isEmpty else { return }
+        let holding = pendingCalls.compactMap { $1.holdsRoom && side.isSlow($1.call.actor) ? $0 : nil }
+        for number in holding.sorted() {
+            if let index = pendingCalls.index(forKey: number) { side.moveAside(&pendingCalls.values[index]) }
+        }
+        for actor in slowKeys { for pending in keys.takeWaiting(of: actor) { enqueue(pending) } }
+    }
+
     private mutating func route(_ pending: consuming PendingCall, _ context: borrowing Context<Message>) {
-        pending.ticket = nil
+        if pending.sender == .sendWhenRoom { pending.ticket = nil }
         guard !parts.abandons(pending, at: context.now.nanoseconds) else { return finish(pending, .timedOut) }
-        pending.isInFlight = dispatch(pending.call.actor.shard, with: pending.call, context)
+        pending.hasKeyRoute = !keyRoutes.isEmpty && keyRoutes.contains(pending.keyRoute)
+        pending.isInFlight = dispatch(pending.route, with: pending.call, context)
         let number = pending.call.number
         pendingCalls[number] = pending
     }
 
-    /// Sends the waiting calls of a shard, and then `new`. Returns false if they all must wait.
-    private mutating func dispatch(_ id: ShardID, with new: Call?, _ context: borrowing Context<Message>) -> Bool {
-        let shard = content.shards[id]
+    /// Sends the waiting calls of a route, and then `new`. Returns false if they all must wait.
+    private mutating func dispatch(_ id: RouteID, with new: Call?, _ context: borrowing Context<Message>) -> Bool {
+        let shard = content.shards[id.shard]
         guard let owner = content.ownership.membership(epoch: shard.owner), let index = link(to: owner.holder, context),
             !links[index].isClosed,
             let waiting = routes[id, default: ShardRoute()]
@@ -239,7 +287,7 @@ struct DurableRouter: Behavior {
 
     private mutating func noteOutcome(_ number: UInt64, _ outcome: CallOutcome, from sender: ServerProcess) {
         guard var pending = pendingCalls.removeValue(forKey: number) else { return }
-        let id = pending.call.actor.shard
+        let id = pending.route
         guard pending.isInFlight, let route = routes.index(forKey: id), routes.values[route].isAimed(at: sender) else {
             return pendingCalls[number] = pending
         }
@@ -250,17 +298,17 @@ struct DurableRouter: Behavior {
         pendingCalls[number] = pending
     }
 
-    /// Fails the calls in flight to these shards.
-    private mutating func giveUp(_ ids: [ShardID]) {
+    /// Fails the calls in flight on these routes.
+    private mutating func giveUp(_ ids: [RouteID]) {
         guard !ids.isEmpty else { return }
-        let shards = Set(ids)
-        let lost = pendingCalls.filter { $0.value.isInFlight && shards.contains($0.value.call.actor.shard) }
+        let givenUp = Set(ids)
+        let lost = pendingCalls.filter { $0.value.isInFlight && givenUp.contains($0.value.route) }
         for number in lost.keys.sorted() { finish(number, .failed(.outcomeUnknown)) }
         for id in ids { routes[id]?.giveUp() }
         changed += ids
     }
 
-    private mutating func removeAbandoned(_ id: ShardID, at now: UInt64) {
+    private mutating func removeAbandoned(_ id: RouteID, at now: UInt64) {
         let abandoned = routes[id]?.removeWaiting { [pendingCalls, parts] in
             pendingCalls[$0].map { parts.abandons($0, at: now) } == true
         }
@@ -278,13 +326,8 @@ struct DurableRouter: Behavior {
     }
 
     private mutating func end(_ pending: PendingCall, _ outcome: CallOutcome) {
-        if pending.holdsRoom { freeRoom(of: pending) } else { sideBytes -= pending.sizeBytes }
+        side.remove(pending)
         pending.finish(outcome, parts)
-    }
-
-    private mutating func freeRoom(of pending: PendingCall) {
-        while freedWeights.count <= pending.share { freedWeights.append(0) }
-        freedWeights[pending.share] += pending.call.weight
     }
 
     // MARK: Stopping
@@ -308,8 +351,8 @@ struct DurableRouter: Behavior {
         guard count > 0 else { return }
         let text = "\(count) messages for durable actors are discarded, because \(reason). "
         parts.log(.warning, text + "\(unknown) of them may have taken effect", ["count": "\(count)"])
-        giveUp(busyShards)
-        for id in busyShards { _ = routes[id]?.removeWaiting { _ in true } }
+        giveUp(busyRoutes)
+        for id in busyRoutes { _ = routes[id]?.removeWaiting { _ in true } }
         for number in pendingCalls.keys.sorted() { finish(number, .failed(.stopped)) }
         for pending in keys.removeWaiting(onlyAsks: false, where: { _ in true }) { end(pending, .failed(.stopped)) }
     }

@@ -14,13 +14,17 @@ struct KeyQueues {
         var waiting: ArraySlice<PendingCall> = []
         var askCount = 0
         var waitingBytes = 0
-    }
 
-    /// Of the calls that wait for one key.
-    static let limitBytes = 128 << 20
+        mutating func append(_ pending: PendingCall) {
+            waiting.append(pending)
+            if !pending.replies.isEmpty { askCount += 1 }
+            waitingBytes += pending.call.sizeBytes
+        }
+    }
 
     private let windowWeight: Int
     private let askLimit: Int
+    private let limitBytes: Int
     private var queues: [ActorKey: Queue] = [:]
     /// The keys whose waiting calls may be free to leave.
     private var changed: [ActorKey] = []
@@ -30,31 +34,27 @@ struct KeyQueues {
         let window = max(1, options.routerLimit / 20) * RouterRoom.usualWeight
         windowWeight = PlantedBug.sharedRoom.fires ? .max : window
         askLimit = options.routerLimit
+        limitBytes = options.keyLimitBytes
     }
 
     /// After `dispatched`, call `finish` once. After `waits`, call `append`.
     mutating func admit(_ pending: PendingCall) -> Admission {
-        func admit(to queue: inout Queue, _ windowWeight: Int, _ askLimit: Int) -> Admission {
+        func admit(to queue: inout Queue, _ windowWeight: Int, _ askLimit: Int, _ limitBytes: Int) -> Admission {
             guard !queue.waiting.isEmpty || queue.dispatchedWeight >= windowWeight else {
                 queue.dispatchedWeight += pending.call.weight
                 return .dispatched
             }
-            // A sender that waits for room sends no more until then.
-            guard pending.ticket == nil else { return .waits }
+            // A sender that waits for room sends no more until then, and `DurableOffers` limits offered calls.
+            guard pending.sender == .unconfirmed else { return .waits }
             let sendCount = queue.waiting.count - queue.askCount
             let hasRoom = pending.replies.isEmpty ? sendCount < 2 * askLimit : queue.askCount < askLimit
-            return hasRoom && queue.waitingBytes < Self.limitBytes ? .waits : .refused
+            return hasRoom && queue.waitingBytes < limitBytes ? .waits : .refused
         }
-        return admit(to: &queues[pending.call.actor, default: Queue()], windowWeight, askLimit)
+        return admit(to: &queues[pending.call.actor, default: Queue()], windowWeight, askLimit, limitBytes)
     }
 
     mutating func append(_ pending: PendingCall) {
-        guard let index = queues.index(forKey: pending.call.actor) else {
-            preconditionFailure("the call was not admitted")
-        }
-        queues.values[index].waiting.append(pending)
-        if !pending.replies.isEmpty { queues.values[index].askCount += 1 }
-        queues.values[index].waitingBytes += pending.sizeBytes
+        queues[pending.call.actor, default: Queue()].append(pending)
         waitingCount += 1
     }
 
@@ -79,7 +79,7 @@ struct KeyQueues {
                 queue.waiting.removeFirst()
                 queue.dispatchedWeight += pending.call.weight
                 if !pending.replies.isEmpty { queue.askCount -= 1 }
-                queue.waitingBytes -= pending.sizeBytes
+                queue.waitingBytes -= pending.call.sizeBytes
                 pendingCalls.append(pending)
             }
             if queue.waiting.startIndex > queue.waiting.count { queue.waiting = Array(queue.waiting)[...] }
@@ -89,17 +89,25 @@ struct KeyQueues {
         return pendingCalls
     }
 
+    /// Removes and returns the waiting calls of one key, oldest first. Call `append` for those that still wait.
+    mutating func takeWaiting(of actor: ActorKey) -> ArraySlice<PendingCall> {
+        guard let queue = queues[actor], !queue.waiting.isEmpty else { return [] }
+        queues[actor] = queue.dispatchedWeight > 0 ? Queue(dispatchedWeight: queue.dispatchedWeight) : nil
+        waitingCount -= queue.waiting.count
+        return queue.waiting
+    }
+
     /// Removes and returns waiting calls, oldest first. With `onlyAsks`, it skips the queues without any.
     mutating func removeWaiting(onlyAsks: Bool, where isRemoved: (PendingCall) -> Bool) -> [PendingCall] {
         guard waitingCount > 0 else { return [] }
         var removed: [PendingCall] = []
         for actor in queues.compactMap({ $1.askCount > 0 || !onlyAsks && !$1.waiting.isEmpty ? $0 : nil }) {
             guard var queue = queues.removeValue(forKey: actor) else { continue }
-            for pending in exchange(&queue.waiting, with: []) {
-                if isRemoved(pending) { removed.append(pending) } else { queue.waiting.append(pending) }
+            let waiting = queue.waiting
+            queue = Queue(dispatchedWeight: queue.dispatchedWeight)
+            for pending in waiting {
+                if isRemoved(pending) { removed.append(pending) } else { queue.append(pending) }
             }
-            queue.askCount = queue.waiting.count { !$0.replies.isEmpty }
-            queue.waitingBytes = queue.waiting.reduce(0) { $0 + $1.sizeBytes }
             if queue.dispatchedWeight > 0 || !queue.waiting.isEmpty { queues[actor] = queue }
         }
         waitingCount -= removed.count

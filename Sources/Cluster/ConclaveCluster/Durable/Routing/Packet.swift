@@ -17,9 +17,14 @@ enum Packet: Sendable {
     case shutdownNotice
     /// The router has the outcomes of all calls that it sent to the server that stops.
     case settled
+    /// The router's calls for these keys wait for a long turn or a full inbox. Release 0.3.0 cannot read it.
+    case slowKeys([ActorKey])
 
     /// The second byte. See "Between actors" in Internals/Formats.md.
-    fileprivate enum Kind: UInt8 { case calls = 1, outcomes, shutdownNotice, settled, callsWithTimes, callsWithTraces }
+    fileprivate enum Kind: UInt8 {
+        case calls = 1
+        case outcomes, shutdownNotice, settled, callsWithTimes, callsWithTraces, slowKeys
+    }
 
     static let service: UInt8 = 1
     /// A packet with one call or outcome is at most this much larger than the message or the answers.
@@ -75,6 +80,7 @@ enum Packet: Sendable {
             }
         case .shutdownNotice: return split(.shutdownNotice, [Void]()) { _, _ in }
         case .settled: return split(.settled, [Void]()) { _, _ in }
+        case .slowKeys(let actors): return split(.slowKeys, actors) { $1.put($0) }
         }
     }
 
@@ -109,6 +115,10 @@ enum Packet: Sendable {
             return (.outcomes(outcomes), sender)
         case .shutdownNotice: return (.shutdownNotice, sender)
         case .settled: return (.settled, sender)
+        case .slowKeys:
+            var actors: [ActorKey] = []
+            while !from.isAtEnd { actors.append(try from.actor()) }
+            return (.slowKeys(actors), sender)
         }
     }
 }

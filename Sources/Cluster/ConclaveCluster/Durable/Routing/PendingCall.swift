@@ -4,18 +4,27 @@ import ConclaveRemote
 
 /// A call at its router, with the replies that wait for its outcome.
 struct PendingCall: Sendable {
+    enum Sender {
+        /// `send` or an ask. The router may refuse the call.
+        case unconfirmed
+        case sendWhenRoom, offer
+    }
+
     let call: Call
     let replies: [any CallerReply]
     let type: Any.Type
     let share: RouterRoom.Share
-    /// A caller of `sendWhenRoom` waits until it is released.
+    /// A caller of `sendWhenRoom` waits until it is released. An offered call keeps its reservation here.
     var ticket: (any AnyObject & Sendable)?
-    /// False if it has waited behind its key's window, and has given its room to other calls.
+    var sender = Sender.unconfirmed
+    /// False once it is in the `SideRoom`.
     var holdsRoom = true
     var isInFlight = false
+    /// Its key has a route of its own: see `RouteID`.
+    var hasKeyRoute = false
 
-    /// An estimate of its memory.
-    var sizeBytes: Int { 300 + call.message.count + (call.trace?.utf8.count ?? 0) }
+    var route: RouteID { RouteID(shard: call.actor.shard, key: hasKeyRoute ? call.actor.key : nil) }
+    var keyRoute: RouteID { RouteID(shard: call.actor.shard, key: call.actor.key) }
 
     /// Whether the caller has stopped waiting. After a pause of the process, its timer may not have fired yet.
     func isAbandoned(at now: UInt64) -> Bool {

@@ -1,4 +1,24 @@
-/// One router's calls for one shard. A pure value; times are nanoseconds.
+/// The calls of a shard, or of one of its keys.
+///
+/// A key gets a route of its own if its former owner is slow to answer a call that `offer` or `sendWhenRoom` has
+/// accepted. That key then waits for the answer, and the rest of the shard continues at the new owner.
+struct RouteID: Hashable, Comparable {
+    let shard: ShardID
+    let key: ClusterName?
+
+    func hash(into hasher: inout Hasher) {
+        shard.hash(into: &hasher)
+        key?.hash(into: &hasher)
+    }
+
+    static func < (a: Self, b: Self) -> Bool {
+        guard a.shard == b.shard else { return a.shard < b.shard }
+        guard let first = a.key, let second = b.key else { return b.key != nil }
+        return first < second
+    }
+}
+
+/// One router's calls for one `RouteID`. A pure value; times are nanoseconds.
 ///
 /// After a move, nothing goes to the new owner until each call at the old one has its outcome or is given up. The
 /// refused calls then go first. So a move loses nothing and reorders nothing. Giving up is safe for the order too:
@@ -11,7 +31,8 @@ struct ShardRoute {
     private var inFlightCount = 0
     /// The owner of this epoch has refused a call.
     private var refusedEpoch: UInt64 = 0
-    private var givesUpAt: UInt64?
+    /// When the router noticed that the target has lost the shard.
+    private(set) var movedAt: UInt64?
 
     var hasWaitingCalls: Bool { !waiting.isEmpty }
     var hasCallsInFlight: Bool { inFlightCount > 0 }
@@ -33,9 +54,21 @@ struct ShardRoute {
     /// Whether the calls in flight have waited long enough for an owner that has lost the shard.
     mutating func isOverdue(epoch: UInt64, _ ownership: Ownership, at now: UInt64, patience: UInt64) -> Bool {
         guard let target, inFlightCount > 0, epoch != target.epoch else { return false }
-        let deadline = givesUpAt ?? now + patience
-        givesUpAt = deadline
-        return now >= deadline || ownership.membership(epoch: target.owner.epoch)?.phase == .suspended
+        let since = movedAt ?? now
+        movedAt = since
+        return now >= since + patience || ownership.membership(epoch: target.owner.epoch)?.phase == .suspended
+    }
+
+    /// Returns a route without calls, for a key that leaves this one. Pass the key's calls to its `adopt`.
+    func branch() -> ShardRoute {
+        var route = self
+        route.waiting = []
+        route.inFlightCount = 0
+        return route
+    }
+
+    mutating func adopt(_ number: UInt64, isInFlight: Bool) {
+        if isInFlight { inFlightCount += 1 } else { hold(number) }
     }
 
     /// Forgets the calls in flight. Their outcome is unknown.
@@ -52,7 +85,7 @@ struct ShardRoute {
     mutating func dispatch(newCount: Int, epoch: UInt64, owner: MembershipEntry) -> [UInt64]? {
         guard epoch > refusedEpoch, inFlightCount == 0 || epoch == target?.epoch else { return nil }
         target = (epoch, owner)
-        givesUpAt = nil
+        movedAt = nil
         inFlightCount += waiting.count + newCount
         return waiting.isEmpty ? [] : exchange(&waiting, with: []).sorted()
     }

@@ -70,6 +70,7 @@ enum DurableLimit {
     static let reasonBytes = 1000
     /// How many commands one server may have in flight.
     static let lanes = 4
+    static let endedHosts = 2 * ClusterState.serverLimit
     /// The highest time, delay and counter. The sum of two cannot overflow.
     static let number: UInt64 = 1 << 60
 }

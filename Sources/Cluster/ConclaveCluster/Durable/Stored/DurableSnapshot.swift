@@ -97,6 +97,10 @@ extension DurableTable {
                 if map.isUpgraded { writer.put(shard.failedOwner.map { [$0] } ?? []) }
             }
         }
+        for memberEpoch in endedHosts {
+            writer.put(byte: 20)
+            writer.put(short: memberEpoch)
+        }
         for (memberEpoch, lanes) in lanes.sorted(by: { $0.key < $1.key }) {
             writer.put(byte: 3)
             writer.put(short: memberEpoch)
@@ -152,6 +156,9 @@ extension DurableTable {
             var read = [Lane]()
             for _ in 0..<DurableLimit.lanes { read.append(try Lane(sequence: from.short(), results: from.blob())) }
             lanes[memberEpoch] = read
+        case 20 where map.hasJobRecords:
+            endedHosts.append(try from.short())
+            try from.require(endedHosts.count <= DurableLimit.endedHosts)
         case 4:
             let actor = try from.actor()
             setState(try from.state(), of: actor)

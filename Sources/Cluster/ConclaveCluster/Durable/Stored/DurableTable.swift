@@ -40,7 +40,9 @@ struct DurableTable: Sendable {
     /// The last shard epoch or item id.
     var counter: UInt64 = 0
     var map = ShardMap()
-    /// By the epoch of each membership that hosts a kind.
+    /// Ended memberships that keep their `lanes`, the latest last. A repeated batch so still gets its results.
+    var endedHosts: [UInt64] = []
+    /// By the epoch of each membership that hosts a kind, and of `endedHosts`.
     var lanes: [UInt64: [Lane]] = [:]
     var time = LogTime()
     var shards: [ShardID: Content] = [:]
@@ -66,7 +68,13 @@ struct DurableTable: Sendable {
 
     /// Call this after each change of the memberships.
     mutating func follow(_ ownership: Ownership) {
-        lanes = lanes.filter { ownership.membership(epoch: $0.key) != nil || PlantedBug.noEpochCheck.fires }
+        if map.hasJobRecords {
+            let ended = lanes.keys.filter { ownership.membership(epoch: $0) == nil && !endedHosts.contains($0) }
+            endedHosts = (endedHosts + ended.sorted()).suffix(DurableLimit.endedHosts)
+        }
+        lanes = lanes.filter {
+            ownership.membership(epoch: $0.key) != nil || endedHosts.contains($0.key) || PlantedBug.noEpochCheck.fires
+        }
         map.follow(ownership, counter: &counter)
         jobs.follow(ownership)
     }
