@@ -109,3 +109,25 @@ extension ActorRef {
     public func keys<Key, ChildMessage>(timeout: Duration = .seconds(5)) async throws -> [Key]
     where Message == KeyedMessage<Key, ChildMessage> { try await ask(timeout: timeout) { .keys($0) } }
 }
+
+extension ActorRef {
+    /// Makes `offer` call `reserve` on the sender's thread, and refuse the message if the result is nil.
+    ///
+    /// Otherwise the result travels with the message as its ticket. The actor is a supervisor, or issues room tickets.
+    package func checkOffers<Key, ChildMessage>(
+        _ reserve: @escaping @Sendable (Key, ChildMessage) -> (any AnyObject & Sendable)?
+    ) where Message == KeyedMessage<Key, ChildMessage> {
+        let check: OfferCheck = { address in
+            // SAFETY: the address is that of a message for this actor, which only the sender uses.
+            let message = address.assumingMemoryBound(to: KeyedMessage<Key, ChildMessage>.self)
+            guard case .deliver(let key, let child, _, _) = message.pointee.request else { return true }
+            guard let reservation = reserve(key, child) else { return false }
+            message.pointee = KeyedMessage(request: .deliver(key, child, RoomTicket(reservation: reservation)))
+            return true
+        }
+        let system = cell.system
+        let id = ObjectIdentifier(cell)
+        guard system.offerChecks.withLock({ $0.updateValue(check, forKey: id) }) == nil else { return }
+        ActorHandle(self).watch { _ in _ = system.offerChecks.withLock { $0.removeValue(forKey: id) } }
+    }
+}

@@ -54,7 +54,8 @@ final class DurableOffers: Sendable {
             let reservation = ledger.reserve(for: actor, bytes: Call.overheadBytes + encoded.bytes.count)
             return reservation.map { AcceptedOffer(encoded, $0) }
         } catch {
-            let (now, interval) = (parts.now, 15 * parts.times.lease)
+            let now = parts.now
+            let interval = 15 * parts.times.lease
             guard warnings.withLock({ $0.allows(at: now, every: interval) }) else { return nil }
             let text = "offer refuses a message for \(kind), and always will: " + String(forLog: "\(error)".shortened)
             parts.log(.warning, text, ["kind": kind.text], printed: true)
