@@ -1,8 +1,8 @@
 import ConclaveNet
-import ConclaveRaft
 import ConclaveRemote
 import ConclaveText
 public import Conclave
+public import ConclaveRaft
 public import RaftCore
 
 /// What one server knows about its cluster. Without a majority, that may be out of date.
@@ -13,7 +13,7 @@ public struct ClusterStatus: Hashable, Sendable {
         public let id: NodeID
         /// Whether it counts toward a majority.
         public let isVoter: Bool
-        /// Whether it may take names and singletons. False while it joins, stops, or is taken for failed.
+        /// Whether it may take names and singletons. False while it joins, catches up, stops, or is taken for failed.
         public let isActive: Bool
         /// Whether this server's actors reach its actors. True for this server itself.
         public let isConnected: Bool
@@ -54,6 +54,8 @@ public struct ClusterStatus: Hashable, Sendable {
     public let id: NodeID
     /// Whether a majority has answered this server within the last lease. If not, names and singletons do not work.
     public let hasMajority: Bool
+    /// Nil unless this server knows that it is behind the leader.
+    public let catchUp: CatchUpProgress?
     /// Raft's leader, if this server knows one.
     public let leader: NodeID?
     /// The members, sorted by id. Empty on a server that has not been added yet.
@@ -75,6 +77,7 @@ extension ClusterStatus: CustomStringConvertible {
     public var description: String {
         let majority = hasMajority ? "has a majority" : "has NO majority"
         var lines = ["cluster: \(id) \(majority), leader \(leader?.description ?? "unknown"), names: \(nameCount)"]
+        if let catchUp { lines[0] += ", catching up: \(catchUp)" }
         for member in members {
             var facts = [member.isVoter ? "voter" : "learner", member.isActive ? "active" : "not active"]
             if member.id != id, member.isEncrypted { facts.append("encrypted") }
@@ -144,6 +147,7 @@ extension ClusterParts {
         return ClusterStatus(
             id: id,
             hasMajority: hasMajority,
+            catchUp: server.status.current.catchUp,
             leader: server.status.current.leader,
             members: members,
             singletons: singletons.map { entry($0.key, $0.value.owner, $0.value.token) },

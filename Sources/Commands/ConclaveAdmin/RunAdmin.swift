@@ -195,9 +195,10 @@ private func takeSnapshots(_ options: AdminOptions, _ write: (String) -> Void) t
 func showStatus(_ options: AdminOptions, _ write: (String) -> Void) throws(CommandFailure) -> ExitCode {
     let answers = try askAll(options, ["RAFT.INFO"])
     let showsEncryption = options.json || answers.contains { $0.reply.map(encryptionCells)?.first ?? "off" != "off" }
+    let showsCatchUp = options.json || answers.contains { $0.reply.map(catchUpCell)?.isEmpty == false }
     let columns =
         ["endpoint", "id", "version", "size", "leader", "learner", "term", "index", "applied"]
-        + (showsEncryption ? ["encryption", "encrypted to"] : []) + ["errors"]
+        + (showsEncryption ? ["encryption", "encrypted to"] : []) + (showsCatchUp ? ["catching up"] : []) + ["errors"]
     let rows = answers.map { answer in
         guard let info = answer.reply else {
             return [answer.endpoint] + Array(repeating: "", count: columns.count - 2) + [answer.fault ?? ""]
@@ -208,7 +209,9 @@ func showStatus(_ options: AdminOptions, _ write: (String) -> Void) throws(Comma
             "\(text("role") == "leader")", "\(text("standing") == "learner")",
             text("term"), text("commit_index"), text("applied_index"),
         ]
-        return cells + (showsEncryption ? encryptionCells(of: info) : []) + [errors(in: info)]
+        return cells + (showsEncryption ? encryptionCells(of: info) : [])
+            + (showsCatchUp ? [catchUpCell(of: info)] : [])
+            + [errors(in: info)]
     }
     write(AdminTable(columns, rows).output(json: options.json))
     return rows.allSatisfy { $0.last == "" } ? .success : .errorReply
@@ -219,6 +222,9 @@ private func encryptionCells(of info: RESPReply) -> [String] {
     let peers = (info.field("encrypted_to")?.elements ?? []).compactMap(\.plainText)
     return [info.field("encryption")?.plainText ?? "off", peers.isEmpty ? "none" : peers.joined(separator: ",")]
 }
+
+/// Empty for a server that is up to date. Releases up to 0.3.0 do not report this.
+private func catchUpCell(of info: RESPReply) -> String { info.field("catching_up")?.plainText ?? "" }
 
 private func errors(in info: RESPReply) -> String {
     (info.field("errors")?.elements ?? []).compactMap(\.plainText).joined(separator: "; ")

@@ -31,6 +31,8 @@ package struct StatusReport: Codable, Equatable, Sendable {
     package struct Cluster: Codable, Equatable, Sendable {
         package let id: UInt64
         package let hasMajority: Bool
+        /// This server's progress in words. Nil if it is up to date.
+        package var catchUp: String?
         package let leader: UInt64?
         package let servers: [Server]
         package let singletons: [Singleton]
@@ -61,6 +63,7 @@ package struct StatusReport: Codable, Equatable, Sendable {
             Cluster(
                 id: status.id.rawValue,
                 hasMajority: status.hasMajority,
+                catchUp: status.catchUp?.description,
                 leader: status.leader?.rawValue,
                 servers: status.members.map {
                     Server(

@@ -24,7 +24,14 @@ struct EntryLog: Sendable {
     }
 
     /// An upper estimate of the log's memory. An array can have twice the capacity that it needs.
-    var memoryBytes: Int { payloadBytes + entries.count * (2 * MemoryLayout<LogEntry>.stride + 48) }
+    var memoryBytes: Int { payloadBytes + entries.count * Self.entryOverheadBytes }
+
+    /// The part of `memoryBytes` for the entries after `low`, up to `high`.
+    func memoryBytes(behind low: LogIndex, upTo high: LogIndex) -> Int {
+        payloadBytes(behind: low, upTo: high) + (high - low) * Self.entryOverheadBytes
+    }
+
+    static var entryOverheadBytes: Int { 2 * MemoryLayout<LogEntry>.stride + 48 }
 
     var lastIndex: LogIndex { start.index + entries.count }
 

@@ -13,14 +13,6 @@ package struct VotingHalves: OptionSet, Sendable {
     }
 }
 
-struct SnapshotTransfer: Sendable {
-    let snapshot: SnapshotMetadata
-    /// Bytes that the peer has stored. The next chunk starts here.
-    var offset: UInt64 = 0
-    /// Nil if the chunk at `offset` is due.
-    var sentAt: UInt64?
-}
-
 /// What a leader knows about its replication to one peer. Modelled on `tracker.Progress` of etcd-io/raft.
 struct Progress: Sendable {
     enum State: Sendable {
@@ -53,6 +45,8 @@ struct Progress: Sendable {
     private(set) var inflight: InflightWindow
     /// The peer was sent a snapshot and has not acknowledged all committed entries since.
     var isCatchingUp = false
+    /// The bytes of its latest snapshot that the peer is known to have stored.
+    private(set) var snapshotBytes: UInt64 = 0
     /// An AppendEntries is due even without entries, as a heartbeat or for a read round.
     var messageDue = true
     /// The peer's clients are waiting for entries up to here, so it is notified as soon as they commit.
@@ -92,7 +86,15 @@ struct Progress: Sendable {
     /// receiving a snapshot or catching up after one.
     var keepsLogBehind: LogIndex? { transfer?.snapshot.last.index ?? (isCatchingUp ? acknowledged : nil) }
 
-    var transfer: SnapshotTransfer? { if case .snapshot(let transfer) = state { transfer } else { nil } }
+    /// Setting it only updates a transfer in progress.
+    var transfer: SnapshotTransfer? {
+        get { if case .snapshot(let transfer) = state { transfer } else { nil } }
+        set {
+            guard case .snapshot = state, let newValue else { return }
+            state = .snapshot(newValue)
+            snapshotBytes = newValue.stored
+        }
+    }
 
     mutating func sent(upTo last: LogIndex, bytes: Int) {
         switch state {
@@ -167,9 +169,8 @@ struct Progress: Sendable {
         case .probe, .replicate:
             becomeProbe()
             probeSent = true
-        case .snapshot(var transfer):
-            transfer.sentAt = now
-            state = .snapshot(transfer)
+        case .snapshot:
+            transfer?.pause(now: now)
         }
     }
 
@@ -190,47 +191,10 @@ struct Progress: Sendable {
 // MARK: - Snapshots
 
 extension Progress {
-    mutating func needsSnapshot(_ snapshot: SnapshotMetadata) {
+    mutating func needsSnapshot(_ snapshot: SnapshotMetadata, now: UInt64) {
         isCatchingUp = true
-        become(.snapshot(SnapshotTransfer(snapshot: snapshot)))
-    }
-
-    /// Returns the transfer if a chunk is due, and marks that chunk as sent.
-    mutating func takeDueChunk(now: UInt64) -> SnapshotTransfer? {
-        guard case .snapshot(var transfer) = state, transfer.sentAt == nil else { return nil }
-        transfer.sentAt = now
-        state = .snapshot(transfer)
-        return transfer
-    }
-
-    /// The peer answered the chunk at `offset` and expects the next one at `nextOffset`. Returns whether the next chunk
-    /// is due now. If the peer made no progress, the chunk is sent again only after a pause, because the peer's disk
-    /// may be full.
-    mutating func chunkAnswered(_ last: LogPosition, offset: UInt64, nextOffset: UInt64, now: UInt64) -> Bool {
-        guard case .snapshot(var transfer) = state, transfer.snapshot.last == last, transfer.offset == offset else {
-            return false
-        }
-        transfer.offset = nextOffset
-        transfer.sentAt = nextOffset > offset ? nil : now
-        state = .snapshot(transfer)
-        return nextOffset > offset
-    }
-
-    /// Schedules a resend if a chunk has been unanswered for `patience` ticks. Returns whether a resend was scheduled.
-    mutating func resendChunk(now: UInt64, patience: UInt64) -> Bool {
-        guard case .snapshot(var transfer) = state, let sentAt = transfer.sentAt, now - sentAt >= patience else {
-            return false
-        }
-        transfer.sentAt = nil
-        state = .snapshot(transfer)
-        return true
-    }
-
-    /// The chunk in flight may still be on its way, so the time until it is sent again starts anew.
-    mutating func postponeResend(now: UInt64) {
-        guard case .snapshot(var transfer) = state, transfer.sentAt != nil else { return }
-        transfer.sentAt = now
-        state = .snapshot(transfer)
+        snapshotBytes = 0
+        become(.snapshot(SnapshotTransfer(snapshot, now: now)))
     }
 
     mutating func snapshotLost() { become(.probe) }

@@ -200,7 +200,10 @@ extension RaftCore {
         case .follower:
             // The timeout stays the same, or candidates that cannot win could keep this server from campaigning.
             follower.knowsItWasRemoved = knowsItWasRemoved
-            if !termIsNew { follower.receipt = following.receipt }
+            if !termIsNew {
+                follower.receipt = following.receipt
+                follower.goal = following.goal
+            }
         }
         enter(RoleState(follower), termIsNew: termIsNew)
     }

@@ -31,7 +31,7 @@ extension RaftCore {
         let last = releasedIndex
         for place in peers.indices {
             if needsSnapshot(leading.peers[place]) { beginSnapshot(toPeerAt: place) }
-            sendDueChunk(toPeerAt: place)
+            sendDueChunks(toPeerAt: place)
             let isMessageDue = leading.peers[place].messageDue
             while leading.peers[place].next <= last && leading.peers[place].acceptsEntries {
                 let first = leading.peers[place].next
@@ -96,9 +96,7 @@ extension RaftCore {
         // A match beyond the last entry cannot refer to this log.
         guard match <= log.lastIndex else { return }
         let grew = leading.peers[place].accepted(match)
-        if leading.peers[place].resendChunk(now: now, patience: UInt64(timing.electionTicks.lowerBound)) {
-            replicationDue = true
-        }
+        resendChunkIfOverdue(toPeerAt: place)
         if leading.peers[place].next <= log.lastIndex { replicationDue = true }
         confirm(round, byPeerAt: place)
         guard grew else {
@@ -165,6 +163,7 @@ extension RaftCore {
         guard role != .leader else { return }
         noteLeaderContact(sender)
         guard isConsecutive(append) else { return }
+        following.goal.leaderCommitted(append.leaderCommit, delay: UInt64(timing.electionTicks.upperBound), now: now)
 
         if append.previous.index < commitIndex {
             // An old message. Each later leader has all committed entries, so the logs agree up to there.

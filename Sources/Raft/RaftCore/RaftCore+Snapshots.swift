@@ -1,53 +1,4 @@
-// Log compaction, and snapshots for followers (Raft §7).
-
-// MARK: - Taking snapshots
-
-extension RaftCore {
-    /// `index` must have been in an output's `committed`, and no snapshot may cover it yet.
-    package func snapshotMetadata(at index: LogIndex) -> SnapshotMetadata {
-        guard index <= handedToApply, let term = log.term(at: index) else {
-            preconditionFailure("a snapshot at \(index) of a log from \(log.start) with \(handedToApply) applied")
-        }
-        return SnapshotMetadata(
-            last: LogPosition(index: index, term: term),
-            configuration: configurations.configuration(at: index)
-        )
-    }
-
-    /// Removes the entries that a snapshot covers, except for `tail`. The snapshot must be durable. So must the writes
-    /// of all outputs up to the one whose `committed` contained the snapshot's last entry. Returns the last removed
-    /// index, up to which the disk may remove entries too.
-    @discardableResult
-    package mutating func snapshotTaken(_ taken: SnapshotMetadata, keeping tail: LogTail) -> LogIndex {
-        guard taken.last.index > snapshot?.last.index ?? .zero else { return log.start.index }
-        precondition(
-            taken.last.index <= handedToApply && log.contains(taken.last),
-            "a snapshot at \(taken.last) is not of this log, \(log.start)...\(log.last)"
-        )
-        applied(taken.last.index)
-        snapshot = taken
-        persistedIndex = max(persistedIndex, taken.last.index)
-        var end = log.startOfTail(tail, upTo: taken.last.index)
-        // A peer that receives a snapshot needs the entries after it, or it would need another snapshot.
-        let wanted = peers.filter(isHeard).compactMap(\.keepsLogBehind)
-        if !wanted.isEmpty {
-            let affordable = log.startOfTail(limits.keptForSnapshots, upTo: log.lastIndex)
-            for index in wanted where index >= affordable { end = min(end, index) }
-        }
-        guard end > log.start.index else { return log.start.index }
-        for place in peers.indices {
-            if let term = log.term(at: leading.peers[place].acknowledged) {
-                leading.peers[place].acknowledgedTerm = term
-            }
-        }
-        log.compact(upTo: end)
-        configurations.compact(upTo: end)
-        return end
-    }
-
-    /// The positions of the snapshots being sent to responsive peers.
-    package var snapshotsUnderWay: Set<LogPosition> { Set(peers.filter(isHeard).compactMap(\.transfer?.snapshot.last)) }
-}
+// Snapshots for followers (Raft §7).
 
 // MARK: - Leader
 
@@ -57,30 +8,48 @@ extension RaftCore {
 
     mutating func beginSnapshot(toPeerAt place: Int) {
         guard let snapshot else { preconditionFailure("\(id) forgot its log up to \(log.start) without a snapshot") }
-        leading.peers[place].needsSnapshot(snapshot)
+        leading.peers[place].needsSnapshot(snapshot, now: now)
         // Send a heartbeat now, because the first chunk must wait until the caller has read it from disk.
         leading.peers[place].messageDue = true
     }
 
-    mutating func sendDueChunk(toPeerAt place: Int) {
-        guard let transfer = leading.peers[place].takeDueChunk(now: now) else { return }
-        output.chunksToSend.append(
-            SnapshotChunkRequest(
-                from: id,
-                term: term,
-                session: leading.peers[place].session,
-                to: leading.peers[place].id,
-                snapshot: transfer.snapshot,
-                offset: transfer.offset,
-                sizeBytes: limits.snapshotChunkBytes
+    /// Says whether `peer` discards chunks that arrive while it stores one, as releases up to 0.3.0 do.
+    package mutating func setTakesSingleChunks(_ takesSingleChunks: Bool, of peer: NodeID) {
+        if takesSingleChunks { singleChunkPeers.insert(peer) } else { singleChunkPeers.remove(peer) }
+    }
+
+    mutating func sendDueChunks(toPeerAt place: Int) {
+        guard var transfer = leading.peers[place].transfer else { return }
+        let chunkBytes = limits.snapshotChunkBytes
+        let limit = singleChunkPeers.contains(leading.peers[place].id) ? 1 : limits.inflightChunks
+        let horizon = UInt64(timing.electionTicks.upperBound)
+        while let offset = transfer.takeDueOffset(chunkBytes: chunkBytes, limit: limit, horizon: horizon, now: now) {
+            output.chunksToSend.append(
+                SnapshotChunkRequest(
+                    from: id,
+                    term: term,
+                    session: leading.peers[place].session,
+                    to: leading.peers[place].id,
+                    snapshot: transfer.snapshot,
+                    offset: offset,
+                    sizeBytes: chunkBytes,
+                    isAhead: offset > transfer.stored
+                )
             )
-        )
+        }
+        leading.peers[place].transfer = transfer
     }
 
     mutating func chunkAnswered(byPeerAt place: Int, _ last: LogPosition, offset: UInt64, nextOffset: UInt64) {
-        if leading.peers[place].chunkAnswered(last, offset: offset, nextOffset: nextOffset, now: now) {
-            replicationDue = true
-        }
+        guard var transfer = leading.peers[place].transfer, transfer.snapshot.last == last else { return }
+        if transfer.answered(offset: offset, nextOffset: nextOffset, now: now) { replicationDue = true }
+        leading.peers[place].transfer = transfer
+    }
+
+    mutating func resendChunkIfOverdue(toPeerAt place: Int) {
+        guard var transfer = leading.peers[place].transfer else { return }
+        if transfer.resend(now: now, patience: UInt64(timing.electionTicks.lowerBound)) { replicationDue = true }
+        leading.peers[place].transfer = transfer
     }
 
     /// The snapshot of this request cannot be read. The peer is sent a newer one, if there is any. Otherwise the chunk
@@ -111,13 +80,22 @@ extension RaftCore {
                 to: sender
             )
         }
-        var receipt = SnapshotReceipt(leader: sender, term: term, snapshot: chunk.snapshot)
-        if let present = following.receipt, present.isSameTransfer(as: receipt) { receipt = present }
-        defer { following.receipt = receipt }
-        guard !receipt.isStoring else { return }
-        guard chunk.offset == receipt.stored else { return answer(chunk, nextOffset: receipt.stored, to: sender) }
-        receipt.isStoring = true
-        output.chunksToStore.append(ReceivedChunk(from: sender, term: term, chunk: chunk))
+        following.goal.raise(to: last.index)
+        let present = following.receipt.flatMap { $0.leader == sender && $0.term == term ? $0 : nil }
+        // A leader never returns to an older snapshot, so this chunk is late.
+        if let present, present.snapshot.last.index > last.index { return }
+        let continued = present?.snapshot == chunk.snapshot ? present : nil
+        var receipt = continued ?? newReceipt(of: chunk, from: sender)
+        if !receipt.isStoring(chunk.offset) { answer(chunk, nextOffset: receipt.stored, to: sender) }
+        for ready in receipt.take(chunk) {
+            output.chunksToStore.append(ReceivedChunk(from: sender, receipt: receipt.number, chunk: ready))
+        }
+        following.receipt = receipt
+    }
+
+    private mutating func newReceipt(of chunk: SnapshotChunk, from sender: NodeID) -> SnapshotReceipt {
+        receiptCount += 1
+        return SnapshotReceipt(leader: sender, term: term, snapshot: chunk.snapshot, number: receiptCount)
     }
 
     private mutating func answer(_ chunk: SnapshotChunk, nextOffset: UInt64, to leader: NodeID) {
@@ -139,25 +117,22 @@ extension RaftCore {
             following.receipt = nil
             install(received.chunk, from: received.from)
         } else {
-            let stored = received.chunk.offset + UInt64(received.chunk.bytes.count)
-            following.receipt?.isStoring = false
-            following.receipt?.stored = stored
-            answer(received.chunk, nextOffset: stored, to: received.from)
+            following.receipt?.didStore(received.chunk)
+            answer(received.chunk, nextOffset: received.chunk.end, to: received.from)
         }
     }
 
     /// A chunk cannot be stored, or the whole snapshot is damaged. The leader then restarts the transfer.
     package mutating func chunkRefused(_ received: ReceivedChunk) {
         guard isCurrent(received) else { return }
-        following.receipt?.isStoring = false
-        following.receipt?.stored = 0
+        let receipt = newReceipt(of: received.chunk, from: received.from)
+        following.receipt = receipt
         answer(received.chunk, nextOffset: 0, to: received.from)
     }
 
     private func isCurrent(_ received: ReceivedChunk) -> Bool {
         guard let receipt = state.follower?.receipt else { return false }
-        return receipt.leader == received.from && receipt.term == received.term && term == received.term
-            && receipt.snapshot == received.chunk.snapshot && receipt.stored == received.chunk.offset
+        return receipt.number == received.receipt && receipt.stored == received.chunk.offset
     }
 
     /// Replaces the configuration (rule P4) and the whole log, whose later entries conflict (rule P29).
@@ -179,5 +154,4 @@ extension RaftCore {
         let match = installed.last.index
         sendAfterPersist(.appendAccepted(match: match, readRound: .zero, session: chunk.session), to: sender)
     }
-
 }

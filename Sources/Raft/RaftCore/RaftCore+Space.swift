@@ -10,6 +10,4 @@ extension RaftCore {
 
     /// Payload bytes of a leader's entries that are not known to be applied. This server must lead.
     package var bytesUnderWay: Int { leading.uncommittedBytes + unappliedBytes }
-
-    package var logMemoryBytes: Int { log.memoryBytes }
 }

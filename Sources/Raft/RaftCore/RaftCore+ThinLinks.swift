@@ -34,8 +34,9 @@ extension RaftCore {
     /// cannot be misled for long, because it stops sending entries and chunks to a peer that does not answer.
     package mutating func bytesDelivered(to peer: NodeID) {
         guard role == .leader, let place = place(of: peer) else { return }
+        let now = now
         leading.peers[place].heardAt = now
-        leading.peers[place].postponeResend(now: now)
+        leading.peers[place].transfer?.postponeResend(now: now)
     }
 
     func isBulk(_ bytes: Int) -> Bool { limits.bulkBytes.map { bytes >= $0 } ?? false }

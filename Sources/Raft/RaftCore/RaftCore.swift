@@ -24,6 +24,13 @@ package struct RaftCore: Sendable {
     /// The last index known to be committed. Never decreases. After a restart it starts at the snapshot.
     package var commitIndex = LogIndex.zero
 
+    // Transfers of snapshots.
+
+    var kept = KeptLog()
+    /// See `setTakesSingleChunks(_:of:)`.
+    var singleChunkPeers: Set<NodeID> = []
+    var receiptCount: UInt64 = 0
+
     // The state of the disk.
 
     /// The durable log agrees with `log` up to here. Invariant: at most `lastIndex`.
@@ -152,6 +159,7 @@ extension RaftCore {
 
     /// Fires each expired timeout once, however long the process was paused.
     package mutating func checkTimeouts() {
+        releaseKeptLog()
         if role == .leader {
             if !hearsQuorum { return stepDown() }
             if checkDisk() { return handOverStalledDisk() }
@@ -326,6 +334,8 @@ extension RaftCore {
     /// Whether this server is known to have been removed from the cluster (rule P26).
     package var isRemoved: Bool {
         if knowsItWasRemoved { return true }
+        // A new server catches up through configurations from before it was added.
+        if isBehindLeader { return false }
         return !configuration.voters.isEmpty && configurationIndex <= commitIndex
             && !configuration.isVoter(id) && !configuration.learners.contains(id)
     }
@@ -369,7 +379,8 @@ extension RaftCore {
                 next: peer.next,
                 session: peer.session,
                 isReplicating: peer.isReplicating,
-                snapshotOffset: peer.transfer?.offset,
+                snapshotOffset: peer.transfer?.stored,
+                snapshotTicks: peer.transfer.map { Int(now - $0.startedAt) } ?? 0,
                 inflightMessages: peer.inflight.count,
                 inflightBytes: peer.inflight.bytes,
                 silentTicks: Int(now - peer.heardAt)

@@ -102,7 +102,7 @@ package enum RaftEvent: Hashable, Sendable {
     case foundersAwaited
     /// The snapshot could not be read for sending. The server takes a new one.
     case snapshotDamaged(index: LogIndex, reason: String)
-    /// A problem that the core's owner has found, for the operator's log.
+    /// A problem that the core or its owner has found, for the operator's log.
     case warning(String)
 }
 

@@ -51,7 +51,7 @@ package struct RaftLimits: Hashable, Sendable {
     package var entriesPerMessage: Int
     /// Payload bytes in one AppendEntries. A single entry may be larger.
     package var bytesPerMessage: Int
-    /// Unacknowledged AppendEntries with entries, per peer.
+    /// Unacknowledged AppendEntries with entries, or chunks of a snapshot, per peer.
     package var inflightMessages: Int
     /// Maximum unacknowledged payload bytes per peer. One message may exceed this limit.
     package var inflightBytes: Int
@@ -64,12 +64,13 @@ package struct RaftLimits: Hashable, Sendable {
     package var pendingReads: Int
     /// Payload bytes of a leader's uncommitted entries. More commands are refused. A single command may be larger.
     package var uncommittedBytes: Int
-    /// Bytes in one chunk of a snapshot. One chunk at a time is sent to a peer.
+    /// Bytes in one chunk of a snapshot.
     package var snapshotChunkBytes: Int
     /// A learner that lacks more entries than this is not promoted.
     package var promotionLagEntries: Int
-    /// The entries kept for a peer that is receiving a snapshot. If it falls further behind, it needs another snapshot.
-    package var keptForSnapshots: LogTail
+    /// Memory for old entries that a peer needs after its snapshot: the lower bound plus the bytes of the snapshot that
+    /// the peer has stored, up to the upper bound. If the peer falls further behind, it needs another snapshot.
+    package var keptLogBytes: ClosedRange<Int>
     /// Whether a leader holds back new entries until the previous batch is locally durable or committed. Each disk
     /// write then takes one message per peer.
     package var groupsEntries = false
@@ -91,7 +92,7 @@ package struct RaftLimits: Hashable, Sendable {
         uncommittedBytes: Int = 64 << 20,
         snapshotChunkBytes: Int = 256 << 10,
         promotionLagEntries: Int = 1024,
-        keptForSnapshots: LogTail = LogTail(entries: 1 << 20, bytes: 256 << 20)
+        keptLogBytes: ClosedRange<Int> = (256 << 20)...(2 << 30)
     ) {
         self.entriesPerMessage = entriesPerMessage
         self.bytesPerMessage = bytesPerMessage
@@ -104,12 +105,18 @@ package struct RaftLimits: Hashable, Sendable {
         self.uncommittedBytes = uncommittedBytes
         self.snapshotChunkBytes = snapshotChunkBytes
         self.promotionLagEntries = promotionLagEntries
-        self.keptForSnapshots = keptForSnapshots
+        self.keptLogBytes = keptLogBytes
         let bounds = [
             entriesPerMessage, bytesPerMessage, inflightMessages, inflightBytes, committedPerOutput, unappliedEntries,
             unappliedBytes, pendingReads,
-            uncommittedBytes, snapshotChunkBytes, promotionLagEntries, keptForSnapshots.entries, keptForSnapshots.bytes,
+            uncommittedBytes, snapshotChunkBytes, promotionLagEntries, keptLogBytes.lowerBound,
         ]
         precondition(bounds.allSatisfy { $0 >= 1 }, "a bound below 1 would stop the server")
+    }
+
+    /// The most chunks of a snapshot that are in flight to one peer. A follower has room for all of them.
+    var inflightChunks: Int {
+        let bytes = min(inflightBytes, SnapshotReceipt.windowBytes)
+        return max(1, min(bytes / snapshotChunkBytes, inflightMessages, SnapshotReceipt.chunkLimit))
     }
 }

@@ -46,6 +46,7 @@ struct FollowerState: Sendable {
     /// Set once this server learns of its removal. It then campaigns only rarely, until a leader contacts it.
     var knowsItWasRemoved = false
     var receipt: SnapshotReceipt?
+    var goal = CatchUpGoal()
 
     mutating func noteLeaderContact(at now: UInt64) {
         leader?.heardAt = now

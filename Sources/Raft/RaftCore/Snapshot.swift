@@ -58,8 +58,12 @@ package struct SnapshotChunkRequest: Hashable, Sendable {
     package let snapshot: SnapshotMetadata
     package let offset: UInt64
     package let sizeBytes: Int
+    /// Earlier chunks are in flight. The core does not know the snapshot's size, so this one may be past the end.
+    package let isAhead: Bool
 
-    package func message(bytes: [UInt8], isLast: Bool) -> RaftMessage {
+    /// Pass no bytes for an offset at or past the end. Returns nil if there is nothing to send.
+    package func message(bytes: [UInt8], isLast: Bool) -> RaftMessage? {
+        if bytes.isEmpty, isAhead { return nil }
         let chunk = SnapshotChunk(snapshot: snapshot, offset: offset, bytes: bytes, isLast: isLast, session: session)
         return RaftMessage(from: from, to: to, term: term, kind: .installSnapshot(chunk))
     }
@@ -68,21 +72,8 @@ package struct SnapshotChunkRequest: Hashable, Sendable {
 /// A chunk to store until the snapshot is complete.
 package struct ReceivedChunk: Hashable, Sendable {
     let from: NodeID
-    let term: Term
+    /// See `SnapshotReceipt.number`.
+    let receipt: UInt64
     /// A chunk at offset 0 starts a new transfer. Discard the chunks of any earlier transfer.
     package let chunk: SnapshotChunk
-}
-
-struct SnapshotReceipt: Sendable {
-    let leader: NodeID
-    let term: Term
-    let snapshot: SnapshotMetadata
-    /// Bytes that the caller has stored. The next chunk starts here.
-    var stored: UInt64 = 0
-    /// The caller is storing a chunk. Further chunks are ignored until it reports the result.
-    var isStoring = false
-
-    func isSameTransfer(as other: SnapshotReceipt) -> Bool {
-        leader == other.leader && term == other.term && snapshot == other.snapshot
-    }
 }

@@ -6,11 +6,11 @@ import Testing
 
 @Suite("Clusters on thin links")
 struct ThinLinkTests {
-    /// Counts the bytes of its commands. Its snapshot has that size.
+    /// Counts the bytes of its commands, except those that start with 0. Its snapshot has that size.
     private struct Heap: StateMachine {
         var size = 0
         mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> Int {
-            size += command.count
+            if command.first != 0 { size += command.count }
             return size
         }
         func answer(_ query: Void) -> Int { size }
@@ -31,11 +31,12 @@ struct ThinLinkTests {
         let (leader, follower): (NodeID, NodeID)
         let term: Term?
 
-        init() throws {
+        init(memoryLimit: MemoryLimit? = nil) throws {
             let cluster = try SimulatedCluster(simulation, nodes: 3, machine: { _ in Heap() }) {
                 $0.snapshotPolicy.entries = 10
                 $0.logTail.entries = 1
                 $0.requestTimeout = .seconds(5)
+                $0.memoryLimit = memoryLimit
             }
             _ = try simulation.run { try await cluster.submit([1], to: cluster.nodes[0]) }
             let leader = try #require(cluster.status(of: cluster.nodes[0])?.leader)
@@ -51,6 +52,16 @@ struct ThinLinkTests {
                 for to in cluster.nodes where to != from {
                     cluster.limitBandwidth(from: from, to: to, bitsPerSecond: 400_000)
                 }
+            }
+        }
+
+        /// Stops the follower, and writes a state that it can only get by snapshot.
+        func leaveFollowerBehind(byBytes sizeBytes: Int) throws {
+            cluster.kill(follower)
+            try simulation.run {
+                _ = try await cluster.submit([UInt8](repeating: 1, count: sizeBytes), to: leader)
+                for _ in 0..<20 { _ = try await cluster.submit([0], to: leader) }
+                await simulation.sleep(for: .seconds(1))
             }
         }
 
@@ -99,6 +110,41 @@ struct ThinLinkTests {
             return site.cluster.status(of: site.follower)?.appliedIndex
         }
         #expect(applied == site.cluster.status(of: site.leader)?.commitIndex)
+        #expect(site.hasKeptLeader)
+    }
+
+    @Test("P42: a snapshot of 32 chunks takes far fewer round trips")
+    func distantFollower() throws {
+        let site = try Site()
+        try site.leaveFollowerBehind(byBytes: 8 << 20)
+        var network = NetworkFaults()
+        network.delay = .milliseconds(50) ... .milliseconds(50)
+        site.cluster.setNetworkFaults(network)
+        try site.cluster.restart(site.follower)
+        try site.simulation.advance(by: .seconds(2))
+        #expect(site.cluster.status(of: site.follower)?.appliedIndex == site.cluster.status(of: site.leader)?.lastIndex)
+    }
+
+    @Test("P42: under steady writes, a follower needs one snapshot and reports its progress")
+    func steadyWrites() throws {
+        let site = try Site(memoryLimit: MemoryLimit(totalBytes: MemoryLimit.minimumBytes))
+        try site.leaveFollowerBehind(byBytes: 4 << 20)
+        // The clients write 0.6 MB a second, and the link carries 1 MB.
+        site.cluster.limitBandwidth(from: site.leader, to: site.follower, bitsPerSecond: 8_000_000)
+        try site.cluster.restart(site.follower)
+        let reports = try site.simulation.run {
+            var reports: [CatchUpProgress?] = []
+            for _ in 0..<30 {
+                _ = try await site.cluster.submit([UInt8](repeating: 0, count: 300_000), to: site.leader)
+                await site.simulation.sleep(for: .milliseconds(500))
+                reports.append(site.cluster.status(of: site.follower)?.catchUp)
+            }
+            return reports
+        }
+        let received = reports.compactMap { $0?.receivedBytes }.filter { $0 > 0 }
+        #expect(received.count >= 5 && received == received.sorted(), "\(reports)")
+        #expect(reports.contains { $0?.snapshotBytes == 0 }, "\(reports)")
+        #expect(reports.suffix(2) == [nil, nil], "\(reports)")
         #expect(site.hasKeptLeader)
     }
 

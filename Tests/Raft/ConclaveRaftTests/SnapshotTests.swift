@@ -259,10 +259,7 @@ struct SnapshotTests {
         let system = ActorSystem("applier", workers: 2)
         let files = log.snapshotFiles
         let status = StatusBoard(RaftStatus(id: NodeID(1), configuration: members))
-        let outbox = Outbox(
-            transport: RaftNetwork().transport(of: Handshake(cluster: 1, node: NodeID(1), incarnation: 3))
-        )
-        let keeper = try system.spawn { SnapshotKeeper(files, current: nil, outbox: outbox) }
+        let keeper = try system.spawn { SnapshotKeeper(files, current: nil) }
         let applier = try system.spawn {
             Applier(
                 AppliedState(machine: CountingMachine(), configuration: members),

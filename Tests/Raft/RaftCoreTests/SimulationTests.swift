@@ -24,6 +24,7 @@ import Testing
         var reads = 0
         var changes = 0
         var installations = 0
+        var chunksAhead = 0
 
         mutating func add(_ checker: Checker) {
             elections += checker.elections
@@ -31,6 +32,7 @@ import Testing
             reads += checker.readsAnswered
             changes += checker.changes
             installations += checker.installations
+            chunksAhead += checker.chunksAhead
         }
     }
 
@@ -44,6 +46,7 @@ import Testing
         let histories = Self.seeds.count
         #expect(met.elections >= histories && met.commits >= 10 * histories && met.reads >= histories)
         #expect(met.changes >= histories / 2 && met.installations >= histories / 6)
+        #expect(met.chunksAhead >= histories / 6)
         print("\(servers) servers, \(histories) histories: \(met)")
     }
 
@@ -69,8 +72,8 @@ import Testing
 
     /// Seeds that caught bugs. The search starts there, or at 1.
     static let catchingSeeds: [PlantedBug: UInt64] = [
-        .keepsConfigurationAcrossSnapshot: 5, .commitsBeyondProof: 3, .forgetsVote: 106, .trustsLateCompletions: 57,
-        .ignoresEarlierTerms: 7, .countsItselfWhenRemoved: 36, .ignoresLostEntries: 6, .believesInFewerVoters: 3,
+        .keepsConfigurationAcrossSnapshot: 5, .commitsBeyondProof: 3, .forgetsVote: 120, .trustsLateCompletions: 130,
+        .ignoresEarlierTerms: 7, .countsItselfWhenRemoved: 60, .ignoresLostEntries: 6, .believesInFewerVoters: 3,
         .ignoresOutgoingVoters: 54,
     ]
 

@@ -47,6 +47,8 @@ package struct Checker: Sendable {
     package private(set) var changes = 0
     /// Snapshots installed.
     package private(set) var installations = 0
+    /// Chunks of snapshots that were requested while an earlier one was in flight.
+    package private(set) var chunksAhead = 0
     private var leaders: [Term: NodeID] = [:]
     private var origins: [LogPosition: Origin] = [:]
     private var seen: [NodeID: Seen] = [:]
@@ -130,6 +132,7 @@ package struct Checker: Sendable {
         highestCommit = max(highestCommit, core.commitIndex)
         try checkLogMatching(output.entriesToAppend, core)
         try checkChanges(output.entriesToAppend, core)
+        chunksAhead += output.chunksToSend.count(where: \.isAhead)
         var applied = server.machine
         if let snapshot = output.snapshotToInstall {
             installations += 1

@@ -213,7 +213,8 @@ extension World {
         }
         let bytes = self[request.from].diskMachine.encoded
         let end = min(bytes.count, Int(request.offset) + request.sizeBytes)
-        network.append(request.message(bytes: Array(bytes[Int(request.offset)..<end]), isLast: end == bytes.count))
+        let part = Array(bytes[..<end].dropFirst(Int(request.offset)))
+        if let message = request.message(bytes: part, isLast: end == bytes.count) { network.append(message) }
     }
 
     private mutating func store(_ received: ReceivedChunk, on id: NodeID) {

@@ -22,5 +22,7 @@ package struct ProtocolVersion: RawRepresentable, Hashable, Comparable, Sendable
     package static let v6 = ProtocolVersion(rawValue: 6)
     /// A follower reports that its disk is full. A server without encryption refuses TLS with a reason.
     package static let v7 = ProtocolVersion(rawValue: 7)
-    package static let spoken = v3...v7
+    /// A follower takes a window of snapshot chunks.
+    package static let v8 = ProtocolVersion(rawValue: 8)
+    package static let spoken = v3...v8
 }

@@ -25,7 +25,7 @@ struct LeaderWatch {
     }
 
     /// The epochs to suspend. Call it at each tick while this server leads.
-    /// - Parameter silence: how long each other member of Raft has not answered.
+    /// - Parameter silence: see `PeerSilence.outOfDate`.
     mutating func suspects(in memberships: [MembershipEntry], silence: [NodeID: UInt64], at now: UInt64) -> [UInt64] {
         let first = reports.flatMap { now - $0.last <= 3 * times.tick ? $0.first : nil } ?? now
         reports = (first, now)

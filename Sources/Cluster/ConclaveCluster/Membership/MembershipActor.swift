@@ -16,7 +16,7 @@ struct MembershipActor: Behavior {
         /// The replica has changed, or a deadline has passed.
         case check
         case renewed(ClusterAnswer, askedAt: UInt64)
-        case silence([NodeID: UInt64])
+        case silence(PeerSilence)
         case refused(ClusterCommand)
         /// A member cannot apply this command yet.
         case notAdmitted(ClusterCommand, VersionGap)
@@ -51,6 +51,8 @@ struct MembershipActor: Behavior {
     private var renewsAt: UInt64 = 0
     /// The last epoch whose first renewal did not wait for `renewsAt`.
     private var hurriedEpoch: UInt64 = 0
+    /// The last term in which a query before the join did not wait for a tick.
+    private var hurriedTerm = Term.zero
     /// When each recent command may be proposed again.
     private var proposed: [ClusterCommand: UInt64] = [:]
     private var isChangingVoters = false
@@ -87,10 +89,10 @@ struct MembershipActor: Behavior {
         case .check: followRaft(context)
         case .renewed(let answer, let askedAt): renewed(answer, askedAt: askedAt, now: now)
         case .silence(let silence):
-            voters.silence = silence
+            voters.silence = silence.unanswered
             let suspects = watch.suspects(
                 in: parts.replicaView.content.ownership.memberships,
-                silence: silence,
+                silence: silence.outOfDate,
                 at: now
             )
             for epoch in suspects { propose(.suspend(epoch: epoch), at: now, context) }
@@ -122,6 +124,7 @@ struct MembershipActor: Behavior {
         let now = context.now.nanoseconds
         let own = ownership.membership(of: parts.id)
         followLease(own, at: now, context)
+        if own == nil { hurryJoin(at: now, context) }
         // A server that has left still passes its waiting messages to the new owners.
         singletons.route(ownership, isCurrent: lease.epoch != nil || stop != nil && own == nil, context)
         reportDrained(ownership)
@@ -243,11 +246,20 @@ struct MembershipActor: Behavior {
         names.send(.leaseChanged(lastEnded: current.lastEnded, context.myself))
     }
 
+    /// A join needs an answered query. This sends one as soon as there is a leader.
+    private mutating func hurryJoin(at now: UInt64, _ context: borrowing Context<Message>) {
+        guard raft.leader != nil, raft.term > hurriedTerm, !parts.hasMajority else { return }
+        hurriedTerm = raft.term
+        renew(at: now, context)
+    }
+
     /// The command that moves this server's membership toward the wanted phase.
     private func membershipCommand(_ own: MembershipEntry?, at now: UInt64) -> ClusterCommand? {
         if let restored = parts.pendingRestore { return restored }
         guard let own else {
             guard stop == nil, raft.standing == .voter || raft.standing == .learner else { return nil }
+            // An answered query proves that the replica has caught up. Until then, this server could not run its keys.
+            guard parts.hasMajority else { return nil }
             // `mayVote` has no fallback: a leader of release 0.2.0 promotes every learner that has a membership.
             return .join(parts.id, process: parts.process, leaseNanoseconds: parts.times.lease, mayVote: parts.mayVote)
         }

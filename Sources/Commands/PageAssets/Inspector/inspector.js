@@ -81,6 +81,7 @@ function health() {
   const stuck = actors.source.data?.totals.stuck;
   return [
     !cluster ? pill("good", "Running")
+      : cluster.catchUp ? pill("gold", `Catching up: ${cluster.catchUp}`)
       : !cluster.hasMajority ? pill("bad", "No majority")
       : down.length > 0 ? pill("bad", `${count(down.length, "server is", "servers are")} down`)
       : pill("good", `${count(cluster.servers.length, "server is", "servers are")} up`),

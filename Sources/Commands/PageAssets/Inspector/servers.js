@@ -35,7 +35,9 @@ export class ServerEvents {
 /** Only the links of the reporting server are known. The arc around a server is its share of the keys. */
 export function ringView(cluster, kinds) {
   const { servers } = cluster;
-  if (servers.length === 0) return hint("This server has not been added to a cluster yet.");
+  if (servers.length === 0) {
+    return hint(cluster.catchUp ? "This server is catching up." : "This server has not been added to a cluster yet.");
+  }
   const orbit = servers.length === 1 ? 0 : Math.max(88, 19 * servers.length);
   const places = new Map(servers.map((server, index) => {
     const angle = 2 * Math.PI * (index + (servers.length === 2 ? -0.5 : 0)) / servers.length;

@@ -63,7 +63,8 @@ function strip(cluster, server, columns, longest) {
   return element("div", { class: `log ${isLive ? "" : "absent"}` },
     element("p", {},
       element("b", {}, `Server ${id}`),
-      element("span", { class: state }, isLive ? state : `${state}, as last reported`),
+      element("span", { class: state }, !isLive ? `${state}, as last reported`
+        : raft.catchUp ? `${state}, catching up: ${raft.catchUp}` : state),
       element("small", {}, ["applied", "committed", "last"].map(key => `${key} ${number(raft[key])}`).join(" · "))),
     element("div", { class: "strip", "aria-hidden": true }, columns.map(entry)));
 }

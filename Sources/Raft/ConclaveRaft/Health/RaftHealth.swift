@@ -6,6 +6,8 @@ public struct RaftHealth: Hashable, Sendable {
         case stopped
         case removed
         case waitsToBeAdded
+        /// The server was added, but has not yet received the entry that says so.
+        case joining(CatchUpProgress)
         case awaitsFounders
         case noLeader
         /// The server knows a leader, which has not confirmed a read.
@@ -38,7 +40,7 @@ public struct RaftHealth: Hashable, Sendable {
         problems = []
         switch status.standing {
         case .removed: problems.append(.removed)
-        case .waiting: problems.append(.waitsToBeAdded)
+        case .waiting: problems.append(status.catchUp.map { .joining($0) } ?? .waitsToBeAdded)
         case .voter where status.awaitsFounding: problems.append(.awaitsFounders)
         case .voter, .learner: if status.leader == nil { problems.append(.noLeader) }
         }
@@ -64,6 +66,7 @@ extension RaftHealth.Problem: CustomStringConvertible {
         case .stopped: "the server has stopped"
         case .removed: "removed from the cluster"
         case .waitsToBeAdded: "waiting to be added to a cluster"
+        case .joining(let progress): "catching up: \(progress)"
         case .awaitsFounders: "has no data; waiting until all servers of the new cluster are running"
         case .noLeader: "no leader is known"
         case .leaderUnreachable: "the leader does not answer, so reads and writes fail"

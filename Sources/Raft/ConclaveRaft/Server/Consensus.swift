@@ -22,6 +22,7 @@ struct Consensus: Behavior {
     private let applier: ActorRef<ApplierMessage>
     let writer: ActorRef<LogWriterMessage>
     private let snapshots: ActorRef<SnapshotMessage>
+    private let snapshotSender: ActorRef<SnapshotSender.Message>
     let status: StatusBoard
     let disk: DiskGauge
     let codec: RequestCodec
@@ -58,7 +59,9 @@ struct Consensus: Behavior {
     private var openWrites = 0
     /// Snapshots fully received in this batch. The one to install goes to the log writer; the rest are deleted.
     private var received: [SealedSnapshot] = []
-    /// The positions of the snapshots that the keeper has open for peers.
+    /// The size of the last snapshot that this server began to receive.
+    private var incomingSnapshotBytes = 0
+    /// The positions of the snapshots that the sender has open for peers.
     private var sentSnapshots: Set<LogPosition> = []
     /// The next time to replace a damaged snapshot, in ticks.
     private var replacementDueAt: UInt64 = 0
@@ -82,6 +85,7 @@ struct Consensus: Behavior {
         applier: ActorRef<ApplierMessage>,
         writer: ActorRef<LogWriterMessage>,
         snapshots: ActorRef<SnapshotMessage>,
+        snapshotSender: ActorRef<SnapshotSender.Message>,
         status: StatusBoard,
         disk: DiskGauge,
         codec: RequestCodec,
@@ -103,6 +107,7 @@ struct Consensus: Behavior {
         self.applier = applier
         self.writer = writer
         self.snapshots = snapshots
+        self.snapshotSender = snapshotSender
         self.status = status
         self.disk = disk
         self.codec = codec
@@ -140,7 +145,9 @@ struct Consensus: Behavior {
         case .versions(let message): receive(message)
         case .clock(let reading, let peer): receive(reading, from: peer)
         case .diskFull(let peer, let takesDeletions): noteFullDisk(of: peer, takesDeletions: takesDeletions)
-        case .olderBuild(let peer): linkedToOlderBuild(peer)
+        case .speaks(let peer, let version):
+            if version < .v6 { linkedToOlderBuild(peer) }
+            core.setTakesSingleChunks(version < .v8, of: peer)
         case .read(let completion): read(completion)
         case .reportProgress(let completion): reportProgress(to: completion)
         case .reportSilence(let reply): if let silence { reply(silence) }
@@ -154,9 +161,7 @@ struct Consensus: Behavior {
             core.snapshotTaken(snapshot, keeping: options.logTail)
             hasAskedForSnapshot = false
             if isHoldingBack { submitWaiting() }
-        case .chunkStored(let chunk, let sealed):
-            if let sealed { received.append(sealed) }
-            core.chunkStored(chunk)
+        case .chunkStored(let chunk, let sealed): chunkStored(chunk, sealed)
         case .chunkRefused(let chunk, let lacksSpace):
             core.chunkRefused(chunk)
             if lacksSpace { writer.send(.snapshotLacksSpace) }
@@ -244,9 +249,21 @@ struct Consensus: Behavior {
         publishStatus()
     }
 
+    private mutating func chunkStored(_ stored: ReceivedChunk, _ sealed: SealedSnapshot?) {
+        if let sealed { received.append(sealed) }
+        let chunk = stored.chunk
+        if chunk.offset == 0, let info = try? SnapshotStream.info(in: chunk.bytes, at: chunk.snapshot.last) {
+            incomingSnapshotBytes = info.sizeBytes
+        }
+        core.chunkStored(stored)
+        publishStatus()
+    }
+
     private mutating func endSending() {
         let underWay = core.snapshotsUnderWay
-        for position in sentSnapshots where !underWay.contains(position) { snapshots.send(.sendingEnded(position)) }
+        for position in sentSnapshots where !underWay.contains(position) {
+            snapshotSender.send(.sendingEnded(position))
+        }
         sentSnapshots.formIntersection(underWay)
     }
 
@@ -497,7 +514,7 @@ struct Consensus: Behavior {
         for id in output.readsFailed { readFailed(id) }
         for request in output.chunksToSend {
             sentSnapshots.insert(request.snapshot.last)
-            snapshots.send(.send(request, consensus: myself))
+            snapshotSender.send(.send(request, consensus: myself))
         }
         for chunk in output.chunksToStore { snapshots.send(.store(chunk, consensus: myself)) }
         for event in output.events { announce(event) }
@@ -583,6 +600,7 @@ struct Consensus: Behavior {
     private mutating func inspect(isTracing: Bool, at nanoseconds: UInt64) -> ConsensusInspection {
         trace = isTracing ? trace ?? ConsensusTrace(isLeading: core.role == .leader) : nil
         var inspection = ConsensusInspection(core, applied: status.appliedIndex)
+        inspection.catchUp = status.current.catchUp?.description
         inspection.leaderChanges = leaders.count
         inspection.pendingProposals = proposals.count
         inspection.clock = nanoseconds / 1000
@@ -591,11 +609,16 @@ struct Consensus: Behavior {
         return inspection
     }
 
-    /// For how many nanoseconds each other member has not answered. Nil unless this server leads.
-    private var silence: [NodeID: UInt64]? {
+    /// Nil unless this server leads.
+    private var silence: PeerSilence? {
         guard core.role == .leader else { return nil }
         let tick = options.tick.nanoseconds
-        return Dictionary(uniqueKeysWithValues: core.peerStatus.map { ($0.id, UInt64($0.silentTicks) * tick) })
+        var silence = PeerSilence()
+        for peer in core.peerStatus {
+            silence.unanswered[peer.id] = UInt64(peer.silentTicks) * tick
+            silence.outOfDate[peer.id] = UInt64(max(peer.silentTicks, peer.snapshotTicks)) * tick
+        }
+        return silence
     }
 
     private mutating func publishStatus() {
@@ -605,6 +628,7 @@ struct Consensus: Behavior {
         let encrypted = transport.encryption == .off ? [] : core.configuration.members.filter(transport.isEncrypted)
         status.update {
             $0.follow(core, standing)
+            $0.incomingSnapshotBytes = incomingSnapshotBytes
             $0.encryptedPeers = encrypted
             $0.unlinked = unlinked
         }

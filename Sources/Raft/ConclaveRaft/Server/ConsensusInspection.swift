@@ -30,6 +30,8 @@ package struct ConsensusInspection: Codable, Equatable, Sendable {
     package var runs: [TermRun]
     /// Empty unless the server leads.
     package var followers: [Follower]
+    /// See `CatchUpProgress.description`. Nil if the server is up to date.
+    package var catchUp: String?
     package var leaderChanges = 0
     package var pendingProposals = 0
     /// The time of the inspection, in microseconds of the server's monotonic clock.

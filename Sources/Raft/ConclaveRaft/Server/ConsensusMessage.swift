@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveNet
 package import ConclaveRaftLog
 package import RaftCore
 
@@ -12,11 +13,11 @@ enum ConsensusMessage: RoutineMessage, Sendable {
     case versions(VersionMessage)
     case clock(ClockReading, from: NodeID)
     case diskFull(NodeID, takesDeletions: Bool)
-    /// Follows `linkUp` if the peer's protocol has neither clocks nor versions.
-    case olderBuild(NodeID)
+    /// Follows `linkUp` if the peer may run another build.
+    case speaks(NodeID, ProtocolVersion)
     case read(Completion)
     case reportProgress(ProgressCompletion)
-    case reportSilence(@Sendable ([NodeID: UInt64]) -> Void)
+    case reportSilence(@Sendable (PeerSilence) -> Void)
     /// Writes are durable, up to the ticket if there is one.
     case persisted(PersistTicket?, writes: Int)
     /// The hard state of this term is durable, but earlier entries still wait for disk space.

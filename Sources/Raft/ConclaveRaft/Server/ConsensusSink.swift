@@ -100,7 +100,7 @@ struct ConsensusSink: TransportSink {
     }
 
     func link(to peer: NodeID, speaks version: ProtocolVersion) {
-        if version < .v6 { consensus.send(.olderBuild(peer)) }
+        consensus.send(.speaks(peer, version))
     }
 
     func refusal(of handshake: Handshake) -> Handshake.Refusal? {

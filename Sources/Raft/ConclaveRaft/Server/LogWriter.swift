@@ -52,6 +52,7 @@ struct LogWriter: Behavior {
         var policy: SnapshotPolicy
         var tail: LogTail
         var keeper: ActorRef<SnapshotMessage>
+        var sender: ActorRef<SnapshotSender.Message>
         var applier: ActorRef<ApplierMessage>
     }
 
@@ -314,6 +315,7 @@ struct LogWriter: Behavior {
     private mutating func announce(_ info: SnapshotInfo) {
         snapshotLackedSpaceAt = nil
         snapshots.keeper.send(.adopted(info))
+        snapshots.sender.send(.adopted(info))
     }
 
     // MARK: Space

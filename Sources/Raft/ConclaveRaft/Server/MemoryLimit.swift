@@ -23,6 +23,9 @@ package struct MemoryLimit: Hashable, Sendable {
 
     /// The limit for the log in memory. Above it, commands on a leader wait for the next snapshot.
     var logBytes: Int { totalBytes / 8 }
+
+    /// The limit for older entries that a leader keeps besides, while a follower catches up.
+    var keptLogBytes: Int { totalBytes / 4 }
 }
 
 extension ConsensusOptions {
@@ -39,7 +42,7 @@ extension ConsensusOptions {
         options.snapshotPolicy.logBytes = min(snapshotPolicy.logBytes, log / 2)
         options.snapshotPolicy.entries = min(snapshotPolicy.entries, log / 2 / entryBytes)
         options.logTail = fit(logTail, log / 8)
-        options.limits.keptForSnapshots = fit(limits.keptForSnapshots, log / 4)
+        options.limits.keptLogBytes = limits.keptLogBytes.clamped(to: 1...limit.keptLogBytes)
         options.limits.uncommittedBytes = min(limits.uncommittedBytes, log)
         options.limits.unappliedBytes = min(limits.unappliedBytes, log)
         options.limits.inflightBytes = min(limits.inflightBytes, log / 8)

@@ -261,9 +261,9 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
     /// Asks the leader how far its log is replicated.
     package func reportProgress(_ completion: ProgressCompletion) { consensus.send(.reportProgress(completion)) }
 
-    /// Reports for how many nanoseconds each other member has not answered, if this server leads.
+    /// Reports how long each other member has not answered, if this server leads.
     /// - Parameter reply: called at most once, on the consensus actor. Must return quickly and never block.
-    package func reportSilence(_ reply: @escaping @Sendable ([NodeID: UInt64]) -> Void) {
+    package func reportSilence(_ reply: @escaping @Sendable (PeerSilence) -> Void) {
         consensus.send(.reportSilence(reply))
     }
 

@@ -37,14 +37,18 @@ struct ServerActors<Machine: StateMachine>: Sendable {
     func start(under node: borrowing Context<Never>) throws -> References {
         let outbox = Outbox(transport: transport)
         let keeper = try node.spawn("snapshots", options: Self.blocking) { [files, snapshot] in
-            SnapshotKeeper(files, current: snapshot, outbox: outbox)
+            SnapshotKeeper(files, current: snapshot)
+        }
+        let sender = try node.spawn("snapshot-sender") { [files, snapshot] in
+            SnapshotSender(files, current: snapshot, outbox: outbox)
         }
         let applier = try node.spawn("applier") { [self] in
             Applier(state.take(), fresh: machine, files: files, snapshots: keeper, status: status)
         }
-        let writer = try startLogWriter(under: node, outbox, keeper, applier)
-        let consensus = try startConsensus(under: node, outbox, keeper, applier, writer)
+        let writer = try startLogWriter(under: node, outbox, keeper, sender, applier)
+        let consensus = try startConsensus(under: node, outbox, keeper, sender, applier, writer)
         node.link(keeper)
+        node.link(sender)
         node.link(applier)
         node.link(writer)
         node.link(consensus)
@@ -66,12 +70,14 @@ struct ServerActors<Machine: StateMachine>: Sendable {
         under node: borrowing Context<Never>,
         _ outbox: Outbox,
         _ keeper: ActorRef<SnapshotMessage>,
+        _ sender: ActorRef<SnapshotSender.Message>,
         _ applier: ActorRef<ApplierMessage>
     ) throws -> ActorRef<LogWriterMessage> {
         let snapshots = LogWriter.Snapshots(
             policy: self.options.snapshotPolicy,
             tail: self.options.logTail,
             keeper: keeper,
+            sender: sender,
             applier: applier
         )
         let log = log.take()
@@ -89,6 +95,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
         under node: borrowing Context<Never>,
         _ outbox: Outbox,
         _ keeper: ActorRef<SnapshotMessage>,
+        _ sender: ActorRef<SnapshotSender.Message>,
         _ applier: ActorRef<ApplierMessage>,
         _ writer: ActorRef<LogWriterMessage>
     ) throws -> ActorRef<ConsensusMessage> {
@@ -110,6 +117,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                 applier: applier,
                 writer: writer,
                 snapshots: keeper,
+                snapshotSender: sender,
                 status: status,
                 disk: disk,
                 codec: RequestCodec(Machine.self),

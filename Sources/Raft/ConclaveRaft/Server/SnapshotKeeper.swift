@@ -4,13 +4,11 @@ import RaftCore
 
 enum SnapshotMessage: Sendable {
     case take(SnapshotJob, writer: ActorRef<LogWriterMessage>)
-    case send(SnapshotChunkRequest, consensus: ActorRef<ConsensusMessage>)
     case store(ReceivedChunk, consensus: ActorRef<ConsensusMessage>)
     case discard(SealedSnapshot)
     /// Run a long task with a copy of the state.
     case run(@Sendable () -> Void)
     case adopted(SnapshotInfo)
-    case sendingEnded(LogPosition)
     /// Open the current snapshot for a download. The answer is nil if it lacks this entry or cannot be opened.
     case openExport(including: LogIndex, EntryCompletion<SnapshotExport?>)
     case readExport(Int, offset: Int, EntryCompletion<[UInt8]?>)
@@ -24,38 +22,28 @@ struct SnapshotJob: Sendable {
     var writeState: @Sendable (SnapshotWriter) throws -> Void
 }
 
-/// Owns the snapshot files. Runs on its own thread so that file I/O does not block the log or consensus. I/O failures
-/// are safe: the log is kept, and the snapshot is retried later.
+/// Writes and receives snapshot files. Runs on its own thread so that file I/O does not block the log or consensus. I/O
+/// failures are safe: the log is kept, and the snapshot is retried later.
 struct SnapshotKeeper: Behavior {
     typealias Message = SnapshotMessage
 
     private let files: SnapshotFiles
-    private let outbox: Outbox
     private var current: SnapshotInfo?
-    /// Snapshots that are open for sending: the current one and older ones, whose deleted files still take disk space.
-    /// There is at most one per peer.
-    private var readers: [LogPosition: SnapshotReader] = [:]
     private var receiver: SnapshotReceiver?
     private var exports = SnapshotExports()
 
-    init(_ files: SnapshotFiles, current: SnapshotInfo?, outbox: Outbox) {
+    init(_ files: SnapshotFiles, current: SnapshotInfo?) {
         self.files = files
         self.current = current
-        self.outbox = outbox
     }
 
     mutating func receive(_ message: consuming SnapshotMessage, _ context: borrowing Context<SnapshotMessage>) {
         switch consume message {
         case .take(let job, let writer): take(job, writer)
-        case .send(let request, let consensus): send(request, consensus)
         case .store(let chunk, let consensus): store(chunk, consensus)
         case .discard(let sealed): files.discard(sealed)
         case .run(let body): body()
-        case .adopted(let info):
-            current = info
-            // The new file may replace a damaged one at the same position.
-            readers[info.position] = nil
-        case .sendingEnded(let position): readers[position] = nil
+        case .adopted(let info): current = info
         case .openExport(let index, let completion):
             guard let current, current.position.index >= index, let reader = try? files.read(current) else {
                 return completion.succeed(nil)
@@ -81,32 +69,6 @@ struct SnapshotKeeper: Behavior {
         } catch {
             writer.send(.snapshotFailed(lacksSpace: lacksSpace(error)))
         }
-    }
-
-    // MARK: Sending
-
-    private mutating func send(_ request: SnapshotChunkRequest, _ consensus: ActorRef<ConsensusMessage>) {
-        do {
-            guard let reader = try reader(of: request.snapshot.last), let offset = Int(exactly: request.offset) else {
-                return consensus.send(.snapshotUnreadable(request, damage: nil))
-            }
-            let stream = SnapshotStream(reader.info)
-            let chunk = try stream.chunk(at: offset, upTo: request.sizeBytes) { try reader.bytes(at: $0, count: $1) }
-            outbox.send(request.message(bytes: chunk.bytes, isLast: chunk.isLast))
-        } catch {
-            readers[request.snapshot.last] = nil
-            let isCurrent = current?.position == request.snapshot.last
-            consensus.send(.snapshotUnreadable(request, damage: isCurrent ? "\(error)" : nil))
-        }
-    }
-
-    /// Returns nil if the file was replaced.
-    private mutating func reader(of position: LogPosition) throws -> SnapshotReader? {
-        if let open = readers[position] { return open }
-        guard let current, current.position == position else { return nil }
-        let reader = try files.read(current)
-        readers[position] = reader
-        return reader
     }
 
     // MARK: Receiving

@@ -38,6 +38,20 @@ public struct RaftStatus: Hashable, Sendable {
     public package(set) var snapshotIndex = LogIndex.zero
     /// The other members with which all traffic is encrypted. A member whose link is down is not listed.
     public package(set) var encryptedPeers: [NodeID] = []
+    /// Nil unless the server knows that it is behind its leader.
+    public var catchUp: CatchUpProgress? {
+        guard appliedIndex < catchUpGoal else { return nil }
+        let size = receivedSnapshotBytes > 0 ? incomingSnapshotBytes : 0
+        return CatchUpProgress(
+            missingEntries: catchUpGoal - appliedIndex,
+            snapshotBytes: size,
+            receivedBytes: min(receivedSnapshotBytes, size)
+        )
+    }
+    /// See `RaftCore.catchUpGoal`.
+    var catchUpGoal = LogIndex.zero
+    var incomingSnapshotBytes = 0
+    var receivedSnapshotBytes = 0
     package var encryption = LinkEncryption.off
     /// The other members to which this server has no open link.
     package var unlinked: [NodeID] = []
@@ -57,6 +71,8 @@ public struct RaftStatus: Hashable, Sendable {
         isQuarantined = core.isQuarantined
         isDiskStalled = core.isDiskStalled
         awaitsFounding = core.awaitsFounding
+        catchUpGoal = core.catchUpGoal
+        receivedSnapshotBytes = Int(clamping: core.receivedSnapshotBytes ?? 0)
         self.standing = standing
     }
 }

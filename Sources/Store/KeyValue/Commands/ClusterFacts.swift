@@ -55,6 +55,7 @@ package struct ClusterFacts: Sendable {
             RESPReply.Pair(.bulk(text: "unlinked"), .array(unlinked)),
             RESPReply.Pair(.bulk(text: "encryption"), .bulk(text: status.encryption.rawValue)),
             RESPReply.Pair(.bulk(text: "encrypted_to"), .array(encrypted)),
+            RESPReply.Pair(.bulk(text: "catching_up"), status.catchUp.map { .bulk(text: "\($0)") } ?? .null),
             RESPReply.Pair(.bulk(text: "errors"), .array(errors.map { .bulk(text: $0) })),
         ])
     }

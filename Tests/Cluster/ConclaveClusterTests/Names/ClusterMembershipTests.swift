@@ -36,6 +36,29 @@ import Testing
         #expect(clusterFailure { try addServer(to: world) } == .limit)
     }
 
+    @Test("a joining server is not active until it has caught up, and shows its progress", .proves("cluster-11"))
+    func catchesUp() throws {
+        let world = try CounterCluster(servers: 1)
+        let first = try world.cluster(n1)
+        func write(_ numbers: Range<Int>) throws {
+            for number in numbers { try world.register(String(repeating: "x", count: 200) + "\(number)", on: n1) }
+        }
+        try write(0..<30)
+        let new = try world.servers.startJoiningServer()
+        world.servers.limitBandwidth(from: n1, to: new.id, bitsPerSecond: 40_000)
+        try world.simulation.run { try await first.add(new.id, at: new.address) }
+        // These entries follow the one that adds the server.
+        try write(30..<130)
+        var hasReported = false
+        try world.wait(.seconds(60)) {
+            if new.status.description.contains("catching up") { hasReported = true }
+            return first.status.members.contains { $0.id == new.id && $0.isActive }
+        }
+        #expect(hasReported)
+        #expect(new.status.nameCount == 130)
+        try world.wait(.seconds(5)) { world.isSettled && new.status.catchUp == nil }
+    }
+
     @Test("of two servers that are added to eight at once, one is refused")
     func racingAdds() throws {
         let world = try CounterCluster(servers: 8)

@@ -36,7 +36,7 @@ import Testing
                         last: LogPosition(index: last, term: Term(1)),
                         configuration: Configuration(voters: [n1, n2])
                     )
-                    peer.needsSnapshot(snapshot)
+                    peer.needsSnapshot(snapshot, now: now)
                 case 8 where random.next() % 3 == 0:
                     peer.lost(from: LogIndex(1 + random.next() % last.rawValue))
                 default: break

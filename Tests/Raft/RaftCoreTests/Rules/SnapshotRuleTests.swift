@@ -214,34 +214,4 @@ import Testing
         try world.takeSnapshot(n1, keeping: LogTail(entries: 1_000, bytes: 10 << 10))
         #expect(world.core(n1).lastIndex - world.core(n1).logStart.index == 10)
     }
-
-    @Test(
-        "a leader keeps a limited number of entries for a snapshot's receiver",
-        arguments: [LogTail(entries: 5), LogTail(entries: 1_000, bytes: 5)]
-    )
-    func keptForReceivers(bound: LogTail) throws {
-        var world = World(servers: 3, limits: RaftLimits(snapshotChunkBytes: 4, keptForSnapshots: bound))
-        try world.elect(n1)
-        world.isolate(n3)
-        try world.propose(n1, [1])
-        try world.settle()
-        try world.takeSnapshot(n1)
-        world.isolate(n3, false)
-        try world.tick(n1, RaftTiming().heartbeatTicks)
-        try world.deliverAll()
-        try world.deliverAll()
-        #expect(world.core(n1).peerStatus[1].snapshotOffset != nil)
-        for _ in 0..<3 {
-            try world.propose(n1, [2])
-            try world.settle(losing: { $0.to == n3 || $0.from == n3 })
-            try world.takeSnapshot(n1)
-        }
-        #expect(world.core(n1).logStart.index == LogIndex(2))
-        for _ in 0..<4 {
-            try world.propose(n1, [3])
-            try world.settle(losing: { $0.to == n3 || $0.from == n3 })
-            try world.takeSnapshot(n1)
-        }
-        #expect(world.core(n1).logStart.index > LogIndex(2))
-    }
 }

@@ -36,7 +36,7 @@ struct Simulation {
             uncommittedBytes: 20 + upTo(400),
             snapshotChunkBytes: 1 + upTo(20),
             promotionLagEntries: 5,
-            keptForSnapshots: LogTail(entries: 1 + upTo(40), bytes: 300)
+            keptLogBytes: (100 + 100 * upTo(40))...4_000
         )
         // Short timeouts for more elections, sometimes with a small range for more rival candidates.
         let timing = RaftTiming(
