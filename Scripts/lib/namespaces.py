@@ -1,15 +1,23 @@
 """Hosts with addresses and names, as network namespaces on one bridge. Nothing outside the script changes."""
 
+import collections
 import contextlib
 import ctypes
+import fcntl
 import os
+import select
+import struct
 import subprocess
+import threading
+import time
 from collections.abc import Sequence
 from pathlib import Path
 
 from cluster import enter_empty_network, require_tool
 
 CLONE_NEWNS = 0x20000
+TUNSETIFF = 0x400454CA
+IFF_TAP_WITHOUT_HEADER = 0x1002
 
 
 def enter_private_machine() -> str | None:
@@ -37,6 +45,31 @@ def ip(*commands: str, on: Sequence[str] = ()) -> None:
     call(*on, "ip", "-batch", "-", given="\n".join(commands))
 
 
+def open_tap(name: str, bridge: str, stack: contextlib.ExitStack) -> int:
+    """Adds a port to a bridge. The returned descriptor reads and writes its frames."""
+    tap = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK)
+    stack.callback(os.close, tap)
+    fcntl.ioctl(tap, TUNSETIFF, struct.pack("16sH22x", name.encode(), IFF_TAP_WITHOUT_HEADER))
+    ip(f"link set {name} txqueuelen 10000 master {bridge} up")
+    return tap
+
+
+def carry_frames(one: int, other: int, delay_seconds: float, stop: threading.Event) -> None:
+    """Passes each frame of one tap to the other after a delay."""
+    waiting: collections.deque[tuple[float, int, bytes]] = collections.deque()
+    while not stop.is_set():
+        pause = max(0.0, waiting[0][0] - time.monotonic()) if waiting else 0.1
+        for source in select.select([one, other], [], [], pause)[0]:
+            due, target = time.monotonic() + delay_seconds, other if source == one else one
+            with contextlib.suppress(BlockingIOError):
+                for _ in range(256):
+                    waiting.append((due, target, os.read(source, 2048)))
+        now = time.monotonic()
+        while waiting and waiting[0][0] <= now:
+            _, target, frame = waiting.popleft()
+            os.write(target, frame)
+
+
 class Host:
     """A host at 10.0.0.NUMBER, from 1 to 253. Start a command with `entrance` to run it there."""
 
@@ -55,6 +88,17 @@ class Host:
         rule = f"root tbf rate {megabits}mbit burst 64k latency {queue_milliseconds}ms" if megabits else "root"
         for entrance, device in (([], self._link), (self.entrance, "eth0")):
             call(*entrance, "tc", "qdisc", "replace" if megabits else "delete", "dev", device, *rule.split())
+
+    def delay(self, milliseconds: int, stack: contextlib.ExitStack) -> None:
+        """Delays each packet to and from this host. A thread does that, because not every kernel has netem."""
+        bridge = f"{self._link}-far"
+        ip(f"link add name {bridge} type bridge", f"link set {bridge} up", f"link set {self._link} master {bridge}")
+        taps = open_tap(f"{self._link}-a", "switch", stack), open_tap(f"{self._link}-b", bridge, stack)
+        stop = threading.Event()
+        carrier = threading.Thread(target=carry_frames, args=(*taps, milliseconds / 1000, stop))
+        carrier.start()
+        stack.callback(carrier.join)
+        stack.callback(stop.set)
 
     def unplug(self) -> None:
         """Its peers get no answer and no reset, as after a power failure."""
