@@ -78,6 +78,8 @@ package struct ClusterMachine: StateMachine, CommandStamper {
 
     package func answer(_ query: ClusterQuery) -> ClusterAnswer {
         if case .durable(let query) = query { query.read(durable) }
+        // Only a renewal of the lease asks this.
+        if case .membership = query, durable.map.hasJobRecords { replicaView.steadyClock.renew(durable.time) }
         return state.answer(query)
     }
 

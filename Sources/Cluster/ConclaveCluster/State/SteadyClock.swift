@@ -3,8 +3,9 @@ import Synchronization
 
 /// This server's reading of the `LogTime`. Any thread may read it.
 ///
-/// It is the agreed time of day plus the log's shift. A recent command *anchors* it to the monotonic clock. If the two
-/// then disagree, the time of day has made a step. The monotonic clock counts until an `upkeep` corrects the shift.
+/// It is the agreed time of day plus the log's shift. Each recent command and each renewal of the lease *anchors* it to
+/// the monotonic clock. If the two then disagree, the time of day has made a step. The monotonic clock counts until an
+/// `upkeep` corrects the shift.
 ///
 /// A process without an anchor may not have read the whole log yet. As a leader, it stamps the time of day, and leaves
 /// the shift to the table.
@@ -51,6 +52,16 @@ final class SteadyClock: Sendable {
             // After a step back, an old command can seem recent during a replay. The later commands disprove that.
             anchor.store(Self.noAnchor, ordering: .relaxed)
         }
+    }
+
+    /// Only the applier calls this, whenever the replica is known to be current. So drift does not add up to a step,
+    /// and a server of an idle cluster gets its anchor.
+    func renew(_ time: LogTime) {
+        guard agreed.hasMajority else { return }
+        let monotonic = agreed.monotonic()
+        let (own, isSettled) = read(agreed.latest(monotonic: monotonic), monotonic)
+        let isFirst = anchor.load(ordering: .relaxed) == Self.noAnchor && own >= Int64(time.now)
+        if isSettled || isFirst { anchor.store(own - monotonic, ordering: .relaxed) }
     }
 
     private func read(_ timeOfDay: Int64, _ monotonic: Int64) -> (time: Int64, isSettled: Bool) {

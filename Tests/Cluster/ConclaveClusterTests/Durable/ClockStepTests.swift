@@ -53,6 +53,15 @@ import Testing
         #expect(try world.ask("a") == [1])
     }
 
+    @Test("clocks that drift in an idle cluster make no step")
+    func drift() throws {
+        let world = try DurableWorld()
+        try world.ask("a", .append(1))
+        for seconds in 1...6 { try step(world, to: seconds, thenWait: 2) }
+        let directory = try world.cluster(NodeID(1)).durableActors
+        #expect(try world.simulation.run { try await directory.read(.seconds(5)) { $0.time.shift } } == 0)
+    }
+
     @Test("a step ahead ends no request id", .proves("durable-23"))
     func requestID() throws {
         let world = try DurableWorld()

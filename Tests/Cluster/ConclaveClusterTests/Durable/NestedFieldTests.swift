@@ -124,3 +124,45 @@ private struct Cart<Element: Line, Build: Version & SendableMetatype>: DurableBe
         #expect(try hasNote())
     }
 }
+
+#if os(Linux)
+    /// Version 1 traps when it decodes the state that version 0 stores.
+    private struct Shelf<Build: Version & SendableMetatype>: DurableBehavior {
+        static var kind: String { "shelf" }
+        static var version: Int { Build.number }
+
+        var writer: Int?
+
+        init() {}
+
+        init(from decoder: any Decoder) throws {
+            writer = try decoder.container(keyedBy: CodingKeys.self).decodeIfPresent(Int.self, forKey: .writer)
+            precondition(writer == nil || writer == Build.number, "the test's decoding traps")
+        }
+
+        mutating func receive(_ message: consuming CartMessage, _ turn: inout Turn<Self>) {
+            writer = Build.number
+            if case .visit(let reply) = message { reply(Done()) }
+        }
+    }
+
+    private func visit<Build>(_ key: String, of build: Shelf<Build>.Type, in options: ActorClusterOptions) async throws
+    {
+        let cluster = try await ActorCluster(options, in: ActorSystem("shelves", workers: 2))
+        _ = try await cluster.host(build).ask(key, timeout: .seconds(120)) { .visit($0) }
+        await cluster.system.shutdown()
+    }
+
+    extension NestedFieldTests {
+        @Test("an idle key whose decoding traps stops neither the process nor its kind")
+        func trap() async {
+            await #expect(processExitsWith: .success) {
+                var options = ActorClusterOptions(directory: "", isNewCluster: true)
+                options.storage = .memory()
+                try await visit("idle", of: Shelf<First>.self, in: options)
+                options.isNewCluster = false
+                try await visit("another", of: Shelf<Second>.self, in: options)
+            }
+        }
+    }
+#endif

@@ -12,7 +12,7 @@ func declaredFields<Actor: DurableBehavior>(of: Actor.Type) -> [UInt64] {
 ///
 /// The value of `init()` does not show the fields inside an empty collection or a nil. Calling `init(from:)` with
 /// invented values would, but it may trap.
-struct FieldSurvey<Actor: DurableBehavior> {
+struct FieldSurvey<Actor: DurableBehavior>: Sendable {
     /// Leaves room in the cluster's record for the fields of later builds.
     private static var mostPaths: Int { DurableLimit.fields * 3 / 4 }
 
@@ -39,22 +39,51 @@ struct FieldSurvey<Actor: DurableBehavior> {
     }
 }
 
+/// Runs the user's decoding for a survey. An actor, so that trap isolation applies.
+private struct Surveyor<Actor: DurableBehavior>: Behavior {
+    enum Message {
+        case add(ArraySlice<StoredState>, to: FieldSurvey<Actor>, Reply<FieldSurvey<Actor>>)
+    }
+
+    func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        switch consume message {
+        case .add(let states, var survey, let reply):
+            for stored in states { survey.add(stored) }
+            reply(survey)
+        }
+    }
+}
+
 extension ActorCluster {
     /// The result of a survey of a kind. Empty if the cluster has one for this version, or if this server has stopped.
+    ///
+    /// A state whose decoding traps or hangs ends the survey early. Otherwise one idle key would stop every server.
     func surveyFields<Actor: DurableBehavior>(of: Actor.Type, kind: ClusterName) async -> Set<UInt64> {
-        guard var shards = await unsurveyedStates(of: kind, version: UInt64(Actor.version)),
+        guard let shards = await unsurveyedStates(of: kind, version: UInt64(Actor.version)),
             var survey = FieldSurvey<Actor>()
         else { return [] }
-        while let shard = shards.popLast() {
-            // Sorted, so that a simulation repeats.
-            for (index, key) in shard.keys.sorted().enumerated() {
-                if let stored = shard[key] { survey.add(stored) }
-                guard index % 256 == 255 else { continue }
-                await Task.yield()
-                if parts.isStopped { return [] }
+        let hasOlderStates = shards.contains { $0.values.contains { $0.version < Actor.version } }
+        guard hasOlderStates else { return survey.paths }
+        let twin = system.forgoesTrapIsolation ? system.makeTwin(with: .upTo(1)) : nil
+        defer { if let twin { Task { await twin.shutdown() } } }
+        do {
+            let surveyor = try (twin ?? system).spawn(options: SpawnOptions(restart: .temporary)) { Surveyor<Actor>() }
+            defer { surveyor.stop() }
+            let timeout = Duration.nanoseconds(15 * parts.times.lease)
+            for shard in shards {
+                // Sorted, so that a simulation repeats.
+                var rest = shard.keys.sorted().compactMap { shard[$0] }[...]
+                while !rest.isEmpty, !parts.isStopped {
+                    let states = rest.prefix(256)
+                    rest.removeFirst(states.count)
+                    survey = try await surveyor.ask(timeout: timeout) { [survey] in .add(states, to: survey, $0) }
+                }
             }
+        } catch {
+            let text = "decoding an older state of \(kind) has trapped or hung. Fields that were not surveyed are kept"
+            if !parts.isStopped { parts.log(.warning, text) }
         }
-        return survey.paths
+        return parts.isStopped ? [] : survey.paths
     }
 
     /// Waits for a majority. Returns the states by shard, or nil if no survey is needed.

@@ -9,6 +9,7 @@ struct LoadedActor: Sendable {
     /// The items that are due, in order.
     let items: [InboxItem]
     let nextDue: Microseconds?
+    let time: LogTime
     /// How many of the waiting calls may run.
     let callCount: Int
     /// Those of their requests that were done before.
@@ -25,6 +26,7 @@ struct LoadedActor: Sendable {
         let inbox = table.inbox(of: actor)
         items = inbox?.due(at: now, limit: Self.itemLimit) ?? []
         nextDue = inbox?.nextDue
+        time = table.time
         hasRequests = !calls.requests.isEmpty
         if hasRequests {
             for request in calls.requests { done[request.id] = table.find(request.id, of: actor) }
@@ -106,7 +108,8 @@ struct TurnPlan {
         if loaded.items.isEmpty { wakesAt = loaded.nextDue }
         var items = loaded.items
         // The time of day has stepped back, and the table has not moved this timer yet.
-        if let early = items.firstIndex(where: { $0.time == 0 && $0.date > situation.timeOfDay + LogTime.tolerance }) {
+        let latestDate = situation.timeOfDay + LogTime.tolerance
+        if let early = items.firstIndex(where: { $0.timer != nil && loaded.time.date(of: $0) ?? 0 > latestDate }) {
             items.removeSubrange(early...)
             wakesAt = situation.now + situation.lease / 4
         }

@@ -94,8 +94,11 @@ final class StateWatches: Sendable {
                 firstChange: state.actors[actor]?.changes ?? 0
             )
             state.actors[actor, default: Watched(state: new)].readers[number] = reader
-            let shared = state.actors[actor]?.state ?? new
-            return (continuation, shared.stored == new.stored ? shared : new)
+            // A due state may be replaced under the lock, so it must stay without a value.
+            guard let watched = state.actors[actor], !watched.isDue, watched.state.stored == new.stored else {
+                return (continuation, new)
+            }
+            return (continuation, watched.state)
         }
         if let opened { opened.continuation.yield(opened.state) }
     }
