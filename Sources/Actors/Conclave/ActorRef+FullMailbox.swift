@@ -4,7 +4,8 @@ extension ActorRef {
     /// `dropOldest` and `fail` never return a message: they make room or fail the receiver. A message to an actor that
     /// has ended becomes a dead letter.
     ///
-    /// `KeyedActors` and durable actors also return the message if its key has no room.
+    /// `KeyedActors` and durable actors also return the message if its key has no room. Durable actors return one
+    /// that they can never take, too: if it is invalid, or if their server stops. So limit the retries.
     @inlinable
     public func offer(_ message: consuming sending Message) -> sending Message? {
         if cell.header.pointee.isMapped {

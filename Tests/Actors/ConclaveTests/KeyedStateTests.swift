@@ -140,6 +140,36 @@ import Testing
         await world.shutdown()
     }
 
+    @Test("offered messages do not pile up while a key's actors keep ending", .proves("key-7"))
+    func offerToEndingActors() async throws {
+        struct Brief: Behavior {
+            let received: @Sendable () -> Void
+
+            func receive(_ message: consuming Int, _ context: borrowing Context<Int>) {
+                received()
+                context.stop()
+            }
+        }
+        let reference = SharedValue<ActorRef<KeyedMessage<Int, Int>>?>(nil)
+        let backlogs = SharedValue([1])
+        let options = SpawnOptions(restart: .transient, mailbox: .bounded(2, overflow: .rejectNewest))
+        let actors = try world.system.spawn {
+            KeyedActors(idleTime: .seconds(600), options: options) { (_: Int) in
+                Brief {
+                    let offers = backlogs.value.count < 30 ? 5 : 0
+                    let accepted = (0..<offers).count { reference.value?.offer(.to(0, $0)) == nil }
+                    backlogs.value.append((backlogs.value.last ?? 0) + accepted - 1)
+                }
+            }
+        }
+        reference.value = actors
+        actors.send(0, to: 0)
+        world.settle()
+        #expect(backlogs.value.count >= 30 && backlogs.value.last == 0)
+        #expect(backlogs.value.allSatisfy { $0 <= 4 }, "\(backlogs.value)")
+        await world.shutdown()
+    }
+
     @Test("the log names keys whose handlers hang, escaped, and at most 100 a minute")
     func hungKeysInLog() async throws {
         struct Sleeper: AsyncBehavior {

@@ -10,6 +10,7 @@ final class BoundedLane: @unchecked Sendable {
     private let lock = SpinLock()
     private var queue: BoundedQueue
     private var wasMessageTaken = false
+    private var offerTickets: [RoomTicket] = []
     private var isPaused = false
     let overflow: Mailbox.Overflow
     /// See `ActorHandle.issueRoomTickets`. Relaxed: set before the actor's reference is passed on.
@@ -134,8 +135,14 @@ final class BoundedLane: @unchecked Sendable {
 
     /// Refuses everything from now on. Senders that wait fail, and their messages join the queue's end as dead letters.
     func close(_ reason: ExitReason) {
-        for waiter in lock.withLock({ queue.close(reason) }) { waiter.resume(throwing: SendError.ended(reason)) }
+        for waiter in lock.withLock({ queue.close(reason) }) {
+            if let ticket = waiter.ticket, ticket.reservation != nil { lock.withLock { offerTickets.append(ticket) } }
+            waiter.resume(throwing: SendError.ended(reason))
+        }
     }
+
+    /// The tickets of the offered messages that waited when the mailbox was closed.
+    func takeOfferTickets() -> [RoomTicket] { lock.withLock { exchange(&offerTickets, with: []) } }
 
     /// Records that the receiver has handled an overflow, so that the next overflow is reported too.
     func noteFailure() { lock.withLock { queue.noteFailure() } }
