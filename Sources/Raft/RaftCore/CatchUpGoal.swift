@@ -20,7 +20,10 @@ struct CatchUpGoal: Sendable {
 
 extension RaftCore {
     /// This server is catching up until it has applied this entry. Zero unless it follows a leader.
-    package var catchUpGoal: LogIndex { state.follower?.goal.index ?? .zero }
+    package var catchUpGoal: LogIndex {
+        guard let follower = state.follower, follower.leader != nil else { return .zero }
+        return follower.goal.index
+    }
 
     /// Whether a leader that is in contact has committed more than this server knows of.
     var isBehindLeader: Bool {

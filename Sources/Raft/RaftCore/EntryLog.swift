@@ -101,6 +101,8 @@ struct EntryLog: Sendable {
         guard let term = term(at: index) else { preconditionFailure("compaction to \(index), beyond \(lastIndex)") }
         payloadBytes -= payloadBytes(behind: start.index, upTo: index)
         entries.removeFirst(index - start.index)
+        // The entries that were kept for a peer may have been many times the usual number.
+        if entries.capacity > max(4 * entries.count, 1 << 18) { entries = entries.map(\.self) }
         start = LogPosition(index: index, term: term)
     }
 

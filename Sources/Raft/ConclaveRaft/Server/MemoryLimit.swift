@@ -25,7 +25,7 @@ package struct MemoryLimit: Hashable, Sendable {
     var logBytes: Int { totalBytes / 8 }
 
     /// The limit for older entries that a leader keeps besides, while a follower catches up.
-    var keptLogBytes: Int { totalBytes / 4 }
+    var keptLogBytes: Int { totalBytes / 8 }
 }
 
 extension ConsensusOptions {
