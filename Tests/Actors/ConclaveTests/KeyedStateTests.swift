@@ -1,6 +1,7 @@
 import Conclave
 import ConclaveTestSupport
 import Dispatch
+import Synchronization
 import Testing
 
 /// Keyed actors that load and save state.
@@ -150,23 +151,24 @@ import Testing
                 context.stop()
             }
         }
-        let reference = SharedValue<ActorRef<KeyedMessage<Int, Int>>?>(nil)
-        let backlogs = SharedValue([1])
+        let reference = Mutex<ActorRef<KeyedMessage<Int, Int>>?>(nil)
+        let backlogs = Mutex([1])
         let options = SpawnOptions(restart: .transient, mailbox: .bounded(2, overflow: .rejectNewest))
-        let actors = try world.system.spawn {
-            KeyedActors(idleTime: .seconds(600), options: options) { (_: Int) in
-                Brief {
-                    let offers = backlogs.value.count < 30 ? 5 : 0
-                    let accepted = (0..<offers).count { reference.value?.offer(.to(0, $0)) == nil }
-                    backlogs.value.append((backlogs.value.last ?? 0) + accepted - 1)
-                }
-            }
+        let brief = Brief {
+            let offers = backlogs.withLock { $0.count < 30 ? 5 : 0 }
+            let actors = reference.withLock { $0 }
+            let accepted = (0..<offers).count { actors?.offer(.to(0, $0)) == nil }
+            backlogs.withLock { $0.append($0[$0.count - 1] + accepted - 1) }
         }
-        reference.value = actors
+        let actors = try world.system.spawn {
+            KeyedActors(idleTime: .seconds(600), options: options) { (_: Int) in brief }
+        }
+        reference.withLock { $0 = actors }
         actors.send(0, to: 0)
         world.settle()
-        #expect(backlogs.value.count >= 30 && backlogs.value.last == 0)
-        #expect(backlogs.value.allSatisfy { $0 <= 4 }, "\(backlogs.value)")
+        let counts = backlogs.withLock { $0 }
+        #expect(counts.count >= 30 && counts.last == 0)
+        #expect(counts.allSatisfy { $0 <= 4 }, "\(counts)")
         await world.shutdown()
     }
 
