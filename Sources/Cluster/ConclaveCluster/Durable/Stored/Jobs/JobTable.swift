@@ -92,6 +92,8 @@ struct JobTable: Sendable {
         else { return nil }
         if PlantedBug.secondOutcome.fires, record.attempts == 1 {
             record.state = .waiting
+            // A cancelled job makes no further attempt, and would otherwise repeat its outcome for ever.
+            record.attempts = 2
             add(record)
         }
         removeIfUnused(job.id.kind)
