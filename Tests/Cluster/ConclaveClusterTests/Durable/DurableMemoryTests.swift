@@ -67,6 +67,13 @@ private struct Forgetful: DurableBehavior {
         #expect(try use(20..<31) == 1)
     }
 
+    @Test("a state also counts for the copy of its slot during a snapshot")
+    func stateBytes() throws {
+        var table = try JobMachine().machine.durable
+        table.setState(StoredState(version: 0, bytes: [1]), of: try ActorKey(kind: "k", key: "a"))
+        #expect(table.sizeBytes > 4 * MemoryLayout<(ClusterName, StoredState)>.stride)
+    }
+
     @Test("a key with a timer takes less than 500 bytes, and the count covers its parts")
     func timerBytes() throws {
         var log = try JobMachine()

@@ -364,7 +364,10 @@ struct DurableTable: Sendable {
 
     mutating func setState(_ state: StoredState?, of actor: ActorKey) {
         func memoryBytes(_ state: StoredState?) -> Int {
-            state.map { MemoryCost.slot(StoredState.self, for: actor.key) + MemoryCost.array($0.bytes.count) } ?? 0
+            guard let state else { return 0 }
+            // A write during a snapshot copies its shard's table, which is most of the memory of small states.
+            let slots = 2 * MemoryCost.slot(StoredState.self, for: actor.key) - actor.key.heapBytes
+            return slots + MemoryCost.array(state.bytes.count)
         }
         let old = exchange(&shards[actor.shard, default: Content()].states[actor.key], with: state)
         sizeBytes += memoryBytes(state) - memoryBytes(old)
