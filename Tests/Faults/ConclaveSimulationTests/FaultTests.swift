@@ -177,7 +177,8 @@ import Testing
 
     @Test("a running leader replaces a damaged snapshot when a follower needs it")
     func rottenSnapshotSent() throws {
-        let plan = "2000 ms kill 2\n6000 ms rot-snapshot 1\n6100 ms restart 2"
+        // For 6 s, the leader would continue an earlier transfer from a file that is intact.
+        let plan = "500 ms kill 2\n7500 ms rot-snapshot 1\n7600 ms restart 2"
         let reports = try Self.run(plan, seeds: 12) { $0.replacedSnapshots > 0 }
         #expect(reports.contains { $0.replacedSnapshots > 0 })
         #expect(reports.allSatisfy { $0.replacedSnapshots <= $0.rottenSnapshots })
