@@ -162,10 +162,10 @@ struct MemoryLimitTests {
         await cluster.shutdown()
     }
 
-    @Test("from 8 GiB on, the limits are those of a server without a memory limit")
+    @Test("from 16 GiB on, the limits are those of a server without a memory limit")
     func bounds() {
         var options = ConsensusOptions()
-        options.memoryLimit = MemoryLimit(totalBytes: 8 << 30)
+        options.memoryLimit = MemoryLimit(totalBytes: 16 << 30)
         let bounded = options.withinMemory
         #expect(bounded.limits == options.limits)
         #expect(bounded.snapshotPolicy == options.snapshotPolicy)
