@@ -231,6 +231,44 @@ final class TLSPair {
         #expect(Array(pair.accepting.plain.bytes) == text)
     }
 
+    /// Runs a handshake, with the further round trip that another key exchange needs.
+    private func connect(
+        _ connecting: String,
+        to accepting: String,
+        _ terms: SecretExchange.Terms = TLSPair.terms()
+    ) throws -> (accepting: TLSSession, flights: Int) {
+        let sides = [
+            try TLSSession(.connecting, TLSPair.terms(), library: OpenSSL(groups: connecting)),
+            try TLSSession(.accepting, terms, library: OpenSSL(groups: accepting)),
+        ]
+        var flight = ByteQueue()
+        var count = 0
+        while count < 8, (try? sides[count % 2].shakeHands(&flight)) != nil, !sides[1].isEstablished {
+            flight.append(sides[count % 2].takeOutput())
+            count += 1
+        }
+        return (sides[1], count)
+    }
+
+    // Release 0.3.0 has only X25519, and a host in FIPS mode only P-256.
+    @Test("a server talks to peers that have only one of X25519 and P-256", arguments: ["X25519", "P-256"])
+    func groups(other: String) throws {
+        let own = OpenSSL.groupLists[0]
+        let outbound = try connect(own, to: other)
+        #expect(outbound.accepting.isEstablished && outbound.flights == (other == "X25519" ? 3 : 5))
+        #expect(try connect(other, to: own).accepting.isEstablished)
+        let refused = try connect(own, to: other, TLSPair.terms("b"))
+        #expect(refused.accepting.refusal == .wrongSecret && refused.flights == 1)
+    }
+
+    @Test("a library without the first key exchange uses the next, and one without any names its configuration")
+    func missingGroup() throws {
+        try TLSSession.rehearse(with: OpenSSL.firstWorking(among: ["unknown:P-256", "P-256"]))
+        let error = #expect(throws: TLSError.self) { try OpenSSL.firstWorking(among: ["unknown"]) }
+        #expect(error?.description.contains("forbids the handshake") == true)
+        #expect(error?.description.contains(".cnf, allow") == true)
+    }
+
     @Test("without OpenSSL, the error says what to install")
     func missingLibrary() {
         let error = #expect(throws: TLSError.self) { try OpenSSL(from: ["/nowhere/libssl.so.3"]) }

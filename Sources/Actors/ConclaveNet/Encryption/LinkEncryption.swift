@@ -1,7 +1,7 @@
 /// Whether servers encrypt the traffic between them, with TLS 1.3 and keys derived from the cluster secret.
 ///
-/// Encryption needs a secret of at least 16 bytes, and OpenSSL 3 on the machine. Without them, a server does not start.
-/// Certificates are not needed.
+/// Encryption needs a secret of at least 16 bytes, and OpenSSL 3 or 4 with a configuration that allows the handshake.
+/// Without them, a server does not start. Certificates are not needed.
 ///
 /// To encrypt a running cluster, restart one server after the other with `preferred`, and then again with `required`.
 public enum LinkEncryption: String, Sendable, CaseIterable {
@@ -16,7 +16,7 @@ public enum LinkEncryption: String, Sendable, CaseIterable {
 }
 
 extension LinkEncryption {
-    /// Loads OpenSSL, unless encryption is off.
+    /// Loads OpenSSL and tries a handshake, unless encryption is off.
     package func loadLibrary() throws(TLSError) {
         if self != .off { _ = try OpenSSL.shared.get() }
     }

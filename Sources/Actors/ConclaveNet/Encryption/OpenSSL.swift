@@ -4,24 +4,32 @@
     import Darwin
 #endif
 
-/// The system's OpenSSL 3, set up for TLS 1.3 with shared keys. It is loaded at run time, so a build needs no headers.
+/// The system's OpenSSL 3 or 4, set up for TLS 1.3 with shared keys. It is loaded at run time, so a build needs no headers.
 ///
 /// The library's symbols stay invisible to the rest of the process, and it is never unloaded.
 // SAFETY: all fields are constant. OpenSSL lets threads share `context`, which nothing changes after `init`.
 package final class OpenSSL: @unchecked Sendable {
     /// Loaded at the first use.
-    static let shared = Result { () throws(TLSError) in try OpenSSL(from: files) }
+    static let shared = Result { () throws(TLSError) in try firstWorking(among: groupLists) }
+
+    /// The key exchanges to offer. Release 0.3.0 has only X25519, and a host in FIPS mode may have only P-256.
+    static let groupLists = ["X25519:P-256", "P-256"]
+
+    /// `SSL_get_ex_data`, for OpenSSL's callbacks. They also run while `shared` is being made.
+    static let dataOfConnection: DataQuery? = try? Library(files).function("SSL_get_ex_data")
 
     #if canImport(Darwin)
         // Whole paths, because macOS would look for a bare name in the working directory.
-        private static let files = ["/opt/homebrew/opt/openssl@3", "/usr/local/opt/openssl@3", "/opt/local"].map {
-            "\($0)/lib/libssl.3.dylib"
+        static let files = [4, 3].flatMap { version in
+            ["/opt/homebrew/opt/openssl@\(version)", "/usr/local/opt/openssl@\(version)", "/opt/local"].map {
+                "\($0)/lib/libssl.\(version).dylib"
+            }
         }
     #else
-        private static let files = ["libssl.so.3"]
+        static let files = ["libssl.so.4", "libssl.so.3"]
     #endif
 
-    // SAFETY: each type below is the function's prototype in OpenSSL 3, whose binary interface is stable.
+    // SAFETY: each type below is the function's prototype in both OpenSSL 3 and 4.
     typealias Object = OpaquePointer
     typealias Text = UnsafePointer<CChar>
     typealias Query = @convention(c) (Object) -> CInt
@@ -30,6 +38,7 @@ package final class OpenSSL: @unchecked Sendable {
     typealias Write = @convention(c) (Object, UnsafeRawPointer?, CInt) -> CInt
     typealias Make = @convention(c) (Object?) -> Object?
     typealias Method = @convention(c) () -> Object?
+    typealias DataQuery = @convention(c) (Object, CInt) -> UnsafeMutableRawPointer?
     /// Arguments: the connection, a hint, room for the identity and its size, room for the key and its size.
     typealias OfferKey =
         @convention(c) (Object, Text?, UnsafeMutableRawPointer, CUnsignedInt, UnsafeMutableRawPointer, CUnsignedInt)
@@ -46,7 +55,6 @@ package final class OpenSSL: @unchecked Sendable {
     let setVerification: @convention(c) (Object, CInt, UnsafeRawPointer?) -> Void
     let setBuffers: @convention(c) (Object, Object?, Object?) -> Void
     let setData: @convention(c) (Object, CInt, UnsafeMutableRawPointer?) -> CInt
-    let data: @convention(c) (Object, CInt) -> UnsafeMutableRawPointer?
     let handshake: Query
     let usedSharedKey: Query
     let hasPending: Query
@@ -60,11 +68,10 @@ package final class OpenSSL: @unchecked Sendable {
     let writeBuffer: Write
     let bufferedBytes: @convention(c) (Object) -> Int
     let clearErrors: @convention(c) () -> Void
-    private let nextError: @convention(c) () -> CUnsignedLong
-    private let reason: @convention(c) (CUnsignedLong) -> Text?
+    private let errors: ErrorQueue
 
     /// Loads the first of `files` that exists.
-    init(from files: [String]) throws(TLSError) {
+    init(from files: [String] = OpenSSL.files, groups: String = OpenSSL.groupLists[0]) throws(TLSError) {
         let library = try Library(files)
         newConnection = try library.function("SSL_new")
         freeConnection = try library.function("SSL_free")
@@ -73,7 +80,6 @@ package final class OpenSSL: @unchecked Sendable {
         setVerification = try library.function("SSL_set_verify")
         setBuffers = try library.function("SSL_set_bio")
         setData = try library.function("SSL_set_ex_data")
-        data = try library.function("SSL_get_ex_data")
         handshake = try library.function("SSL_do_handshake")
         usedSharedKey = try library.function("SSL_session_reused")
         hasPending = try library.function("SSL_has_pending")
@@ -87,20 +93,36 @@ package final class OpenSSL: @unchecked Sendable {
         writeBuffer = try library.function("BIO_write")
         bufferedBytes = try library.function("BIO_ctrl_pending")
         clearErrors = try library.function("ERR_clear_error")
-        nextError = try library.function("ERR_get_error")
-        reason = try library.function("ERR_reason_error_string")
-        context = try Self.makeContext(library)
+        errors = try ErrorQueue(library)
+        context = try Self.makeContext(library, groups: groups, errors)
+    }
+
+    /// Sets the library up with the first list of groups that completes a handshake. OpenSSL accepts settings that
+    /// its configuration forbids, and fails only when they are used.
+    static func firstWorking(among groupLists: [String]) throws(TLSError) -> OpenSSL {
+        var firstReason: String?
+        for groups in groupLists {
+            do throws(TLSError) {
+                let library = try OpenSSL(groups: groups)
+                try TLSSession.rehearse(with: library)
+                return library
+            } catch {
+                switch error {
+                case .handshake(let reason), .record(let reason): firstReason = firstReason ?? reason
+                case .unavailable, .forbidden, .unanswered: throw error
+                }
+            }
+        }
+        throw .forbidden(firstReason ?? "it has no key exchange", file: try Library(files).configurationFile())
     }
 
     /// Returns the reason for this thread's oldest error, and leaves no error behind.
-    func takeReason() -> String {
-        defer { clearErrors() }
-        return reason(nextError()).map { String(cString: $0) } ?? "OpenSSL names no reason"
-    }
+    func takeReason() -> String { errors.takeReason() }
 
     /// The context trusts no certificate authority. It overrides what the machine's `openssl.cnf` says about versions,
     /// ciphers and key exchange.
-    private static func makeContext(_ library: Library) throws(TLSError) -> Object {
+    private static func makeContext(_ library: Library, groups: String, _ errors: ErrorQueue) throws(TLSError) -> Object
+    {
         let start: @convention(c) (UInt64, UnsafeRawPointer?) -> CInt = try library.function("OPENSSL_init_ssl")
         let method: Method = try library.function("TLS_method")
         let make: Make = try library.function("SSL_CTX_new")
@@ -113,15 +135,14 @@ package final class OpenSSL: @unchecked Sendable {
         )
         let setFind: @convention(c) (Object, FindKey) -> Void = try library.function("SSL_CTX_set_psk_server_callback")
 
-        guard start(Number.noExitHandler, nil) == 1, let context = make(method()) else {
-            throw .unavailable("it does not start")
-        }
+        let isStarted = start(Number.noExitHandler, nil) == 1
+        guard isStarted, let context = make(method()) else { throw .handshake(errors.takeReason()) }
         guard control(context, Number.setOldestVersion, Number.version13, nil) == 1,
             control(context, Number.setNewestVersion, Number.version13, nil) == 1,
-            control(context, Number.setGroups, 0, "X25519") == 1,
+            control(context, Number.setGroups, 0, groups) == 1,
             setCiphers(context, "TLS_AES_128_GCM_SHA256") == 1,
             setTickets(context, 0) == 1
-        else { throw .unavailable("it does not offer TLS 1.3 with X25519 and AES-128-GCM") }
+        else { throw .handshake(errors.takeReason()) }
         _ = control(context, Number.setSessionCache, 0, nil)
         _ = clearOptions(context, Number.allowsNoKeyExchange | Number.imitatesVersion12)
         setOffer(context) { connection, _, identity, identityRoom, key, keyRoom in
@@ -144,6 +165,7 @@ extension OpenSSL {
     /// The values of OpenSSL's macros.
     enum Number {
         /// `OPENSSL_INIT_NO_ATEXIT`. The handler would free the library's state while workers still use it.
+        /// OpenSSL 4 has no such handler, and ignores the flag.
         static let noExitHandler: UInt64 = 0x8_0000
         /// `SSL_CTRL_SET_SESS_CACHE_MODE`
         static let setSessionCache: CInt = 44
@@ -168,21 +190,49 @@ extension OpenSSL {
     }
 }
 
+/// The errors that OpenSSL keeps for each thread.
+private struct ErrorQueue {
+    private let next: @convention(c) () -> CUnsignedLong
+    private let reason: @convention(c) (CUnsignedLong) -> OpenSSL.Text?
+    private let clear: @convention(c) () -> Void
+
+    init(_ library: Library) throws(TLSError) {
+        next = try library.function("ERR_get_error")
+        reason = try library.function("ERR_reason_error_string")
+        clear = try library.function("ERR_clear_error")
+    }
+
+    func takeReason() -> String {
+        defer { clear() }
+        return reason(next()).map { String(cString: $0) } ?? "OpenSSL names no reason"
+    }
+}
+
 private struct Library {
     // SAFETY: a handle from `dlopen` that is never closed.
     private let handle: UnsafeMutableRawPointer
 
     init(_ files: [String]) throws(TLSError) {
-        var firstReason: String?
+        var reasons: [String] = []
         for file in files {
             if let handle = dlopen(file, RTLD_NOW | RTLD_LOCAL) {
                 self.handle = handle
                 return
             }
-            let reason = dlerror().map { String(cString: $0) }
-            firstReason = firstReason ?? reason
+            reasons.append(dlerror().map { String(cString: $0) } ?? "\(file) was not found")
         }
-        throw .unavailable(firstReason ?? "it was not found")
+        throw .unavailable(reasons.joined(separator: "; "))
+    }
+
+    /// The file that `OPENSSL_CONF` names, or else the system's.
+    func configurationFile() throws(TLSError) -> String {
+        typealias Name = UnsafeMutablePointer<CChar>
+        let find: @convention(c) () -> Name? = try function("CONF_get1_default_config_file")
+        let release: @convention(c) (Name, OpenSSL.Text?, CInt) -> Void = try function("CRYPTO_free")
+        // SAFETY: the caller owns the text, which ends with a zero.
+        guard let name = find() else { return "openssl.cnf" }
+        defer { release(name, nil, 0) }
+        return String(cString: name)
     }
 
     /// Also finds the functions of libcrypto, on which libssl depends.

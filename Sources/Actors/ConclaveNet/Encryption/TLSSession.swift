@@ -29,10 +29,18 @@ package final class TLSSession {
     /// Records encrypted with the current key.
     private var records = 0
 
-    /// - Parameter recordsPerKey: AES-GCM is safe for 2^24.5 records (RFC 8446, section 5.5), and OpenSSL does not
-    ///   change keys by itself.
-    init(_ side: SecretExchange.Side, _ terms: SecretExchange.Terms, recordsPerKey: Int = 1 << 22) throws(TLSError) {
-        let library = try OpenSSL.shared.get()
+    /// - Parameters:
+    ///   - recordsPerKey: AES-GCM is safe for 2^24.5 records (RFC 8446, section 5.5), and OpenSSL does not change keys
+    ///     by itself.
+    ///   - chosen: nil for `OpenSSL.shared`.
+    init(
+        _ side: SecretExchange.Side,
+        _ terms: SecretExchange.Terms,
+        recordsPerKey: Int = 1 << 22,
+        library chosen: OpenSSL? = nil
+    ) throws(TLSError) {
+        let library: OpenSSL
+        if let chosen { library = chosen } else { library = try OpenSSL.shared.get() }
         library.clearErrors()
         guard let connection = library.newConnection(library.context) else { throw .handshake(library.takeReason()) }
         let incoming = library.newBuffer(library.memoryMethod())
@@ -86,6 +94,8 @@ package final class TLSSession {
         handshakeBytes += count
         let result = library.handshake(connection)
         guard result == 1 || wantsInput(after: result) else { throw fail(TLSError.handshake) }
+        // A refusal must be the first answer, even if OpenSSL would ask for another key exchange.
+        guard refusal == nil else { throw fail { _ in .handshake("it has no key for this peer") } }
         if result == 1 {
             guard library.usedSharedKey(connection) == 1 else { throw fail { _ in .handshake("it used no secret") } }
             isEstablished = true
@@ -93,6 +103,19 @@ package final class TLSSession {
             throw fail { _ in .handshake("it has more than \(Self.handshakeLimitBytes) bytes") }
         }
         collectOutput()
+    }
+
+    /// Runs a handshake between two sessions in memory.
+    static func rehearse(with library: OpenSSL) throws(TLSError) {
+        let terms = SecretExchange.Terms(Secret("the key of a rehearsal".utf8), acceptingSide: "")
+        let connecting = try TLSSession(.connecting, terms, library: library)
+        let accepting = try TLSSession(.accepting, terms, library: library)
+        var flight = ByteQueue()
+        for side in [connecting, accepting, connecting, accepting] {
+            try side.shakeHands(&flight)
+            flight.append(side.takeOutput())
+        }
+        guard accepting.isEstablished else { throw .handshake("it does not end") }
     }
 
     /// Removes and returns `output`.
@@ -103,7 +126,7 @@ package final class TLSSession {
 
     static func owner(of connection: OpenSSL.Object) -> TLSSession? {
         // SAFETY: see `init`.
-        (try? OpenSSL.shared.get())?.data(connection, 0).map { Unmanaged.fromOpaque($0).takeUnretainedValue() }
+        OpenSSL.dataOfConnection?(connection, 0).map { Unmanaged.fromOpaque($0).takeUnretainedValue() }
     }
 
     /// Called by OpenSSL on the connecting side. Returns the size of the key, or 0 without one.

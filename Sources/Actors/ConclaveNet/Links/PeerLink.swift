@@ -283,7 +283,8 @@ package struct PeerLink: Behavior {
             return readUnprovenRefusal(io, context)
         }
         try? session.shakeHands(&io.received)
-        _ = io.outgoing.append(session.takeOutput())
+        let answer = session.takeOutput()
+        _ = io.outgoing.append(answer)
         if let failure = session.failure {
             // If this fails, the peer has closed the connection and needs no alert.
             try? io.flush()
@@ -294,8 +295,9 @@ package struct PeerLink: Behavior {
                 handshake = nil
                 try io.encrypt(with: session)
                 _ = io.outgoing.append(exchange.challenge)
-                awaitAnswer(io, replacing: deadline, context)
             }
+            // A peer that asks for another key exchange adds a round trip.
+            if !answer.isEmpty { awaitAnswer(io, replacing: deadline, context) }
             try io.flush()
         } catch {
             fail(.socket(error), context)

@@ -38,8 +38,8 @@ extension AccessOptions {
           \(SecretFile.recipe("cluster-secret"))
 
         With --encryption required, servers encrypt their links with a key from the cluster secret. That needs
-        OpenSSL 3. Clients still send the password and their data in plain text. On a network that you do not trust,
-        give them a TLS proxy. See the article "Securing a cluster".
+        OpenSSL 3 or 4. Clients still send the password and their data in plain text. On a network that you do not
+        trust, give them a TLS proxy. See the article "Securing a cluster".
         """
 
     /// - Parameters:

@@ -37,7 +37,7 @@ package struct AccessOptions: Equatable {
         return arguments
     }
 
-    /// Fails if servers with these options would not find OpenSSL.
+    /// Fails if servers with these options would not find OpenSSL, or its configuration forbids their handshake.
     package func requireLibrary() throws(CommandFailure) {
         do { try encryption.loadLibrary() } catch { throw CommandFailure(code: .unavailable, message: "\(error)") }
     }
