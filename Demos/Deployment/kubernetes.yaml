@@ -41,7 +41,11 @@ spec:
       labels: {app: conclave}
     spec:
       automountServiceAccountToken: false
-      securityContext: {runAsNonRoot: true, fsGroup: 10001, fsGroupChangePolicy: OnRootMismatch}
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault} # the "restricted" level of Pod Security requires one
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
