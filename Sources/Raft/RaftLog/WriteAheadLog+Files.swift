@@ -13,6 +13,12 @@ extension WriteAheadLog {
             || [IdentityFile.name, LossFile.name].contains { name == $0 || name == $0 + ".tmp" }
     }
 
+    /// Whether a directory with these names once had a log, and has none now.
+    package static func hasLostItsLog(_ names: [String]) -> Bool {
+        !names.contains { SegmentHeader.id(fromFileName: $0) != nil }
+            && names.contains { isDataFile($0) && $0 != SegmentHeader.temporaryName(1) }
+    }
+
     /// Says what a restart would not find. Nil if all files that the log needs are in place. Changes nothing.
     package func missingData() -> String? {
         guard disk.isAtLocation else { return "\(disk.location) was deleted or moved" }

@@ -9,10 +9,12 @@ package import RaftCore
 package final class WriteAheadLog {
     package struct Options: Sendable {
         package var segmentSizeBytes = 64 << 20
+        /// If set, segments begin with this size and grow with the load, up to `segmentSizeBytes`. See `SegmentSizes`.
+        package var smallestSegmentBytes: Int?
         /// The most zero bytes to write ahead of a small batch; 0 for none. See `writeZerosAhead`.
         package var zeroAheadBytes = 1 << 20
         package var smallBatchBytes = 8 << 10
-        /// The maximum number of old segment files to keep for reuse.
+        /// The maximum number of old segment files to keep for reuse, if they have `segmentSizeBytes`.
         package var spareSegments = 2
         var recyclesSegments = true
 
@@ -50,7 +52,10 @@ package final class WriteAheadLog {
     /// The hard state last appended, durable or not.
     package private(set) var hardState: RaftHardState
     package internal(set) var snapshot: SnapshotInfo? {
-        didSet { files.snapshot = snapshot?.position ?? .start }
+        didSet {
+            files.snapshot = snapshot?.position ?? .start
+            files.snapshotBytes = Int(clamping: snapshot?.sizeBytes ?? 0)
+        }
     }
     /// Whether a spare segment did not fit. The caller should then refuse nonessential writes, so that deletions fit.
     package var isLowOnSpace: Bool { files.isLowOnSpace }

@@ -80,6 +80,35 @@ struct LogMeasurements {
         log.close()
     }
 
+    @Test("segments that grow, compared with those of 64 MiB", arguments: [200, 6_000, 30_000, 200_000])
+    func growingSegments(batchBytes: Int) throws {
+        let payload = [UInt8](repeating: 7, count: batchBytes)
+        let count = (256 << 20) / max(batchBytes, 8192)
+        for (round, smallest) in [nil, 1 << 20, nil, 1 << 20].enumerated() {
+            let path = "\(directory.path)/\(round)"
+            defer { try? FileManager.default.removeItem(atPath: path) }
+            var options = options
+            options.smallestSegmentBytes = smallest
+            let (log, _) = try open(PosixDisk(directory: path, createIfMissing: true), options: options)
+            var policy = SnapshotPolicy()
+            policy.logBytes = smallest == nil ? 8 << 20 : 4 << 20
+            let time = try ContinuousClock().measure {
+                for number in 1...UInt64(count) {
+                    let index = LogIndex(number)
+                    try log.append(entries: [LogEntry(term: Term(1), index: index, kind: .command, payload: payload)])
+                    try log.sync()
+                    try log.allocateSpareSegment()
+                    guard log.needsSnapshot(policy, appliedUpTo: index) else { continue }
+                    let writer = try log.snapshotFiles.write(at: LogPosition(index: index, term: Term(1)))
+                    try log.adopt(writer.finish(configuration: [], sessions: []), replacingLog: false)
+                    try log.removeOldSegments(keeping: .none)
+                }
+            }
+            log.close()
+            print("\(batchBytes) B a batch, \(smallest == nil ? "fixed" : "growing"): \(time / count) each")
+        }
+    }
+
     @Test("a million entries of 256 bytes are recovered")
     func recovery() throws {
         let disk = try PosixDisk(directory: directory.path, createIfMissing: true)

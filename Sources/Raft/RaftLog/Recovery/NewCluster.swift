@@ -13,9 +13,10 @@ extension WriteAheadLog {
         term: Term,
         snapshot reader: SnapshotReader?,
         entries: [LogEntry] = [],
-        configuration: Configuration
+        configuration: Configuration,
+        options: Options = Options()
     ) throws {
-        let (log, _) = try open(disk: disk, identity: identity, ifMissing: .create)
+        let (log, _) = try open(disk: disk, identity: identity, ifMissing: .create, options: options)
         defer { log.close() }
         try log.append(hardState: RaftHardState(term: term))
         var first = LogIndex(1)

@@ -104,7 +104,7 @@ extension WriteAheadLog {
         )
         let segment: ActiveSegment
         do {
-            segment = try .create(on: disk, header, sizeBytes: options.segmentSizeBytes)
+            segment = try .create(on: disk, header, sizeBytes: SegmentSizes(options).activeBytes)
         } catch {
             throw error.isShortage ? .diskFull(error) : .io(error)
         }
@@ -198,7 +198,7 @@ private struct Opening {
             options: options,
             active: ActiveSegment(tail),
             sealed: recovery.sealed,
-            spares: try removeStale(survey, leftOver),
+            spares: try removeStale(survey, leftOver, SegmentSizes(options, fileBytes: tail.reader.sizeBytes)),
             replay: recovery.replay
         )
         files.tornTail = remaining
@@ -266,8 +266,11 @@ private struct Opening {
     }
 
     /// Removes files that crashes left. Returns the spare segments that are kept.
-    private func removeStale(_ survey: SnapshotSurvey, _ leftOver: ArraySlice<UInt64>) throws(LogError) -> SpareSegments
-    {
+    private func removeStale(
+        _ survey: SnapshotSurvey,
+        _ leftOver: ArraySlice<UInt64>,
+        _ sizes: SegmentSizes
+    ) throws(LogError) -> SpareSegments {
         var stale = survey.stale + leftOver.map(SegmentHeader.fileName)
         stale += names.filter { name in
             ["segment-", "IDENTITY", LossFile.name].contains(where: name.hasPrefix) && name.hasSuffix(".tmp")
@@ -280,7 +283,7 @@ private struct Opening {
                 return try disk.size(of: file)
             }
             let isUsable = options.recyclesSegments || !SpareSegments.isRecycled(name)
-            if isUsable, size == options.segmentSizeBytes, kept.count < options.spareSegments {
+            if isUsable, size == sizes.nextBytes, kept.count < sizes.spareLimit {
                 kept.append(name)
             } else {
                 stale.append(name)

@@ -20,7 +20,9 @@ struct SegmentFiles {
     private let unpaddedSegment: UInt64?
     private var sealed: [SealedSegment]
     private var sealedBytes: Int
+    /// Invariant: each has the size `sizes.nextBytes`.
     private var spares: SpareSegments
+    private var sizes: SegmentSizes
     private(set) var isLowOnSpace = false
     /// The size of the log when it was opened, plus all bytes written since.
     private(set) var totalBytes: Int
@@ -35,6 +37,7 @@ struct SegmentFiles {
     private(set) var last: LogPosition
     /// The last complete snapshot, for the headers of new segments.
     var snapshot = LogPosition.start
+    var snapshotBytes = 0
     private let buffer = RawStorage(capacity: 64 << 10, alignment: blockBytes)
     /// If set, batches with payload are padded to its sectors too.
     var background: (any BackgroundWriter)?
@@ -78,6 +81,7 @@ struct SegmentFiles {
         unpaddedSegment = active.end.isMultiple(of: sectorBytes) ? nil : active.id
         self.sealed = sealed
         self.spares = spares
+        sizes = SegmentSizes(options, fileBytes: active.sizeBytes)
         sealedBytes = sealed.reduce(0) { $0 + $1.usedBytes }
         totalBytes = sealedBytes + active.end
         nextSequence = replay.nextSequence
@@ -288,6 +292,7 @@ extension SegmentFiles {
         active.end += encoded.lengthBytes
         active.zeroedEnd = max(active.zeroedEnd, active.end + encoded.zeroBytes)
         totalBytes += encoded.lengthBytes
+        sizes.noteBatch(lengthBytes: encoded.lengthBytes)
         nextSequence += 1
         previousChecksum = encoded.checksum
         previousBase = batch.base.index
@@ -318,7 +323,7 @@ extension SegmentFiles {
     /// - Parameter length: the size of the first batch, in bytes.
     /// - Parameter wantedBytes: the size of a new file, if it is not to be the usual one.
     mutating func startNextSegment(atLeast length: Int = 0, sizeBytes wantedBytes: Int? = nil) throws(LogError) {
-        let fitsSpare = SegmentHeader.batchesOffset + length <= options.segmentSizeBytes
+        let fitsSpare = SegmentHeader.batchesOffset + length <= sizes.nextBytes
         let spare = fitsSpare ? spares.take() : nil
         let header = SegmentHeader(
             id: active.id + 1,
@@ -331,7 +336,7 @@ extension SegmentFiles {
             hardState: hardState,
             snapshot: snapshot
         )
-        let sizeBytes = max(wantedBytes ?? options.segmentSizeBytes, SegmentHeader.batchesOffset + length)
+        let sizeBytes = max(wantedBytes ?? sizes.nextBytes, SegmentHeader.batchesOffset + length)
         let next: ActiveSegment
         do {
             if let spare {
@@ -352,6 +357,7 @@ extension SegmentFiles {
         active = next
         tornTail = nil
         activeInode = try? disk.inode(of: next.file.name)
+        if sizes.advance(snapshotBytes: snapshotBytes) { removeSpares() }
     }
 
     /// Waits for a batch in flight.
@@ -373,8 +379,8 @@ extension SegmentFiles {
         do {
             for old in sealed[..<count] {
                 let name = SegmentHeader.fileName(old.id)
-                if options.recyclesSegments, old.sizeBytes == options.segmentSizeBytes,
-                    spares.names.count + freed.count < options.spareSegments
+                if options.recyclesSegments, old.sizeBytes == sizes.nextBytes,
+                    spares.names.count + freed.count < sizes.spareLimit
                 {
                     let spare = spares.newName(isRecycled: true)
                     try disk.rename(name, to: spare)
@@ -424,7 +430,7 @@ extension SegmentFiles {
         do {
             let file = try disk.create(name)
             defer { disk.close(file) }
-            try disk.reserve(file, sizeBytes: options.segmentSizeBytes)
+            try disk.reserve(file, sizeBytes: sizes.nextBytes)
             try disk.sync(file)
             try disk.syncDirectory()
         } catch {
@@ -445,7 +451,7 @@ extension SegmentFiles {
     /// `bytes`, or if the segment was shortened before.
     mutating func shortenActive(freeingAtLeast bytes: Int) throws(LogError) -> Bool {
         let freed = (active.sizeBytes - active.end) / 2 / Self.blockBytes * Self.blockBytes
-        guard acceptsBatches, active.sizeBytes >= options.segmentSizeBytes, freed >= max(bytes, marginBytes)
+        guard acceptsBatches, active.sizeBytes >= sizes.activeBytes, freed >= max(bytes, marginBytes)
         else { return false }
         do { try disk.truncate(active.file, sizeBytes: active.sizeBytes - freed) } catch {
             guard error.isShortage else { throw .failed(error) }
@@ -458,7 +464,7 @@ extension SegmentFiles {
     }
 
     /// By default the room for 256 small batches.
-    private var marginBytes: Int { max(options.segmentSizeBytes / 64, sectorBytes) }
+    private var marginBytes: Int { max(sizes.activeBytes / 64, sectorBytes) }
 
     /// Whether less than `marginBytes` is left for batches with payload.
     var isNearItsEnd: Bool { active.end > SegmentHeader.batchesOffset && payloadEnd - active.end < marginBytes }
@@ -466,7 +472,7 @@ extension SegmentFiles {
     /// Starts the next segment early, or takes back what `shortenActive` has freed. Returns false without space.
     mutating func extend() throws(LogError) -> Bool {
         // A small segment is enough to let a snapshot free this one.
-        for sizeBytes in [options.segmentSizeBytes, options.segmentSizeBytes / 4] {
+        for sizeBytes in [sizes.nextBytes, sizes.nextBytes / 4] {
             do {
                 try startNextSegment(sizeBytes: sizeBytes)
                 return true
@@ -474,15 +480,15 @@ extension SegmentFiles {
                 guard case .diskFull = error else { throw error }
             }
         }
-        guard active.sizeBytes < options.segmentSizeBytes else { return false }
-        do { try disk.reserve(active.file, sizeBytes: options.segmentSizeBytes) } catch {
+        guard active.sizeBytes < sizes.activeBytes else { return false }
+        do { try disk.reserve(active.file, sizeBytes: sizes.activeBytes) } catch {
             guard error.isShortage else { throw .failed(error) }
             // ext4 keeps the part that it could allocate. Recovery accepts either size.
             try? disk.truncate(active.file, sizeBytes: active.sizeBytes)
             return false
         }
         do { try disk.sync(active.file) } catch { throw .failed(error) }
-        active.sizeBytes = options.segmentSizeBytes
+        active.sizeBytes = sizes.activeBytes
         return true
     }
 }
