@@ -6,7 +6,7 @@ import Synchronization
 /// call `body` once, and cannot change its result. Each requirement has a default that adds nothing. See
 /// <doc:OutsideWorld>.
 public protocol DurableInstrument: Sendable {
-    /// The calling code's trace as text, such as a W3C `traceparent`. A text of more than 1,024 bytes counts as nil.
+    /// The calling code's trace as text, such as ``TraceHeaders/text``. A text of more than 1,024 bytes counts as nil.
     ///
     /// It is read for each caller's message, and when a turn sends to a durable actor or starts a timer or a job. For a
     /// caller's message, only the task-local values are bound that the system's `ActorInstrument` carries.
