@@ -323,6 +323,7 @@ let package = Package(
         ),
         .executableTarget(name: "JobLoad", dependencies: ["ConclaveCluster"], path: "Tests/Programs/JobLoad"),
         .executableTarget(name: "CrowdLoad", dependencies: ["ConclaveInspector"], path: "Tests/Programs/CrowdLoad"),
+        .executableTarget(name: "ReadmeBank", dependencies: ["ConclaveCluster"], path: "Tests/Programs/ReadmeBank"),
         .executableTarget(name: "Trapping", dependencies: ["Conclave"], path: "Tests/Programs/Trapping"),
         .executableTarget(
             name: "PlantedConclave",
@@ -401,7 +402,7 @@ let package = Package(
                 "Conclave", "ConclaveActorSimulation", "ConclaveBytes", "ConclaveCluster", "ConclaveCoding",
                 "ConclaveDistributed", "ConclaveFaultSites", "ConclaveNet", "ConclavePlantedBugs", "ConclaveRaft",
                 "ConclaveRemote", "ConclaveSimulation", "ConclaveSimulator", "ConclaveTestSupport", "RaftCore",
-                "SocketTestSupport",
+                "ReadmeBank", "SocketTestSupport",
             ],
             path: "Tests/Cluster/ConclaveClusterTests"
         ),

@@ -6,13 +6,24 @@ import Dispatch
 import RaftCore
 
 extension ActorCluster {
+    /// Starts a cluster of one server that keeps its data in `directory`. See ``ActorClusterOptions/init(directory:)``.
+    ///
+    /// - Throws: `RaftNodeError` if another process uses the directory, if its data is damaged, or if its cluster has
+    ///   other servers.
+    public convenience init(directory: String, in system: ActorSystem) async throws {
+        try await self.init(ActorClusterOptions(directory: directory), in: system)
+    }
+
     /// Starts a server from its storage, or initializes empty storage.
     ///
     /// Does not wait for the other servers. Calls that need a majority wait for it until their timeout.
     ///
     /// - Throws: `ClusterError` for invalid options; `RaftPortTaken`; `RaftNodeError` if the storage or the addresses
-    ///   cannot be used, a secret is missing, or encryption lacks OpenSSL or a secret of 16 bytes.
+    ///   cannot be used, a secret is missing, or encryption lacks a working OpenSSL or a secret of 16 bytes.
     public convenience init(_ options: ActorClusterOptions, in system: ActorSystem) async throws {
+        var options = options
+        options.refusals = RefusalLog(clock: system.clock)
+        options.storage.startsSmall = options.startsAsOneServer
         let machine = ClusterMachine(options)
         // Looking up the own name and reading the log block the thread.
         let opened: OpenedServer = try await withCheckedThrowingContinuation { continuation in
@@ -20,12 +31,11 @@ extension ActorCluster {
                 continuation.resume(with: Result { try OpenedServer(options, machine, in: system) })
             }
         }
-        var options = options
         options.restoreTime = opened.restoreTime
         do {
             try self.init(
                 options,
-                address: opened.address.description,
+                address: opened.address,
                 server: opened.node.server,
                 replicaView: machine.replicaView,
                 transport: opened.transport,
@@ -36,22 +46,47 @@ extension ActorCluster {
             opened.node.server.node.stop()
             throw error
         }
+        guard options.runsAlone, opened.node.server.beganEmpty else { return }
+        // The disk may be lost or not mounted.
+        let text = "\(options.storage.location) had no data, so a new cluster begins there"
+        parts.log(.warning, text + ". If this is not the first start, stop and check the directory", printed: true)
     }
 }
 
 /// A running Raft node, and a second transport, so that messages never queue before Raft's heartbeats.
 private struct OpenedServer: Sendable {
-    let address: HostAddress
+    /// Empty if the server runs alone.
+    let address: String
     let node: RaftNode<ClusterMachine>
-    let transport: TCPTransport
+    let transport: any Transport
     let restoreTime: UInt64?
 
     init(_ options: ActorClusterOptions, _ machine: ClusterMachine, in system: ActorSystem) throws {
+        if options.runsAlone {
+            let raft = try options.raftOptions()
+            let network = RaftTransport.inMemory(RaftNetwork())
+            node = try RaftNode(raft, machine: machine, storage: options.storage, transport: network, in: system)
+            address = ""
+            transport = NoPeers()
+        } else {
+            (node, address, transport) = try Self.listen(options, machine, in: system)
+        }
+        do { restoreTime = try options.storage.restoreTime() } catch {
+            node.server.node.stop()
+            throw error
+        }
+    }
+
+    private static func listen(
+        _ options: ActorClusterOptions,
+        _ machine: ClusterMachine,
+        in system: ActorSystem
+    ) throws -> (RaftNode<ClusterMachine>, address: String, any Transport) {
         var raft = try options.raftOptions()
         var addresses = try options.peers.mapValues(HostAddress.init(ofServer:))
         guard let own = addresses[options.id] else { preconditionFailure("the options were not checked") }
         let port = try options.port ?? RaftPort(on: own)
-        address = own.port == 0 ? own.with(port: port.number) : own
+        let address = own.port == 0 ? own.with(port: port.number) : own
         addresses[options.id] = address
 
         let takesFreePort = own.isLoopback || own.port == 0
@@ -60,17 +95,13 @@ private struct OpenedServer: Sendable {
         )
         raft.internals.clientAddress = address.with(port: options.publishedActorPort ?? actorPort.number)
         let events = try system.socketEvents(.urgent)
-        node = try RaftNode(
+        let node = try RaftNode(
             raft,
             machine: machine,
             storage: options.storage,
             transport: .tcp(port, addresses: addresses, secret: options.secret, oldSecret: options.oldSecret),
             in: system
         )
-        do { restoreTime = try options.storage.restoreTime() } catch {
-            node.server.node.stop()
-            throw error
-        }
 
         // The inverted number makes Raft's links and the actors' links refuse each other.
         let identity = node.identity
@@ -88,8 +119,18 @@ private struct OpenedServer: Sendable {
         links.secret = options.secret
         links.oldSecret = options.oldSecret
         links.encryption = options.encryption
+        links.refusals = options.refusals
         let failures = TLSFailureLog(options.id, links: "the actors' link", in: system)
         links.onEvent = { failures.note($0) }
-        transport = TCPTransport(listeningOn: actorPort.socket, links, events: events)
+        return (node, address.description, TCPTransport(listeningOn: actorPort.socket, links, events: events))
     }
+}
+
+/// The actors' transport of a server that runs alone.
+private final class NoPeers: Transport {
+    func start<Message>(under context: borrowing Context<Message>, sink: any TransportSink) {}
+
+    func setPeers(_ peers: [NodeID: HostAddress]) {}
+
+    func send(_ frame: [UInt8], to peer: NodeID) {}
 }

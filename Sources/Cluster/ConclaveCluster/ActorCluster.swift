@@ -24,7 +24,7 @@ public final class ActorCluster: Sendable {
     public var id: NodeID { parts.id }
     /// The system whose actors this server connects.
     public var system: ActorSystem { parts.system }
-    /// Where the other servers reach this one, for `add`.
+    /// Where the other servers reach this one, for `add`. Empty if the server runs alone.
     public let address: String
     package var remote: RemoteNode { parts.remote }
 
@@ -81,11 +81,12 @@ public final class ActorCluster: Sendable {
     ///   - server: an id that is not in use.
     ///   - address: that server's `address`.
     ///   - timeout: the total time for all attempts.
-    /// - Throws: `ClusterError`; `ChangeRefused`; `NotDone` if no leader was found in time; `OutcomeUnknown`, after
-    ///   which it is safe to retry.
+    /// - Throws: `ClusterError`, also if this server runs alone; `ChangeRefused`; `NotDone` if no leader was found in
+    ///   time; `OutcomeUnknown`, after which it is safe to retry.
     public func add(_ server: NodeID, at address: String, timeout: Duration = .seconds(10)) async throws {
         let address = try HostAddress(ofServer: address)
         guard !parts.isStopped else { throw ClusterError.stopped }
+        guard !self.address.isEmpty else { throw ClusterError.runsAlone }
         var timeout = timeout
         if let restored = parts.pendingRestore {
             let startedAt = parts.now

@@ -12,7 +12,8 @@ public struct ActorClusterOptions: Sendable {
     public var name = "actors"
     /// This server's id, which no other current member may share.
     public var id: NodeID
-    /// The addresses of all founders, including this server. A server that joins has only its own.
+    /// The addresses of all founders, including this server. A server that joins has only its own, and one that runs
+    /// alone has none.
     public var peers: [NodeID: String]
     /// At least 16 random bytes, the same on all servers. Required unless all addresses are loopback addresses.
     ///
@@ -23,7 +24,7 @@ public struct ActorClusterOptions: Sendable {
     public var oldSecret: Secret?
     /// Whether this server encrypts its traffic with the others, on both ports; off by default.
     ///
-    /// It needs ``secret`` and OpenSSL 3. `ClusterStatus.Member.isEncrypted` shows the effect.
+    /// It needs ``secret`` and OpenSSL 3 or 4. `ClusterStatus.Member.isEncrypted` shows the effect.
     public var encryption = LinkEncryption.off
     /// Where this server keeps its log. Tests may use `RaftStorage.memory()`.
     public var storage: RaftStorage
@@ -118,7 +119,20 @@ public struct ActorClusterOptions: Sendable {
     package var durable = DurableOptions()
     /// See `RaftStorage.restoreTime`.
     var restoreTime: UInt64?
+    /// Nil without sockets.
+    var refusals: RefusalLog?
     private var isFounder = true
+    private var mayRunAlone = false
+
+    /// Settings for a cluster of one server that runs alone: it has the id 1, opens no port, and needs no flag.
+    ///
+    /// If the directory is empty or missing, a new cluster begins in it, and the log warns of that. So that this never
+    /// makes a second cluster, the server adds no others, and refuses a directory whose cluster has others. To grow,
+    /// restart it with ``init(address:secret:directory:isNewCluster:)`` and false.
+    public init(directory: String) {
+        self.init(id: NodeID(1), peers: [:], directory: directory)
+        mayRunAlone = true
+    }
 
     /// Settings for a founder. The cluster is founded when all `peers` run for the first time.
     public init(id: NodeID, peers: [NodeID: String], secret: Secret? = nil, directory: String) {
@@ -126,12 +140,13 @@ public struct ActorClusterOptions: Sendable {
         self.peers = peers
         self.secret = secret
         storage = .directory(directory)
+        storage.startsSmall = startsAsOneServer
     }
 
     /// Settings for a cluster that starts as one server, with the id 1.
     ///
     /// Pass true for ``isNewCluster`` only at the first start, for example from a flag on the command line. With false,
-    /// an empty directory is an error.
+    /// an empty directory is an error. A server that needs no others can use ``init(directory:)`` instead.
     public init(address: String = "127.0.0.1:0", secret: Secret? = nil, directory: String, isNewCluster: Bool) {
         self.init(id: NodeID(1), peers: [NodeID(1): address], secret: secret, directory: directory)
         self.isNewCluster = isNewCluster
@@ -141,6 +156,7 @@ public struct ActorClusterOptions: Sendable {
     public init(joiningAs id: NodeID, address: String = "127.0.0.1:0", secret: Secret? = nil, directory: String) {
         self.init(id: id, peers: [id: address], secret: secret, directory: directory)
         isFounder = false
+        storage.startsSmall = false
     }
 
     /// Lets errors of this type keep their type on the way between servers, in place of a `RemoteError`.
@@ -156,8 +172,12 @@ public struct ActorClusterOptions: Sendable {
         remote.errors.add(type, as: name)
     }
 
+    var runsAlone: Bool { mayRunAlone && peers.isEmpty }
+
+    var startsAsOneServer: Bool { isFounder && peers.count <= 1 }
+
     /// The founders, if this server would found a cluster from empty storage.
-    var unconfirmedFounders: Set<NodeID>? { isNewCluster && isFounder ? Set(peers.keys) : nil }
+    var unconfirmedFounders: Set<NodeID>? { isNewCluster && isFounder && !runsAlone ? Set(peers.keys) : nil }
 
     var requestRetention: RequestRetention {
         RequestRetention(retention: requestIDRetention.microseconds, lifetime: requestIDLifetime?.microseconds)
@@ -170,7 +190,11 @@ public struct ActorClusterOptions: Sendable {
         func require(_ condition: Bool, _ text: @autoclosure () -> String) throws(ClusterError) {
             if !condition { throw ClusterError(.invalid, text()) }
         }
-        try require(peers[id] != nil, "\(id) is not among the peers. Add its own address")
+        try require(peers[id] != nil || runsAlone, "\(id) is not among the peers. Add its own address")
+        try require(
+            !runsAlone || (port == nil && actorPort == nil && publishedActorPort == nil),
+            "a server that runs alone opens no port. Use options with an address"
+        )
         try require(peers.count <= ClusterState.serverLimit, "a cluster has at most 9 servers, not \(peers.count)")
         try require(mayVote || !isFounder, "a founder votes. Clear mayVote only on a server that joins")
         try require(LeaseTimes.allowedNanoseconds.contains(times.lease), "a lease lasts 0.5 to 120 s, not \(lease)")
@@ -192,8 +216,10 @@ public struct ActorClusterOptions: Sendable {
         var raft = RaftNodeOptions(joining: name, id: id)
         raft.encryption = encryption
         raft.memoryLimitBytes = memoryLimitBytes
-        if isFounder { raft.members = Set(peers.keys) }
-        raft.isNewCluster = isNewCluster && isFounder
+        if isFounder { raft.members = Set(peers.keys).union([id]) }
+        raft.isNewCluster = (isNewCluster && isFounder) || runsAlone
+        raft.internals.runsAlone = runsAlone
+        raft.internals.refusals = refusals
         // Jobs need the current version of the state machine, and a majority may found the cluster alone.
         raft.internals.ignoresUnseenFounders = raft.isNewCluster
         raft.heartbeat = .nanoseconds(times.tick)
@@ -201,8 +227,9 @@ public struct ActorClusterOptions: Sendable {
         raft.internals.memberLimit = ClusterState.serverLimit
         raft.snapshotAfterEntries = 100_000
         // The log is also in memory. With the defaults, a cluster with little state would keep 200 MB of it.
-        raft.internals.shortLogBytes = 8 << 20
-        raft.logTailEntries = 10_000
+        raft.internals.shortLogBytes = runsAlone ? 4 << 20 : 8 << 20
+        // Only followers need entries that a snapshot covers.
+        raft.logTailEntries = runsAlone ? 0 : 10_000
         raft.logTailBytes = 8 << 20
         // This server's actors have callers on all servers.
         raft.internals.forwardsWithFullDisk = true

@@ -41,6 +41,11 @@ public struct ClusterError: Error, Hashable, Sendable, CustomStringConvertible {
     }
 
     static let stopped = ClusterError(.stopped, "this server of the cluster has stopped")
+    static let runsAlone = ClusterError(
+        .invalid,
+        "this server runs alone. To add others, restart it with "
+            + "ActorClusterOptions(address:secret:directory:isNewCluster:) and isNewCluster: false"
+    )
     package static let noMajority = ClusterError(
         .noMajority,
         "this server does not reach a majority of the cluster. Check that the others run and are reachable"

@@ -24,6 +24,7 @@ final class ClusterParts: Sendable {
     let mayVote: Bool
     private let restoreTime: UInt64?
     let unconfirmedFounders: Set<NodeID>?
+    let refusals: RefusalLog?
     let durable: DurableOptions
     let requestRetention: RequestRetention
     let errors: DeclaredErrors
@@ -68,6 +69,7 @@ final class ClusterParts: Sendable {
         errors = options.remote.errors
         root = try ActorHandle(rootOf: system)
         unconfirmedFounders = options.unconfirmedFounders
+        refusals = options.refusals
         mayVote = options.mayVote
         restoreTime = options.restoreTime.map { min($0, ClusterState.latestRestoreTime) }
         shared = Guarded(Shared(lease: Lease(process: process)))

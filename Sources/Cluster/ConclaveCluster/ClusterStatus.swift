@@ -1,7 +1,7 @@
-import ConclaveNet
 import ConclaveRemote
 import ConclaveText
 public import Conclave
+public import ConclaveNet
 public import ConclaveRaft
 public import RaftCore
 
@@ -60,6 +60,12 @@ public struct ClusterStatus: Hashable, Sendable {
     public let leader: NodeID?
     /// The members, sorted by id. Empty on a server that has not been added yet.
     public let members: [Member]
+    /// This server's setting. ``Member/isEncrypted`` shows its effect on each link.
+    public let encryption: LinkEncryption
+    /// The refused connections of the last ten minutes, the latest first: at most 16 to this server, and 16 from it.
+    ///
+    /// An entry is removed when a connection with its server succeeds in the same direction.
+    public let refusals: [Refusal]
     /// The singletons, sorted by name.
     public let singletons: [Name]
     /// The number of registered names in the whole cluster.
@@ -73,7 +79,7 @@ public struct ClusterStatus: Hashable, Sendable {
 }
 
 extension ClusterStatus: CustomStringConvertible {
-    /// One line for the cluster, and one for each member, singleton, listed name, and kind of durable actor or job.
+    /// One line for the cluster, and one for each member, refusal, singleton, listed name, and kind of actor or job.
     public var description: String {
         let majority = hasMajority ? "has a majority" : "has NO majority"
         var lines = ["cluster: \(id) \(majority), leader \(leader?.description ?? "unknown"), names: \(nameCount)"]
@@ -83,6 +89,10 @@ extension ClusterStatus: CustomStringConvertible {
             if member.id != id, member.isEncrypted { facts.append("encrypted") }
             if member.id != id { facts += [member.isConnected ? "connected" : "not connected", member.traffic] }
             lines.append("  member \(member.id)  \(facts.joined(separator: ", "))")
+        }
+        for refusal in refusals {
+            let peer = "\(refusal.server?.description ?? "a peer") at \(refusal.address.jsonQuoted)"
+            lines.append("  refused \(refusal.isByPeer ? "by " : "")\(peer)  \(refusal)")
         }
         for (kind, entry) in singletons.map({ ("singleton", $0) }) + names.map({ ("name", $0) }) {
             let place = entry.server?.description ?? "no server"
@@ -150,6 +160,8 @@ extension ClusterParts {
             catchUp: server.status.current.catchUp,
             leader: server.status.current.leader,
             members: members,
+            encryption: server.status.current.encryption,
+            refusals: refusals?.recent.map { ClusterStatus.Refusal($0.entry, age: $0.age) } ?? [],
             singletons: singletons.map { entry($0.key, $0.value.owner, $0.value.token) },
             nameCount: content.nameCount,
             names: content.someNames.sorted { $0.key < $1.key }.map { entry($0.key, $0.value.epoch, $0.value.token) },

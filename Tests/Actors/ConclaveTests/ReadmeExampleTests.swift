@@ -42,23 +42,6 @@ private enum Readme {
         }
         try await withPauselessClock(Readme.run)
     }
-
-    @Test("the durable actor in README.md is the one that the tutorial's test compiles")
-    func durableExample() throws {
-        let readme = try String(contentsOf: repositoryRoot.appending(path: "README.md"), encoding: .utf8)
-        let blocks = readme.components(separatedBy: "```swift\n")
-        let afterFence = try #require(blocks.first { $0.hasPrefix("import ConclaveCluster\n") })
-        let example = try #require(afterFence.components(separatedBy: "```").first)
-        let tutorial = repositoryRoot.appending(
-            path: "Tests/Cluster/ConclaveClusterTests/Durable/DurableTutorialTests.swift"
-        )
-        let source = try String(contentsOf: tutorial, encoding: .utf8)
-        var compiled = source.replacingOccurrences(of: "private ", with: "").lines[...]
-        for line in example.lines {
-            let place = try #require(compiled.firstIndex(of: line), "not compiled: \(line)")
-            compiled = compiled[(place + 1)...]
-        }
-    }
 }
 
 extension String {

@@ -25,6 +25,10 @@ package struct NodeInternals: Sendable {
     package var hasStandby = true
     /// The limit of connections from peers. Nil keeps the transport's default.
     package var maximumConnections: Int?
+    /// See `RaftServerConfiguration.runsAlone`.
+    package var runsAlone = false
+    /// Records the refusals on the node's links over TCP.
+    package var refusals: RefusalLog?
     /// A fault proxy for all links.
     package var proxy: SocketAddress?
     /// Replaces the system's clock, for tests.

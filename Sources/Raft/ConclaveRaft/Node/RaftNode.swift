@@ -156,7 +156,7 @@ public struct RaftNodeError: Error, Sendable, CustomStringConvertible {
         /// The state machine threw an error while it read its snapshot.
         case machine
         /// The operating system provides no sockets, or the addresses are unusable or need a secret. Also: encryption
-        /// lacks OpenSSL or a secret of 16 bytes.
+        /// lacks OpenSSL or a secret of 16 bytes, or OpenSSL's configuration forbids it.
         case sockets
         /// The actor system already has a node or is shutting down.
         case system
@@ -178,7 +178,7 @@ public struct RaftNodeError: Error, Sendable, CustomStringConvertible {
         let reason: Reason =
             switch cause {
             case is LogError, is RestoreError, is WireError, is DiskError: .storage
-            case is UnconfirmedFounder, is TermWithoutData: .storage
+            case is UnconfirmedFounder, is TermWithoutData, is CannotRunAlone: .storage
             case is SpawnError: .system
             case is SocketError: .sockets
             default: .machine
@@ -334,6 +334,7 @@ extension RaftTransport {
             links.encryption = options.encryption
             links.maximumConnections = options.internals.maximumConnections ?? links.maximumConnections
             links.proxy = options.internals.proxy
+            links.refusals = options.internals.refusals
             links.onEvent = { observer.note($0) }
             // Urgent, so that peers do not wait for thousands of clients.
             return TCPTransport(listeningOn: settings.port.socket, links, events: try system.socketEvents(.urgent))

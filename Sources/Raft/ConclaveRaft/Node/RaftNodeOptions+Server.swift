@@ -9,6 +9,7 @@ extension RaftNodeOptions {
         var configuration = RaftServerConfiguration(id: id, cluster: clusterID, founders: founders)
         configuration.options = consensus
         configuration.isNewCluster = isNewCluster
+        configuration.runsAlone = internals.runsAlone
         configuration.adoptedTerm = adoptedTerm
         configuration.hasStandby = internals.hasStandby
         configuration.probe = internals.probe

@@ -93,7 +93,8 @@ extension RaftStorage {
             term: term,
             snapshot: snapshot,
             entries: entries + [members],
-            configuration: alone
+            configuration: alone,
+            options: logOptions
         )
         if storesTime {
             let digits = String(max(AgreedClock().now, 1), radix: 16)

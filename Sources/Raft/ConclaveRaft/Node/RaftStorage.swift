@@ -8,6 +8,10 @@ public struct RaftStorage: Sendable {
     }
 
     private let place: Place
+    /// Whether the log begins with files of 1 MiB, which grow with its load.
+    package var startsSmall = false
+
+    private init(place: Place) { self.place = place }
 
     /// A directory exclusive to this node, created if missing, where entries are synced before acknowledgement.
     public static func directory(_ path: String) -> RaftStorage { RaftStorage(place: .directory(path)) }
@@ -16,6 +20,14 @@ public struct RaftStorage: Sendable {
     public static func memory() -> RaftStorage { memory(MemoryDisk()) }
 
     package static func memory(_ disk: MemoryDisk) -> RaftStorage { RaftStorage(place: .memory(disk)) }
+
+    /// The name in messages.
+    package var location: String {
+        switch place {
+        case .directory(let path): path
+        case .memory(let disk): disk.location
+        }
+    }
 
     func disk(createIfMissing: Bool) throws(DiskError) -> any Disk {
         switch place {
@@ -34,6 +46,7 @@ public struct RaftStorage: Sendable {
     /// In-memory storage uses small segments and does not zero them in advance.
     package var logOptions: WriteAheadLog.Options {
         var options = WriteAheadLog.Options()
+        if startsSmall { options.smallestSegmentBytes = 1 << 20 }
         if case .memory = place {
             options.segmentSizeBytes = 1 << 20
             options.zeroAheadBytes = 0

@@ -36,6 +36,7 @@ package final class TCPTransport: Transport {
         package var maximumConnections = 256
         /// If set, all links connect through this proxy.
         package var proxy: SocketAddress?
+        package var refusals: RefusalLog?
         package var onEvent: @Sendable (NetworkEvent) -> Void = { _ in }
 
         package init(handshake: Handshake, peers: [NodeID: SocketAddress]) {
@@ -134,6 +135,8 @@ package final class TCPTransport: Transport {
 
     package func numericAddress(for peer: NodeID) -> SocketAddress? { state.withLock { $0.numericAddresses[peer] } }
 
+    private func address(of peer: NodeID) -> HostAddress? { state.withLock { $0.peers[peer] } }
+
     private func linked(_ peer: NodeID, speaking version: ProtocolVersion, from local: SocketAddress?) {
         let address = version >= .v6 ? nil : localAddress?.isWildcard == false ? localAddress : local
         state.withLock { $0.numericAddresses[peer] = address }
@@ -196,6 +199,7 @@ package final class TCPTransport: Transport {
                 ? .anyBut(configuration.handshake.node) : .anyOf(Set(configuration.peers.keys)),
             sink: sink,
             census: census,
+            refusals: configuration.refusals,
             onEvent: configuration.onEvent,
             // A peer that connects is alive, so the link to it need not wait for its next attempt.
             onPeer: { [weak self] in self?.peerConnected($0, from: $1) }
@@ -255,6 +259,8 @@ package final class TCPTransport: Transport {
                 own: configuration.handshake,
                 sink: sink,
                 census: census,
+                refusals: configuration.refusals,
+                address: { [weak self] in self?.address(of: peer) ?? address },
                 onEvent: configuration.onEvent,
                 onLinked: { [weak self] in self?.linked(peer, speaking: $0, from: $1) }
             )
@@ -309,8 +315,12 @@ private struct LinkToPeer: PeerLinkOwner {
     let own: Handshake
     let sink: any TransportSink
     let census: LinkCensus
+    let refusals: RefusalLog?
+    let address: @Sendable () -> HostAddress
     let onEvent: @Sendable (NetworkEvent) -> Void
     let onLinked: @Sendable (ProtocolVersion, _ local: SocketAddress?) -> Void
+
+    private var dialled: RefusalList.Peer { RefusalList.Peer(peer, address: "\(address())", isInbound: false) }
 
     func refusal(of introduction: [UInt8]) -> LinkRefusal? {
         let handshake = Handshake(introduction)
@@ -324,6 +334,7 @@ private struct LinkToPeer: PeerLinkOwner {
         isEncrypted: Bool
     ) {
         census.add(1, to: peer, isEncrypted: isEncrypted)
+        refusals?.noteAccepted(dialled)
         onLinked(version, local)
         let handshake = Handshake(introduction)
         sink.linkUp(peer, incarnation: handshake.incarnation)
@@ -337,6 +348,7 @@ private struct LinkToPeer: PeerLinkOwner {
     }
 
     func linkFailed(_ failure: LinkFailure, retryIn wait: Duration) {
+        refusals?.note(failure, of: dialled)
         onEvent(.linkFailed(peer, failure, retryIn: wait))
     }
 
@@ -350,6 +362,7 @@ private struct ConnectionsFromPeers: PeerConnectionOwner {
     let expected: Handshake.Expected
     let sink: any TransportSink
     let census: LinkCensus
+    let refusals: RefusalLog?
     let onEvent: @Sendable (NetworkEvent) -> Void
     let onPeer: @Sendable (NodeID, _ source: SocketAddress?) -> Void
     var source: SocketAddress?
@@ -366,6 +379,7 @@ private struct ConnectionsFromPeers: PeerConnectionOwner {
         if let refusal = own.refusal(of: handshake, expecting: expected) ?? sink.refusal(of: handshake) {
             throw refusal
         }
+        refusals?.noteAccepted(caller(handshake.node))
         onPeer(handshake.node, source)
         var peer = AcceptedPeer(patience: handshake.timing.linkPatience) { [sink] frame in
             try sink.received(frame, from: handshake.node)
@@ -377,6 +391,13 @@ private struct ConnectionsFromPeers: PeerConnectionOwner {
     }
 
     func connectionEnded(_ introduction: [UInt8]?, _ failure: LinkFailure) {
-        onEvent(.peerConnectionEnded(introduction.map { Handshake($0).node }, failure))
+        let node = introduction.map { Handshake($0).node }
+        refusals?.note(failure, of: caller(node))
+        onEvent(.peerConnectionEnded(node, failure))
+    }
+
+    /// Without the port, which differs for each connection.
+    private func caller(_ node: NodeID?) -> RefusalList.Peer {
+        RefusalList.Peer(node, address: source.map { HostAddress($0).host } ?? "unknown", isInbound: true)
     }
 }

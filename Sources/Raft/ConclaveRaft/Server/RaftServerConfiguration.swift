@@ -13,6 +13,8 @@ package struct RaftServerConfiguration: Sendable {
     package var isNewCluster = false
     /// Whether a sole founder without data refuses to start unless `isNewCluster` is set. Otherwise it waits forever.
     package var refusesUnconfirmedFounder = true
+    /// Whether the server has no network, and so refuses data that it shares with others. See `CannotRunAlone`.
+    package var runsAlone = false
     /// See `RaftNodeOptions.adoptedTerm`.
     package var adoptedTerm: Term?
     /// The incarnation that an empty disk gets. Nil draws one.
@@ -46,6 +48,7 @@ package struct RaftServerConfiguration: Sendable {
     /// - Throws: `LogError`, or `UnconfirmedFounder` and `TermWithoutData` for a server without data that must not take
     ///   part in elections.
     package func openLog(on disk: any Disk) throws -> (log: WriteAheadLog, recovered: Recovered) {
+        if runsAlone { try CannotRunAlone.check(filesOn: disk) }
         var (log, recovered) = try WriteAheadLog.openServer(
             id,
             of: cluster,

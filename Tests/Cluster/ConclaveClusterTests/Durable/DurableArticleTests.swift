@@ -54,12 +54,23 @@ private struct Report: DurableBehavior {
 /// The examples of the article "Durable actors".
 @Suite struct DurableArticleTests {
     private func start(in system: ActorSystem) async throws -> Bool {
-        let options = ActorClusterOptions(directory: "bank-data", isNewCluster: CommandLine.arguments.contains("--new"))
-        let cluster = try await ActorCluster(options, in: system)
+        let cluster = try await ActorCluster(directory: "bank-data", in: system)
         let accounts = try cluster.host(Account.self)
         accounts.send(.credit(20), to: "ann")
         let paid = try await accounts.ask("ann") { .pay(5, to: "bob", $0) }
         return paid
+    }
+
+    private func grow(in system: ActorSystem, secret: Secret) async throws {
+        let options = ActorClusterOptions(
+            address: "bank-1:7101",
+            secret: secret,
+            directory: "bank-data",
+            isNewCluster: false
+        )
+        let cluster = try await ActorCluster(options, in: system)
+        try await cluster.add(NodeID(2), at: "bank-2:7101")
+        try await cluster.add(NodeID(3), at: "bank-3:7101")
     }
 
     private func restore(_ path: String, into directory: String) throws -> ActorClusterOptions {
