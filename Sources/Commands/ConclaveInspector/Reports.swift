@@ -3,6 +3,7 @@
 
 import Conclave
 import ConclaveCluster
+import ConclaveNet
 import RaftCore
 
 /// What this process knows without asking any actor.
@@ -15,6 +16,8 @@ package struct StatusReport: Codable, Equatable, Sendable {
         package let messagesSent: Int
         package let messagesReceived: Int
         package let queuedBytes: Int
+        /// Nil from an older inspector.
+        package var isEncrypted: Bool?
     }
 
     package struct Singleton: Codable, Equatable, Sendable {
@@ -39,6 +42,9 @@ package struct StatusReport: Codable, Equatable, Sendable {
         package let names: Int
         package let turns: [String: Count]
         package let jobAttempts: [String: Count]
+        /// A `LinkEncryption`. This and `refusals` are nil from an older inspector.
+        package var encryption: String?
+        package var refusals: [RefusalReport]?
     }
 
     package let system: String
@@ -73,7 +79,8 @@ package struct StatusReport: Codable, Equatable, Sendable {
                         isConnected: $0.isConnected,
                         messagesSent: $0.messagesSent,
                         messagesReceived: $0.messagesReceived,
-                        queuedBytes: $0.queuedBytes
+                        queuedBytes: $0.queuedBytes,
+                        isEncrypted: $0.isEncrypted
                     )
                 },
                 singletons: status.singletons.map {
@@ -81,7 +88,9 @@ package struct StatusReport: Codable, Equatable, Sendable {
                 },
                 names: status.nameCount,
                 turns: status.turns.mapValues { Count(total: $0.total, failed: $0.failed) },
-                jobAttempts: status.jobAttempts.mapValues { Count(total: $0.total, failed: $0.failed) }
+                jobAttempts: status.jobAttempts.mapValues { Count(total: $0.total, failed: $0.failed) },
+                encryption: status.encryption.rawValue,
+                refusals: status.refusals.map(RefusalReport.init)
             )
         }
     }

@@ -74,10 +74,11 @@ enum InspectText {
             let state = [server.isActive ? "active" : "NOT active", server.isConnected ? "connected" : "NOT connected"]
             return [
                 "\(server.id)", role, state.joined(separator: ", "), "\(server.messagesSent)",
-                "\(server.messagesReceived)",
+                "\(server.messagesReceived)", link(to: server, in: cluster),
             ]
         }
-        text += AdminTable(["server", "role", "state", "sent", "received"], servers).text
+        text += AdminTable(["server", "role", "state", "sent", "received", "link"], servers).text
+        text += refusals(cluster)
         let singletons = cluster.singletons.map { [$0.name, $0.server?.description ?? "none", "\($0.token)"] }
         return text + (singletons.isEmpty ? "" : "\n" + AdminTable(["singleton", "server", "token"], singletons).text)
     }

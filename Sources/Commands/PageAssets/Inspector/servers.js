@@ -1,7 +1,7 @@
 // The servers, and how the keys are spread over them.
 
 import { button, count, element, number } from "./dom.js";
-import { age, bar, clock, hint, kindID, pill, text } from "./parts.js";
+import { age, bar, clock, hint, kindID, pill, span, text } from "./parts.js";
 
 export const isUp = server => server.isActive && server.isConnected;
 const colour = (cluster, id) => `server-${cluster.servers.findIndex(server => server.id === id)}`;
@@ -75,12 +75,34 @@ export function ringView(cluster, kinds) {
     servers.map(link), servers.map(circle));
 }
 
+/** Whether the links of the reporting server are encrypted. */
+function linksView(cluster) {
+  const others = cluster.servers.filter(server => server.id !== cluster.id);
+  const link = ({ id, isConnected, isEncrypted }) => {
+    const plainTone = cluster.encryption === "off" ? "" : "gold";
+    const [tone, words] = !isConnected ? ["bad", "no link"]
+      : isEncrypted ? ["good", "encrypted"] : [plainTone, "not encrypted"];
+    return [" ", pill(tone, `server ${id}: ${words}`)];
+  };
+  return others.length > 0
+    && element("p", { class: "hint centred encryption" }, `Encryption is ${cluster.encryption}`, others.map(link));
+}
+
+function refusalView({ server, address, isInbound, isByPeer, message, count: times, ageSeconds }) {
+  const peer = [server === undefined ? "a peer" : `server ${server}`, " at ", text(address)];
+  return element("li", { class: "bad" }, element("span", {},
+    isByPeer ? ["Refused by ", peer] : ["This server refused ", peer], ": ", text(message), ". ",
+    element("small", {}, `${isInbound ? "inbound" : "outbound"} · ${count(times, "time")} · ${span(ageSeconds)} ago`)));
+}
+
 export function notesView(cluster, events) {
   const voters = cluster.servers.filter(server => server.isVoter);
   const up = voters.filter(server => server.isConnected).length;
   return [
     element("p", { class: "hint centred" },
       `${up} of ${count(voters.length, "voter")} connected · a majority is ${Math.floor(voters.length / 2) + 1}`),
+    linksView(cluster),
+    cluster.refusals.length > 0 && element("ul", { class: "lines events refusals" }, cluster.refusals.map(refusalView)),
     cluster.singletons.length > 0 && element("ul", { class: "lines singletons" },
       cluster.singletons.map(({ name, server, token }) => element("li", {},
         element("small", {}, "singleton"), text(name, { class: "name" }),

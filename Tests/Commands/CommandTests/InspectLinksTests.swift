@@ -1,0 +1,36 @@
+import ConclaveInspector
+import Foundation
+import Testing
+
+@testable import ConclaveCommand
+
+@Suite("conclave inspect: links") struct InspectLinksTests {
+    private func lines(_ links: [String], _ rest: String = "") throws -> [String] {
+        let servers = links.enumerated().map { place, link in
+            #"{"id":\#(place + 1),"isVoter":true,"isActive":true,"isConnected":true,"messagesSent":0,"#
+                + #""messagesReceived":0,"queuedBytes":0\#(link)}"#
+        }
+        let json =
+            #"{"id":1,"hasMajority":true,"servers":[\#(servers.joined(separator: ","))],"singletons":[],"names":0,"#
+            + #""turns":{},"jobAttempts":{}\#(rest)}"#
+        let text = InspectText.cluster(try JSONDecoder().decode(StatusReport.Cluster.self, from: Data(json.utf8)))
+        return text.split(separator: "\n").map { $0.split(separator: " ").joined(separator: " ") }
+    }
+
+    @Test("each link shows whether it is encrypted, and a refusal stays one line of text")
+    func links() throws {
+        let refusal =
+            #"{"server":4,"address":"\u001b[2J\n","isInbound":false,"isByPeer":true,"reason":"secret","#
+            + #""message":"the secrets differ","count":3,"ageSeconds":2}"#
+        let shown = try lines(
+            [true, true, false].map { #","isEncrypted":\#($0)"# },
+            #","encryption":"preferred","refusals":[\#(refusal)]"#
+        )
+        #expect(shown[2].hasSuffix("0 encryption preferred") && shown[3].hasSuffix("0 encrypted"))
+        #expect(shown[4].hasSuffix("0 not encrypted"))
+        #expect(shown.last == #"to server 4 at \u001b[2J\n the peer 3 2 s ago the secrets differ"#)
+    }
+
+    @Test("an inspector that reports nothing about links is not taken for a plain one")
+    func olderInspector() throws { #expect(try !lines(["", ""]).joined().contains("encrypt")) }
+}
