@@ -91,7 +91,7 @@ function linksView(cluster) {
 function refusalView({ server, address, isInbound, isByPeer, message, count: times, ageSeconds }) {
   const peer = [server === undefined ? "a peer" : `server ${server}`, " at ", text(address)];
   return element("li", { class: "bad" }, element("span", {},
-    isByPeer ? ["Refused by ", peer] : ["This server refused ", peer], ": ", text(message), ". ",
+    isByPeer ? ["Refused by ", peer] : ["This server refused ", peer], ": ", text(message), element("br", {}),
     element("small", {}, `${isInbound ? "inbound" : "outbound"} · ${count(times, "time")} · ${span(ageSeconds)} ago`)));
 }
 
