@@ -261,7 +261,7 @@ final class TLSPair {
         #expect(refused.accepting.refusal == .wrongSecret && refused.flights == 1)
     }
 
-    @Test("a library without the first key exchange uses the next, and one without any names its configuration")
+    @Test("a missing key exchange is skipped; without any, the error names the file")
     func missingGroup() throws {
         try TLSSession.rehearse(with: OpenSSL.firstWorking(among: ["unknown:P-256", "P-256"]))
         let error = #expect(throws: TLSError.self) { try OpenSSL.firstWorking(among: ["unknown"]) }

@@ -53,7 +53,7 @@ import Testing
         }
     }
 
-    @Test("large batches double the segments up to the limit, and small ones halve them again")
+    @Test("large batches double the segments up to the limit, and small ones halve them")
     func busy() throws {
         let (log, _) = try open(disk, options: growing)
         try write(200, of: 4000, to: log)

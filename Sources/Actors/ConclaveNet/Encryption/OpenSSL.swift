@@ -4,7 +4,7 @@
     import Darwin
 #endif
 
-/// The system's OpenSSL 3 or 4, set up for TLS 1.3 with shared keys. It is loaded at run time, so a build needs no headers.
+/// OpenSSL 3 or 4, set up for TLS 1.3 with shared keys. It is loaded at run time, so a build needs no headers.
 ///
 /// The library's symbols stay invisible to the rest of the process, and it is never unloaded.
 // SAFETY: all fields are constant. OpenSSL lets threads share `context`, which nothing changes after `init`.

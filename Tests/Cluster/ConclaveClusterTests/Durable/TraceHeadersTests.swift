@@ -47,7 +47,7 @@ private final class Bridge: DurableInstrument {
         #expect(bridge.seen.withLock { $0 } == Array(repeating: Bridge.caller, count: 6))
     }
 
-    @Test("a bare traceparent is read and written as it is, and a tracestate alone is no trace")
+    @Test("a bare traceparent stays as it is, and a tracestate alone is no trace")
     func bare() {
         #expect(TraceHeaders(parent) == headers(state: nil) && headers(state: "").text == parent)
         var orphan = headers(state: "a=b")

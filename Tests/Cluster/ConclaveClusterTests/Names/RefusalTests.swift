@@ -62,7 +62,7 @@ import Testing
         #expect(list.entries(at: RefusalList.lifetime.nanoseconds).count == RefusalList.limit)
     }
 
-    @Test("repeats are counted, other failures are ignored, and a working connection settles its refusals")
+    @Test("only refusals are counted, and a working connection settles them")
     func settling() {
         var list = RefusalList()
         for failure in [LinkFailure.refused(.version), .timeout, .closed, .refused(.version)] {
