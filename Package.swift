@@ -321,7 +321,12 @@ let package = Package(
             path: "Tests/Programs/ClusterLoad",
             swiftSettings: [.define("HAS_ENCRYPTION")]
         ),
-        .executableTarget(name: "JobLoad", dependencies: ["ConclaveCluster"], path: "Tests/Programs/JobLoad"),
+        .executableTarget(
+            name: "JobLoad",
+            dependencies: ["ConclaveCluster", "ConclaveInspector"],
+            path: "Tests/Programs/JobLoad",
+            swiftSettings: [.define("HAS_INSPECTOR")]
+        ),
         .executableTarget(name: "CrowdLoad", dependencies: ["ConclaveInspector"], path: "Tests/Programs/CrowdLoad"),
         .executableTarget(name: "ReadmeBank", dependencies: ["ConclaveCluster"], path: "Tests/Programs/ReadmeBank"),
         .executableTarget(name: "Trapping", dependencies: ["Conclave"], path: "Tests/Programs/Trapping"),

@@ -14,7 +14,8 @@ FILE = "inspector.txt"
 PAGES = [
     "/", "/metrics", "/livez", "/readyz", "/api/status", "/api/actors?depth=3&limit=5", "/api/kinds",
     "/api/keys?kind=notebook&prefix=tail&limit=5", "/api/keys?job=errand", "/api/key?kind=notebook&key=both",
-    "/api/set-aside", "/api/jobs",
+    "/api/set-aside", "/api/jobs", "/api/keys?kind=notebook&idle=1h&order=any", "/api/count?kind=notebook",
+    "/api/key-jobs?kind=notebook&key=both",
 ]  # fmt: skip
 # These requests lack their parameters, so they change nothing. An unknown route has the status 404.
 CHANGES = ["/api/retry", "/api/discard", "/api/retry-job", "/api/cancel-job"]

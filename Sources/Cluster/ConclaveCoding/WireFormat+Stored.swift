@@ -22,7 +22,26 @@ extension WireFormat {
     ///
     /// `quote` makes a JSON string. Throws a ``CodingFailure``.
     package static func json(_ bytes: [UInt8], quote: (String) -> String) throws -> String {
-        try bytes.withUnsafeBytes { try WireBytes(checking: $0).json(at: 0, quote) }
+        try bytes.withUnsafeBytes { try WireBytes(checking: $0).json(at: 0, path: [], dates: nil, quote) }
+    }
+
+    /// Where a value has a `Date`, which its bytes do not show.
+    package struct DatePlace: Hashable, Sendable {
+        /// The names of the fields that lead to it. Lists add none.
+        let path: [String]
+        let seconds: Double
+
+        package init(path: [String], seconds: Double) {
+            self.path = path
+            self.seconds = seconds
+        }
+    }
+
+    /// Like `json`, but a `Decimal` is a number, and each of `dates` is its text.
+    package static func readableJSON(_ bytes: [UInt8], dates: [DatePlace: String], quote: (String) -> String) throws
+        -> String
+    {
+        try bytes.withUnsafeBytes { try WireBytes(checking: $0).json(at: 0, path: [], dates: dates, quote) }
     }
 }
 
@@ -63,7 +82,13 @@ extension WireBytes {
         return bytes
     }
 
-    fileprivate func json(at offset: Int, _ quote: (String) -> String) throws -> String {
+    /// With `dates`, the JSON is that of `readableJSON`.
+    fileprivate func json(
+        at offset: Int,
+        path: [String],
+        dates: [WireFormat.DatePlace: String]?,
+        _ quote: (String) -> String
+    ) throws -> String {
         func scalar<T: Decodable>(_ type: T.Type) throws -> T {
             try WireFormat.decode(type, from: self[offset..<end(at: offset)], context: nil)
         }
@@ -74,6 +99,7 @@ extension WireBytes {
         case Tag.no, Tag.yes: return "\(try scalar(Bool.self))"
         case Tag.float, Tag.double:
             let number = try scalar(Double.self)
+            if let date = dates?[.init(path: path, seconds: number)] { return quote(date) }
             let text = self[offset] == Tag.float ? "\(Float(number))" : "\(number)"
             return number.isFinite ? text : quote(text)
         case Tag.string: return quote(try scalar(String.self))
@@ -82,11 +108,12 @@ extension WireBytes {
             var cursor = content(at: offset).lowerBound
             var values = [String]()
             while cursor < end(at: offset) {
-                values.append(try json(at: cursor, quote))
+                values.append(try json(at: cursor, path: path, dates: dates, quote))
                 cursor = end(at: cursor)
             }
             return "[" + values.joined(separator: ",") + "]"
         default:
+            if dates != nil, let decimal = WireValue(at: offset, in: self).decimal { return decimal.description }
             var fields: [Field] = []
             Record(at: offset, in: self).forEachField(in: self) { field in
                 // A nil payload is written only to be counted.
@@ -94,7 +121,11 @@ extension WireBytes {
                     self[Int(field.value)] == Tag.null && Payloads.position(named: self[field.name]) != nil
                 if !isPlaceholder { fields.append(field) }
             }
-            let members = try fields.map { try quote(name(of: $0)) + ":" + json(at: Int($0.value), quote) }
+            let members = try fields.map { field in
+                let name = name(of: field)
+                let inner = dates?.isEmpty == false ? path + [name] : []
+                return try quote(name) + ":" + json(at: Int(field.value), path: inner, dates: dates, quote)
+            }
             return "{" + members.joined(separator: ",") + "}"
         }
     }

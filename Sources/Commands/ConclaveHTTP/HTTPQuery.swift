@@ -1,9 +1,11 @@
 /// The parameters of a request, in the form that browsers write: `kind=order&key=a%20b`.
 package struct HTTPQuery: Equatable {
     private var values: [String: String] = [:]
+    /// All values of the parameter that may be repeated.
+    package private(set) var repeatedValues: [String] = []
 
-    /// Refuses other names than the `allowed` ones, repeated names, and text that is not UTF-8.
-    package init(_ bytes: [UInt8], allowed: [String]) throws(HTTPRefusal) {
+    /// Refuses other names than the `allowed` ones, text that is not UTF-8, and repeated names except `repeated`.
+    package init(_ bytes: [UInt8], allowed: [String], repeated: String? = nil) throws(HTTPRefusal) {
         for pair in bytes.split(separator: UInt8(ascii: "&")) {
             let encodedName = pair.prefix { $0 != UInt8(ascii: "=") }
             let name = try Self.decode(encodedName)
@@ -12,7 +14,9 @@ package struct HTTPQuery: Equatable {
                     allowed.isEmpty ? "no parameters" : "only these parameters: \(allowed.joined(separator: ", "))"
                 throw .badRequest("This path takes \(known).")
             }
-            guard values.updateValue(try Self.decode(pair.dropFirst(encodedName.count + 1)), forKey: name) == nil else {
+            let value = try Self.decode(pair.dropFirst(encodedName.count + 1))
+            if name == repeated { repeatedValues.append(value) }
+            guard values.updateValue(value, forKey: name) == nil || name == repeated else {
                 throw .badRequest("The parameter '\(name)' is repeated. Send it once.")
             }
         }

@@ -123,6 +123,8 @@ struct InspectedProgram: Sendable {
                     .keys(of: kind.stored(), prefix: prefix, after: after, limit: limit + 1, timeout: Self.patience)
             }
             return .json(ReportPage(rows: Array(keys.prefix(limit)), next: keys.count > limit ? keys[limit - 1] : nil))
+        case .search(let search):
+            return .json(try await search.report(from: cluster.durableActors, scans: listings, timeout: Self.patience))
         case .key(let key, let kind, let cursor, let limit):
             return .json(
                 try await DurableInspection
@@ -170,7 +172,7 @@ struct InspectedProgram: Sendable {
 }
 
 extension HTTPRefusal {
-    fileprivate init(_ error: any Error) {
+    init(_ error: any Error) {
         var text = "\(error)".printable(limitBytes: 1000)
         if case AskError.timeout = error { text = "the program is too busy to answer in time. Try again" }
         let advice = text.prefix(1).uppercased() + text.dropFirst() + "."

@@ -35,6 +35,7 @@ enum Question: Equatable, Sendable {
     case kinds
     case keys(kind: KindName, prefix: String, after: String?, limit: Int)
     case key(String, kind: KindName, after: InboxCursor?, limit: Int)
+    case search(SearchQuestion)
     case setAside(after: UInt64, limit: Int)
     case jobs(after: String, limit: Int)
     case retry(UInt64)
@@ -69,6 +70,7 @@ enum Question: Equatable, Sendable {
             let query = try HTTPQuery(request.query, allowed: others + ["after", "limit"])
             return (query, try query.number("limit", in: 1...maximumRows) ?? 100)
         }
+        if let search = try SearchQuestion(request) { return .search(search) }
         switch request.path {
         case "/livez": return .file(.ok)
         case "/readyz": return .readiness
@@ -105,7 +107,7 @@ enum Question: Equatable, Sendable {
 }
 
 extension HTTPQuery {
-    fileprivate func kind() throws(HTTPRefusal) -> KindName {
+    func kind() throws(HTTPRefusal) -> KindName {
         guard let job = self["job"] else { return KindName(try required("kind"), isJob: false) }
         guard self["kind"] == nil else { throw .badRequest("Pass either 'kind' or 'job'.") }
         return KindName(job, isJob: true)

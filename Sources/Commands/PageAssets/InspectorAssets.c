@@ -22,6 +22,12 @@ static const unsigned char servers_js[] = {
 static const unsigned char keys_js[] = {
 #embed "Inspector/keys.js" suffix(, 0)
 };
+static const unsigned char search_js[] = {
+#embed "Inspector/search.js" suffix(, 0)
+};
+static const unsigned char situation_js[] = {
+#embed "Inspector/situation.js" suffix(, 0)
+};
 static const unsigned char attention_js[] = {
 #embed "Inspector/attention.js" suffix(, 0)
 };
@@ -36,6 +42,8 @@ const unsigned char *conclave_inspector_asset(const char *path) {
     if (strcmp(path, "/actors.js") == 0) return actors_js;
     if (strcmp(path, "/servers.js") == 0) return servers_js;
     if (strcmp(path, "/keys.js") == 0) return keys_js;
+    if (strcmp(path, "/search.js") == 0) return search_js;
+    if (strcmp(path, "/situation.js") == 0) return situation_js;
     if (strcmp(path, "/attention.js") == 0) return attention_js;
     if (strcmp(path, "/parts.js") == 0) return parts_js;
     int is_shared = strcmp(path, "/icon.svg") == 0 || strcmp(path, "/page.css") == 0 || strcmp(path, "/dom.js") == 0;

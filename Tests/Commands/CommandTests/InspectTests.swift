@@ -39,6 +39,46 @@ struct InspectTests {
         }
     }
 
+    @Test("filters and counts choose a search, and mistakes in them are errors of usage")
+    func searches() throws {
+        let cases = [
+            ("keys order --where step=charging --idle 1h", "keys?kind=order&idle=1h&order=any&where=step%3Dcharging"),
+            ("count a b --by c --where=d>1 --where e!=f", "count?kind=a&prefix=b&by=c&where=d%3E1&where=e%21%3Df"),
+            ("keys --job a --all", "keys?job=a&order=any"),
+        ]
+        for (line, target) in cases {
+            #expect(
+                try options(line.components(separatedBy: " ")).search?.target(after: nil, limit: nil) == "/api/"
+                    + target
+            )
+        }
+        #expect(try options(["jobs", "a", "b"]).target == "/api/key-jobs?kind=a&key=b")
+        for line in [
+            "keys a --where b", "keys a --idle soon", "keys a --by b", "show a b --idle 1h", "count a --all", "count",
+            "count a --limit 1", "keys a --all --limit 1", "keys --job a --idle 1h",
+        ] {
+            #expect(throws: UsageError.self, "\(line)") { try options(line.components(separatedBy: " ")) }
+        }
+    }
+
+    @Test("a key's errors, jobs and counts do not reach the terminal as escape codes")
+    func situation() throws {
+        let odd = #""\u001b[2J\n""#
+        let moment = #"{"date":\#(odd),"secondsAgo":7200}"#
+        let job =
+            #"{"kind":\#(odd),"key":"j","starterKind":\#(odd),"starterKey":\#(odd),"state":"running","attempts":2,"#
+            + #""failures":1,"error":\#(odd),"runsOn":3,"isCancelled":false,"progressJSON":\#(odd)}"#
+        let key =
+            #"{"kind":"a","key":"b","isTyped":true,"isJob":false,"inbox":{"rows":[]},"lastTurn":\#(moment),"#
+            + #""lastError":{"text":\#(odd)},"job":\#(job)}"#
+        let texts = [
+            InspectText.key(try decode(key)),
+            InspectSearch.text(try decode(#"{"rows":[{"value":\#(odd),"keys":1}],"keys":1,"unknownAge":0}"#)),
+        ]
+        #expect(texts.map { $0.count(where: \.isNewline) } == [8, 4] && !texts.joined().contains("\u{1B}"))
+        #expect(texts[0].contains("last turn: 2 h ago") && texts[0].contains("started by"), "\(texts)")
+    }
+
     @Test("line feeds and escape codes in a program's text do not reach the terminal")
     func escaping() throws {
         let odd = #""\u001b[2J\n\u202e""#

@@ -142,7 +142,7 @@ struct DurableInspectionTests {
         #expect(timer.messageJSON == #"{"pay":{"_0":19.99}}"# && timer.timer == "rent" && timer.intervalSeconds == 1000)
         #expect((990...1000).contains(timer.dueInSeconds ?? 0))
         #expect(!stored.isTyped && stored.stateJSON?.contains("lookalike") == true)
-        #expect(stored.revision == typed.revision && stored.inbox.rows.first?.messageJSON?.contains("mantissa") == true)
+        #expect(stored.revision == typed.revision && stored.inbox.rows.first?.messageJSON == timer.messageJSON)
         try ask(key) { .fill(1, $0) }
         #expect(try show(key).revision != typed.revision)
     }

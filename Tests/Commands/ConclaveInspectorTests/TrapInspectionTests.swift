@@ -15,7 +15,7 @@ import Testing
         enum Message: Codable {
             case set(Int, Reply<Done>)
             case order(Reply<Done>)
-            case trap(Decimal)
+            case trap(Date)
         }
         /// Only the inspector encodes it as JSON.
         struct Number: Codable {
@@ -39,7 +39,7 @@ import Testing
                 number.value = value
                 reply()
             case .order(let reply):
-                try turn.send(.trap(1), to: Self.self, key: turn.key)
+                try turn.send(.trap(Date(timeIntervalSinceReferenceDate: 1)), to: Self.self, key: turn.key)
                 reply()
             case .trap: fatalError("the test's handler traps")
             }
@@ -90,7 +90,7 @@ import Testing
                 // Each query takes a round of Raft.
                 while try await cluster.durableActors.setAsideMessages(timeout: long).isEmpty {}
                 let report = try await show(1, program)
-                precondition(report.inbox.rows.first?.messageJSON?.contains("mantissa") == true, "\(report)")
+                precondition(report.inbox.rows.first?.messageJSON == #"{"trap":{"_0":1.0}}"#, "\(report)")
             }
         }
     }

@@ -60,6 +60,9 @@ struct Failure: Error, CustomStringConvertible {
         if command.hasPrefix("fill-"), let thing = MemoryLoad.Thing(rawValue: String(command.dropFirst(5))) {
             return try await MemoryLoad(cluster: cluster).fill(with: thing)
         }
+        #if HAS_INSPECTOR
+            if let figures = try await rates.search(command, numbers) { return figures }
+        #endif
         switch (command, numbers.count) {
         case ("host-fillers", 0): return try await MemoryLoad(cluster: cluster).host()
         case ("status", 0):

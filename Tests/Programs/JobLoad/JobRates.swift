@@ -4,9 +4,9 @@ import Synchronization
 
 /// The benchmarks of jobs and watches. Each caller begins its next request when the last one has ended.
 final class JobRates: Sendable {
-    private static let timeout = Duration.seconds(60)
+    static let timeout = Duration.seconds(60)
 
-    private let cluster: ActorCluster
+    let cluster: ActorCluster
     private let isRunning = Atomic(false)
     /// Until it is set, `Waiting` jobs keep their slots.
     private let isReleased = Atomic(false)
@@ -129,15 +129,15 @@ final class JobRates: Sendable {
 
     func release() { isReleased.store(true, ordering: .relaxed) }
 
-    private static var now: UInt64 { DispatchTime.now().uptimeNanoseconds }
+    static var now: UInt64 { DispatchTime.now().uptimeNanoseconds }
 
-    private func rate(milliseconds: Int, _ work: (_ end: UInt64) async throws -> Int) async throws -> Figures {
+    func rate(milliseconds: Int, _ work: (_ end: UInt64) async throws -> Int) async throws -> Figures {
         let start = Self.now
         let count = try await work(start + UInt64(milliseconds) * 1_000_000)
         return ["count": Double(count), "seconds": Double(Self.now - start) / 1e9]
     }
 
-    private func sum(of count: Int, _ work: @escaping @Sendable (Int) async throws -> Int) async throws -> Int {
+    func sum(of count: Int, _ work: @escaping @Sendable (Int) async throws -> Int) async throws -> Int {
         try await withThrowingTaskGroup(of: Int.self) { group in
             for number in 0..<count { group.addTask { try await work(number) } }
             return try await group.reduce(0, +)

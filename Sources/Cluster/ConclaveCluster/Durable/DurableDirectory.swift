@@ -4,6 +4,12 @@ import ConclaveText
 public import RaftCore
 import Synchronization
 
+#if canImport(FoundationEssentials)
+    public import FoundationEssentials
+#else
+    public import Foundation
+#endif
+
 /// Lists and inspects a cluster's durable actors, without their types and without running them.
 ///
 /// Each call sees every turn that was committed before it. It throws `ClusterError` without a majority within its
@@ -29,12 +35,30 @@ public struct DurableDirectory: Sendable {
         ///
         /// For a job that does not run at the moment, it is any server that runs its kind.
         public let owner: NodeID?
-        /// The stored state as JSON. Nil if the key has none.
+        /// The stored state as JSON, in which a `Decimal` is a number. Nil if the key has none.
         public let stateJSON: String?
         /// Sends that are committed, and are neither handled nor set aside.
         public let waitingMessages: Int
         /// The names of its timers, the earliest first.
         public let timers: [String]
+        /// When a turn last changed the state, handled a stored message, or sent, started or cancelled something.
+        ///
+        /// Turns that only read or that fail do not count. Nil if the key has no state, or has had no such turn since
+        /// the last server of release 0.3.0 was upgraded.
+        public let lastTurn: Date?
+        /// Why a turn last failed, even if later turns have succeeded.
+        ///
+        /// Each of a kind's 256 shards keeps the errors of the 64 keys that have failed last. A key without state and
+        /// without stored messages keeps none.
+        public let lastError: Failure?
+        /// The first 100 stored messages: those that were set aside, then timers, then sends.
+        public let inbox: [StoredMessage]
+        /// The oldest 100 jobs that the actor has started, and whose outcomes are not in its inbox yet.
+        public let jobs: [Job]
+        /// The number of all such jobs.
+        public let jobCount: Int
+        /// The job itself, with its starter, if the key is that of a job.
+        public let job: Job?
     }
 
     /// A send or a timer that failed too often. It stays until `retry` or `discard`.
@@ -79,7 +103,8 @@ public struct DurableDirectory: Sendable {
 
     /// The keys of a kind that have state, messages or timers, sorted by their bytes.
     ///
-    /// Only keys that start with `prefix` are returned. The call reads all keys of the kind.
+    /// Only keys that start with `prefix` are returned. The call reads all keys of the kind. For many keys, use
+    /// ``scanKeys(of:prefix:timeout:)``.
     public func keys(of kind: String, prefix: String = "", timeout: Duration = .seconds(10)) async throws -> [String] {
         try await keys(of: kind, prefix: prefix, after: nil, limit: .max, timeout: timeout)
     }
@@ -100,7 +125,9 @@ public struct DurableDirectory: Sendable {
         let prefix = Array(prefix.utf8)
         let after = try after.map { try ClusterName($0, as: "a key") }
         var page = Lowest<ClusterName>(limit: limit, by: <)
-        var shards = try await read(timeout) { $0.keyedParts(of: kind) }
+        var shards = try await read(timeout) { table in
+            (0..<ShardID.count).map { KeyedParts(ShardID(kind: kind, index: $0), in: table) }
+        }
         while let shard = shards.popLast() {
             try Task.checkCancellation()
             for key in shard.keys
@@ -111,22 +138,22 @@ public struct DurableDirectory: Sendable {
         return page.sorted.map(\.text)
     }
 
-    /// The owner, the state and the inbox of one key.
+    /// The whole situation of one key: its owner, state, last turn, last error, inbox and jobs.
+    ///
+    /// Without the actor's type, the JSON has each `Date` as its seconds since 2001.
     public func actor(_ key: String, of kind: String, timeout: Duration = .seconds(10)) async throws -> Actor {
         let actor = try ActorKey(kind: kind, key: key)
-        let (owner, state, inbox, job, runners, time) = try await read(timeout) { table in
-            let ownership = parts.replicaView.content.ownership
-            return (
-                table.server(of: actor, ownership), table.state(of: actor), table.inbox(of: actor) ?? Inbox(),
-                table.jobs[actor], table.runners(of: actor.kind, ownership), table.time
-            )
-        }
-        return Actor(
-            owner: owner ?? runners.first?.server,
-            stateJSON: job?.json(among: runners, time: time) ?? state.map { Self.json($0.bytes) },
-            waitingMessages: inbox.mail.count,
-            timers: inbox.timers.compactMap { $0.timer?.text }
-        )
+        return Actor(try await KeySituation(actor, jobLimit: Actor.listLimit, in: self, timeout: timeout), as: nil)
+    }
+
+    /// The whole situation of one key, with the JSON of your own types, and dates in ISO 8601.
+    ///
+    /// The call runs the `Codable` code of the state and of the stored messages in the caller's task.
+    public func actor(_ key: String, as type: (some DurableBehavior).Type, timeout: Duration = .seconds(10))
+        async throws -> Actor
+    {
+        let actor = try ActorKey(kind: type.kind, key: key)
+        return Actor(try await KeySituation(actor, jobLimit: Actor.listLimit, in: self, timeout: timeout), as: type)
     }
 
     /// The oldest `limit` messages that were set aside, of all kinds.
@@ -204,8 +231,8 @@ public struct DurableDirectory: Sendable {
         throw ClusterError(.incompatible, "not all servers are upgraded. Until then, ask one of release 0.3.0")
     }
 
-    static func json(_ bytes: [UInt8]) -> String {
-        (try? WireFormat.json(bytes) { $0.jsonQuoted }) ?? "null"
+    static func json(_ bytes: [UInt8], dates: [WireFormat.DatePlace: String] = [:]) -> String {
+        (try? WireFormat.readableJSON(bytes, dates: dates) { $0.jsonQuoted }) ?? "null"
     }
 
     /// `body` runs on the applier, so it must not visit each key.
@@ -233,23 +260,4 @@ public struct DurableDirectory: Sendable {
 
 private final class Found<Value: Sendable>: Sendable {
     let value = Mutex<Value?>(nil)
-}
-
-/// One shard without its request ids, which the applier would otherwise have to copy too.
-private struct KeyedParts {
-    let states: [ClusterName: StoredState]
-    let inboxes: [ClusterName: Inbox]
-    let jobs: [ClusterName: JobRecord]
-
-    var keys: [ClusterName] { Array(states.keys) + inboxes.keys.filter { states[$0] == nil } + jobs.keys }
-}
-
-extension DurableTable {
-    fileprivate func keyedParts(of kind: ClusterName) -> [KeyedParts] {
-        (0..<ShardID.count).map { index in
-            let id = ShardID(kind: kind, index: index)
-            let content = shards[id] ?? Content()
-            return KeyedParts(states: content.states, inboxes: content.inboxes, jobs: jobs.records[id] ?? [:])
-        }
-    }
 }

@@ -8,7 +8,7 @@ package struct DurableInspection: Sendable {
     /// A job counts as failing once this many attempts have failed or have lost their server.
     private static let failingAfter: UInt64 = 3
     /// A page of messages ends early once it shows this much.
-    private static let pageBytes = 256 << 10
+    static let pageBytes = 256 << 10
 
     private struct Shard: Sendable {
         let id: ShardID
@@ -175,16 +175,8 @@ package struct DurableInspection: Sendable {
         timeout: Duration
     ) async throws -> KeyReport {
         let actor = try ActorKey(kind: kind.stored(), key: key)
-        let found = try await cluster.durableActors.read(timeout) { [parts = cluster.parts] table in
-            let ownership = parts.replicaView.content.ownership
-            return (
-                owner: table.server(of: actor, ownership), state: table.state(of: actor),
-                inbox: table.inbox(of: actor) ?? Inbox(), job: table.jobs[actor],
-                runners: table.runners(of: actor.kind, ownership), time: table.time
-            )
-        }
-        let rest = [found.inbox.setAside.sorted { $0.id < $1.id }[...], found.inbox.timers[...], found.inbox.mail]
-            .joined().filter { item in cursor.map { $0 < InboxCursor(item) } != false }
+        let found = try await KeySituation(actor, jobLimit: limit, in: cluster.durableActors, timeout: timeout)
+        let rest = found.items.filter { item in cursor.map { $0 < InboxCursor(item) } != false }
         var reader = ValueReader(readable)
         var state: (json: String, isTyped: Bool)?
         if let stored = found.state { state = await reader.state(stored, of: actor.kind) }
@@ -192,7 +184,7 @@ package struct DurableInspection: Sendable {
         let revised = found.job?.json(among: found.runners, time: found.time).utf8.map { $0 } ?? found.state?.bytes
         let rows = await reports(rest.prefix(limit).map { (actor: actor, item: $0) }[...], in: cluster, &reader)
         let next = rows.count < rest.count ? rest.prefix(rows.count).last.map { InboxCursor($0).text } : nil
-        return KeyReport(
+        var report = KeyReport(
             kind: kind.name,
             isJob: kind.isJob,
             key: key,
@@ -206,6 +198,8 @@ package struct DurableInspection: Sendable {
             },
             inbox: ReportPage(rows: rows, total: found.inbox.count, next: next)
         )
+        found.complete(&report)
+        return report
     }
 
     private static func reports(
@@ -243,7 +237,7 @@ package struct DurableInspection: Sendable {
     }
 
     /// Rounded to milliseconds.
-    private static func seconds(from start: Microseconds, to end: Microseconds) -> Double {
+    static func seconds(from start: Microseconds, to end: Microseconds) -> Double {
         (Double(end / 1000) - Double(start / 1000)) / 1000
     }
 }

@@ -68,6 +68,113 @@ package struct KeyReport: Codable, Equatable, Sendable {
     package let revision: String?
     /// Messages that were set aside, then timers, then sends.
     package let inbox: ReportPage<MessageReport>
+
+    // Reports of release 0.3.0 lack the following fields.
+
+    package var lastTurn: MomentReport?
+    /// In place of `lastTurn`, for a state from before the cluster stored such times: when it began to do so.
+    package var lastTurnBefore: MomentReport?
+    package var lastError: ErrorReport?
+    /// The jobs that the actor has started, the oldest first. Nil for a job.
+    package var jobs: ReportPage<PendingJobReport>?
+    /// Nil for a durable actor.
+    package var job: PendingJobReport?
+}
+
+/// A time in the past.
+package struct MomentReport: Codable, Equatable, Sendable {
+    /// In ISO 8601.
+    package let date: String
+    package let secondsAgo: Double
+}
+
+package struct ErrorReport: Codable, Equatable, Sendable {
+    package let text: String
+    /// Nil if only a message that was set aside has the error.
+    package let at: MomentReport?
+}
+
+/// A job whose outcome has not left.
+package struct PendingJobReport: Codable, Equatable, Sendable {
+    package let kind: String
+    package let key: String
+    package let starterKind: String
+    package let starterKey: String
+    package let state: JobFailureReport.State
+    /// Nil for a job that release 0.3.0 still runs.
+    package let started: MomentReport?
+    package let attempts: Int
+    package let failures: Int
+    package let error: String?
+    /// The server with the current attempt.
+    package let runsOn: UInt64?
+    /// The server of the latest attempt that has ended.
+    package let lastServer: UInt64?
+    /// The time until the next attempt, after a failed one.
+    package let dueInSeconds: Double?
+    package let isCancelled: Bool
+    /// The latest checkpoint. Nil if it has more than `DurableInspection.shownMessageBytes`.
+    package let progressJSON: String?
+}
+
+/// The keys that match a filter, or a part of them.
+package struct FoundKeysReport: Codable, Equatable, Sendable {
+    /// Sorted within each part.
+    package var rows: [String] = []
+    /// The keys that would match, if their last turns were known to be old enough.
+    package var unknownAge = 0
+    package var next: String?
+
+    package init() {}
+
+    /// Adds the part that follows.
+    package mutating func add(_ part: Self) {
+        rows += part.rows
+        unknownAge &+= part.unknownAge
+        next = part.next
+    }
+}
+
+/// How many keys have each value of a field. If it has `next`, it covers only a part of the keys.
+package struct CountReport: Codable, Equatable, Sendable {
+    package struct Row: Codable, Equatable, Sendable {
+        /// As a filter names it.
+        package let value: String
+        package let keys: Int
+    }
+
+    package static let valueLimit = 1000
+
+    /// The most frequent first.
+    package var rows: [Row] = []
+    /// All keys that match the filter.
+    package var keys = 0
+    /// See `FoundKeysReport`.
+    package var unknownAge = 0
+    package var next: String?
+
+    package init() {}
+
+    /// Adds the part that follows.
+    package mutating func add(_ part: Self) throws(ClusterError) {
+        try setRows(Dictionary((rows + part.rows).map { (Array($0.value.utf8), $0.keys) }, uniquingKeysWith: &+))
+        keys &+= part.keys
+        unknownAge &+= part.unknownAge
+        next = part.next
+    }
+
+    mutating func setRows(_ counts: [[UInt8]: Int]) throws(ClusterError) {
+        guard counts.count <= Self.valueLimit else { throw .tooManyValues }
+        rows = counts.sorted { $0.value == $1.value ? $0.key.lexicographicallyPrecedes($1.key) : $0.value > $1.value }
+            .map { Row(value: String(decoding: $0.key, as: UTF8.self), keys: $0.value) }
+    }
+}
+
+extension ClusterError {
+    static let tooManyValues = ClusterError(
+        .invalid,
+        "the field has more than \(CountReport.valueLimit) different values. Count by another one, or add a filter"
+    )
 }
 
 /// A job that keeps failing, is paused, or that no server can read.

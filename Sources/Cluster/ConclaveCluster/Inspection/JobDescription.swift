@@ -19,19 +19,20 @@ extension JobRecord {
             object(["server": "\(holder.server.rawValue)", "process": "\(holder.process)", "epoch": "0"])
         }
         let startedAt = time.date(of: job.startedAt)
-        let notBefore = if case .delayed(let due) = state { time.date(of: due) } else { startedAt }
+        let dueAt: Microseconds? = if case .delayed(let due) = state { time.date(of: due) } else { nil }
         let order = object([
             "job": jobJSON ?? DurableDirectory.json(job.stored.bytes), "starterKind": text(job.starter.kind.bytes),
             "starterKey": text(job.starter.key.bytes), "trace": text(job.stored.trace),
         ])
         let status = object([
-            "attempts": "\(attempts)", "failures": "\(failures)", "notBefore": "\(notBefore)",
+            "attempts": "\(attempts)", "failures": "\(failures)", "notBefore": "\(dueAt ?? startedAt)",
             "claim": claim.map { process($0.holder) },
             "lost": "[" + losses.map { process($0.process) }.joined(separator: ",") + "]",
             "isSuspect": "\(needsIsolation)", "isCancelled": "\(isCancelled)", "lastError": text(lastError),
-            "state": phase(among: runners).rawValue.jsonQuoted, "startedAt": "\(startedAt)",
+            "state": phase(among: runners).rawValue.jsonQuoted, "startedAt": isoText(startedAt).jsonQuoted,
+            "dueAt": dueAt.map { isoText($0).jsonQuoted },
             "lastServer": lastServer.map { "\($0.rawValue)" },
-            "checkpoint": checkpoint.isEmpty ? nil : DurableDirectory.json(checkpoint),
+            "checkpoint": checkpoint.isEmpty ? nil : StoredCheckpoint(checkpoint).json,
         ])
         return object(["order": order, "status": status])
     }

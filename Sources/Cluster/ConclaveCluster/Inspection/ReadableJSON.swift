@@ -1,17 +1,10 @@
 package import Conclave
-import ConclaveCoding
 import Synchronization
-
-#if canImport(FoundationEssentials)
-    import FoundationEssentials
-#else
-    import Foundation
-#endif
 
 /// Shows stored values to people.
 ///
-/// The stored form has no types: a `Decimal` is a record with a mantissa. So a value is decoded as the type that this
-/// server uses for its kind, and encoded by `JSONEncoder`. If that would hide or add fields, the stored form is shown.
+/// The stored form has no types: a `Date` is a number. So a value is decoded as the type that this server uses for its
+/// kind: see `ShownValue`.
 ///
 /// That runs the program's code, which may trap. So each value gets an actor in a system with trap isolation, one value
 /// at a time. That system is not the program's own, whose traps must remain for its actors.
@@ -25,15 +18,15 @@ package struct ReadableJSON: Behavior {
 
     package enum Message: Sendable {
         /// The reply is nil if the stored form must be shown.
-        case show(Value, Reply<String?>)
+        case show(Value, Reply<ShownValue?>)
         case ended(ActorRef<Void>, isNormal: Bool)
         case overdue(ActorRef<Void>)
     }
 
-    private final class Output: Sendable { let json = Mutex<String?>(nil) }
+    private final class Output: Sendable { let json = Mutex<ShownValue?>(nil) }
 
     private struct Worker: Behavior {
-        let read: @Sendable () -> String?
+        let read: @Sendable () -> ShownValue?
         let output: Output
 
         func receive(_ message: consuming Void, _ context: borrowing Context<Void>) {
@@ -51,7 +44,7 @@ package struct ReadableJSON: Behavior {
     private let cluster: ActorCluster
     /// Made for the first value.
     private var guardedSystem: ActorSystem?
-    private var waiting: [(value: Value, reply: Reply<String?>)] = []
+    private var waiting: [(value: Value, reply: Reply<ShownValue?>)] = []
     /// Works on the first of `waiting`.
     private var current: (worker: ActorRef<Void>, output: Output, timer: ActorTimer)?
     /// The values whose code has trapped or has not returned.
@@ -97,15 +90,15 @@ package struct ReadableJSON: Behavior {
     }
 
     /// Nil if this server has no type for the value.
-    private func reader(of value: Value) -> (@Sendable () -> String?)? {
+    private func reader(of value: Value) -> (@Sendable () -> ShownValue?)? {
         if let type = cluster.parts.jobKinds.withLock({ $0.first { $0.name == value.kind }?.input }) {
-            return { readable(type, from: value.bytes) }
+            return { ShownValue(value.bytes, as: type) }
         }
         guard let type = cluster.kinds.withLock({ $0[value.kind]?.type as? any DurableBehavior.Type }) else {
             return nil
         }
-        guard let version = value.stateVersion else { return { type.readableMessage(value.bytes) } }
-        return { type.readableState(StoredState(version: version, bytes: value.bytes)) }
+        guard let version = value.stateVersion else { return { type.shownMessage(value.bytes) } }
+        return { type.shownState(StoredState(version: version, bytes: value.bytes)) }
     }
 
     private mutating func finish(_ worker: ActorRef<Void>, hasFailed: Bool, _ context: borrowing Context<Message>) {
@@ -126,67 +119,28 @@ struct ValueReader {
     init(_ readable: ActorRef<ReadableJSON.Message>) { self.readable = readable }
 
     mutating func state(_ stored: StoredState, of kind: ClusterName) async -> (json: String, isTyped: Bool) {
-        let json = await typed(.init(kind: kind, stateVersion: stored.version, bytes: stored.bytes))
-        return (json ?? DurableDirectory.json(stored.bytes), json != nil)
+        let shown = await typed(.init(kind: kind, stateVersion: stored.version, bytes: stored.bytes))
+        return (shown?.json ?? DurableDirectory.json(stored.bytes), shown?.isTyped == true)
     }
 
     mutating func job(_ record: JobRecord, among runners: [ServerProcess], time: LogTime) async -> (
         json: String, isTyped: Bool
     ) {
         let job = record.job.stored
-        let json = await typed(.init(kind: job.id.kind, stateVersion: nil, bytes: job.bytes))
-        return (record.json(job: json, among: runners, time: time), json != nil)
+        let shown = await typed(.init(kind: job.id.kind, stateVersion: nil, bytes: job.bytes))
+        return (record.json(job: shown?.json, among: runners, time: time), shown?.isTyped == true)
     }
 
     mutating func message(_ item: InboxItem, to kind: ClusterName) async -> String {
-        let json = item.mayTrap ? nil : await typed(.init(kind: kind, stateVersion: nil, bytes: item.message))
-        return json ?? DurableDirectory.json(item.message)
+        let shown = item.mayTrap ? nil : await typed(.init(kind: kind, stateVersion: nil, bytes: item.message))
+        return shown?.json ?? DurableDirectory.json(item.message)
     }
 
-    private mutating func typed(_ value: ReadableJSON.Value) async -> String? {
+    private mutating func typed(_ value: ReadableJSON.Value) async -> ShownValue? {
         guard let actor = readable else { return nil }
         do { return try await actor.ask(timeout: .seconds(3)) { .show(value, $0) } } catch {
             readable = nil
             return nil
         }
     }
-}
-
-private struct MissingField: Error {}
-
-extension DurableBehavior {
-    fileprivate static func readableState(_ stored: StoredState) -> String? {
-        guard stored.version <= UInt64(clamping: version) else { return nil }
-        var form = StoredForm<Self>()
-        var hasOtherFields = false
-        let value = try? form.open(stored.bytes) {
-            // A default such as `UUID()` would look as if it were stored.
-            throw MissingField()
-        } mayDrop: { _ in
-            hasOtherFields = true
-            return true
-        }
-        return hasOtherFields ? nil : value.flatMap { readable($0) }
-    }
-
-    fileprivate static func readableMessage(_ bytes: [UInt8]) -> String? { readable(Message.self, from: bytes) }
-}
-
-private func readable(_ type: (some Codable).Type, from bytes: [UInt8]) -> String? {
-    (try? WireFormat.decodeWhole(type, from: bytes, context: nil, encodingContext: nil)).flatMap { readable($0) }
-}
-
-private func readable(_ value: some Encodable) -> String? {
-    let encoder = JSONEncoder()
-    encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-    encoder.nonConformingFloatEncodingStrategy = .convertToString(
-        positiveInfinity: "inf",
-        negativeInfinity: "-inf",
-        nan: "nan"
-    )
-    encoder.dateEncodingStrategy = .custom { date, encoder in
-        guard abs(date.timeIntervalSince1970) < 1e12 else { return try date.encode(to: encoder) }
-        try Date.ISO8601FormatStyle(includingFractionalSeconds: true).format(date).encode(to: encoder)
-    }
-    return (try? encoder.encode(value)).map { String(decoding: $0, as: UTF8.self) }
 }

@@ -11,6 +11,8 @@ struct InspectOptions: Equatable {
         case cluster
         case kinds
         case keys(kind: String, prefix: String?)
+        case count
+        case jobsOfKey(kind: String, key: String)
         case show(kind: String, key: String)
         case setAside
         case jobs
@@ -29,6 +31,8 @@ struct InspectOptions: Equatable {
     let isJob: Bool
     let after: String?
     let limit: Int?
+    /// Not nil for `count`, and for `keys` with a filter or `--all`.
+    let search: InspectSearch?
 
     init(_ arguments: ScannedArguments) throws(UsageError) {
         action = try Self.action(arguments.words)
@@ -41,6 +45,7 @@ struct InspectOptions: Equatable {
         json = arguments.has("--json")
         after = arguments.values["--after"]
         limit = try arguments.integer("--limit", in: 1...1000)
+        search = try InspectSearch(arguments)
         isJob = arguments.has("--job")
         if isJob, !["keys", "show"].contains(arguments.words.first) {
             throw UsageError(message: "--job is for keys and show", verb: .inspect)
@@ -61,6 +66,8 @@ struct InspectOptions: Equatable {
         case ("cluster", 0): return .cluster
         case ("kinds", 0): return .kinds
         case ("keys", 1...2): return .keys(kind: rest[0], prefix: rest.dropFirst().first)
+        case ("count", 1...2): return .count
+        case ("jobs", 2): return .jobsOfKey(kind: rest[0], key: rest[1])
         case ("show", 2): return .show(kind: rest[0], key: rest[1])
         case ("set-aside", 0): return .setAside
         case ("jobs", 0): return .jobs
@@ -71,6 +78,7 @@ struct InspectOptions: Equatable {
         default:
             let known = [
                 "actors", "cluster", "kinds", "keys", "show", "set-aside", "jobs", "retry", "discard", "cancel",
+                "count",
             ]
             if known.contains(first) {
                 throw UsageError(message: "wrong number of arguments for '\(first)'", verb: .inspect)
@@ -83,7 +91,7 @@ struct InspectOptions: Equatable {
 
     private var isPaged: Bool {
         switch action {
-        case .actors, .keys, .show, .setAside, .jobs: true
+        case .actors, .keys, .show, .setAside, .jobs, .jobsOfKey: true
         default: false
         }
     }
@@ -96,6 +104,8 @@ struct InspectOptions: Equatable {
             case .actors(let id): ("actors", ["under": id, "depth": "8"])
             case .kinds: ("kinds", [:])
             case .keys(let kind, let prefix): ("keys", [isJob ? "job" : "kind": kind, "prefix": prefix])
+            case .count: ("count", [:])
+            case .jobsOfKey(let kind, let key): ("key-jobs", ["kind": kind, "key": key])
             case .show(let kind, let key): ("key", [isJob ? "job" : "kind": kind, "key": key])
             case .setAside: ("set-aside", [:])
             case .jobs: ("jobs", [:])

@@ -107,6 +107,7 @@ enum InspectText {
         if report.stateJSON != nil, !report.isTyped {
             text += "(as stored: this server has no type that reads it as it is)\n"
         }
+        text += history(report) + jobTable(of: report)
         guard !report.inbox.rows.isEmpty else { return text }
         let rows = report.inbox.rows.map { item in
             let place = item.place == .setAside ? "set aside" : item.timer.map { "timer \($0)" } ?? "waiting"
@@ -146,15 +147,15 @@ enum InspectText {
     private static func message(_ item: MessageReport) -> String { item.messageJSON ?? "(\(item.bytes) bytes)" }
 
     /// Quotes the value for a shell. Only the form `$'…'` turns escapes back into control characters.
-    private static func more(_ next: String?) -> String {
+    static func more(_ next: String?) -> String {
         guard let next else { return "" }
         let escaped = next.unicodeScalars.map { $0 == "\\" || $0 == "'" ? "\\\($0)" : String($0).printable }.joined()
         return "\nFor the next page, add --after=\(escaped == next ? "" : "$")'\(escaped)'\n"
     }
 
-    private static func due(_ seconds: Double) -> String { seconds > 0 ? "in \(time(seconds))" : "now" }
+    static func due(_ seconds: Double) -> String { seconds > 0 ? "in \(time(seconds))" : "now" }
 
-    private static func time(_ seconds: Double) -> String {
+    static func time(_ seconds: Double) -> String {
         let units = [(86_400.0, "d"), (3600, "h"), (60, "min")]
         let (size, unit) = units.first { seconds >= 2 * $0.0 } ?? (1, "s")
         return "\(whole(seconds / size)) \(unit)"

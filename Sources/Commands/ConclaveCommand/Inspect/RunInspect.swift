@@ -39,7 +39,8 @@ func runInspect(_ options: InspectOptions) async throws -> String {
             return InspectText.cluster(cluster)
         }
     case .kinds: return try show(InspectText.kinds)
-    case .keys: return try show(InspectText.keys)
+    case .keys, .count: return try options.search?.run(options, client) ?? show(InspectText.keys)
+    case .jobsOfKey: return try show(InspectText.pendingJobs)
     case .show: return try show(InspectText.key)
     case .setAside: return try show(InspectText.setAside)
     case .jobs: return try show(InspectText.jobs)

@@ -7,6 +7,8 @@ struct OptionSpec: Equatable {
     /// The name of the value in the help, such as `PORT`. Nil for an option without a value.
     var placeholder: String?
     var help: String
+    /// Whether it may be given several times.
+    var isRepeatable = false
 
     /// Whether the value is a size or a time.
     var hasUnit: Bool {

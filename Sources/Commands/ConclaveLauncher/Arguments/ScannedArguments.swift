@@ -4,6 +4,8 @@ import ConclaveText
 package struct ScannedArguments: Equatable {
     /// Values by option name. Empty for an option without a value.
     package private(set) var values: [String: String] = [:]
+    /// All values of the options that may be given several times.
+    package private(set) var repeatedValues: [String: [String]] = [:]
     /// The arguments that are not options, in order.
     package private(set) var words: [String] = []
     package let verb: Verb
@@ -38,7 +40,9 @@ package struct ScannedArguments: Equatable {
         guard let option = verb.options.first(where: { $0.matches(parts[0]) }) else {
             throw unknown(parts[0])
         }
-        guard values[option.name] == nil else { throw UsageError(message: "\(option.name) is given twice", verb: verb) }
+        guard values[option.name] == nil || option.isRepeatable else {
+            throw UsageError(message: "\(option.name) is given twice", verb: verb)
+        }
         guard let placeholder = option.placeholder else {
             guard parts.count == 1 else {
                 throw UsageError(message: "\(option.name) takes no value: leave out '=\(parts[1])'", verb: verb)
@@ -59,6 +63,7 @@ package struct ScannedArguments: Equatable {
         }
         while let next = rest.first, continues(value, of: option, with: next) { value += " " + rest.removeFirst() }
         values[option.name] = value
+        if option.isRepeatable { repeatedValues[option.name, default: []].append(value) }
     }
 
     /// The shell splits `--memory 1 GB` and `--peers 1=a:1, 2=b:1` at their spaces.

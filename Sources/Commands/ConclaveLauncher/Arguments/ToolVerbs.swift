@@ -124,6 +124,15 @@ enum ToolVerbs {
         OptionSpec(name: "--password-file", placeholder: "FILE", help: "file with the inspector's password"),
         OptionSpec(name: "--limit", placeholder: "N", help: "rows of a page, 1 to 1000 (default 100)"),
         OptionSpec(name: "--after", placeholder: "NEXT", help: "continue a list; the previous page names NEXT"),
+        OptionSpec(
+            name: "--where",
+            placeholder: "TEST",
+            help: "for keys and count: such as step=charging or 'total>100'; up to 8",
+            isRepeatable: true
+        ),
+        OptionSpec(name: "--idle", placeholder: "TIME", help: "for keys and count: no turn for this long, such as 1h"),
+        OptionSpec(name: "--by", placeholder: "FIELD", help: "for count: such as step or address.city"),
+        OptionSpec(name: "--all", help: "for keys: print all pages"),
         OptionSpec(name: "--job", help: "for keys and show: KIND is the kind of a job"),
         OptionSpec(name: "--json", help: "print the inspector's JSON"),
     ]
@@ -135,10 +144,12 @@ enum ToolVerbs {
           actors [ID]           the supervision tree, or the part below one actor
           cluster               servers, the leader and singletons
           kinds                 the kinds of durable actors and jobs, and each server's share of the keys
-          keys KIND [PREFIX]    the keys of a kind
-          show KIND KEY         the state, timers and inbox of one key
+          keys KIND [PREFIX]    the keys of a kind, or those that match --where and --idle
+          count KIND [PREFIX]   how many keys match, in all or for each value of --by
+          show KIND KEY         the state, last turn, last error, timers, inbox and jobs of one key
           set-aside             messages that failed too often
           jobs                  jobs with three or more failed attempts
+          jobs KIND KEY         all jobs that one key has started
           retry ID              put a message back into its inbox
           discard ID            remove a message for good
           retry KIND KEY        end a job's pause

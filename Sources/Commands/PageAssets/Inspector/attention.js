@@ -46,6 +46,11 @@ export class Attention {
     return this.#buttons(`message ${id}`, { id }, ["Retry", "retry"], ["Discard", "Discard for good", "discard"]);
   }
 
+  jobButtons({ kind, key }) {
+    return this.#buttons(`job ${key}`, { kind, key },
+      ["Run now", "retry-job"], ["Cancel", "Cancel the job", "cancel-job"]);
+  }
+
   #message(message) {
     const { key, reason } = message;
     const kind = kindID(message.kind, message.isJob);
@@ -68,7 +73,7 @@ export class Attention {
           keyLink(starterKind, starterKey, text(starterKind), " ", text(starterKey)),
           element("small", {}, `${count(attempts, "attempt")} · ${next}`)),
         element("p", { class: "error" }, text(error))),
-      this.#buttons(`job ${key}`, { kind, key }, ["Run now", "retry-job"], ["Cancel", "Cancel the job", "cancel-job"]));
+      this.jobButtons({ kind, key }));
   }
 
   view() {

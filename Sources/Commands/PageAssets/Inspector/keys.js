@@ -1,10 +1,12 @@
-// Finds a durable actor, and follows its state and its inbox.
+// Finds a durable actor, and follows its state, its inbox and its jobs.
 
 import { messageView } from "./attention.js";
 import { count, element, number, render } from "./dom.js";
 import {
   alert, clock, due, hint, keyAddress, keyLink, kindID, kindLabel, kindParameter, pill, Source, span, text, visible,
 } from "./parts.js";
+import { Search } from "./search.js";
+import { historyView, jobsView } from "./situation.js";
 
 const MAXIMUM_FIELDS = 500;
 
@@ -53,15 +55,17 @@ export class Keys {
       if (data) this.#take(data);
       draw();
     });
-    this.#select.onchange = () => this.list.restart();
+    this.search = new Search(
+      () => ({ kind: this.#select.value, prefix: this.#input.value }), key => this.#chip(key), draw);
+    this.#select.onchange = () => this.#relist();
     this.#input.oninput = () => {
       clearTimeout(this.#typing);
-      this.#typing = setTimeout(() => this.list.restart(), 250);
+      this.#typing = setTimeout(() => this.#relist(), 250);
     };
     this.#input.form.onsubmit = event => {
       event.preventDefault();
       if (this.#input.value) location.hash = keyAddress(this.#select.value, this.#input.value);
-      this.list.restart();
+      this.#relist();
     };
     window.addEventListener("hashchange", () => {
       this.followAddress();
@@ -77,13 +81,19 @@ export class Keys {
     const largest = kinds.filter(kind => !kind.isJob).sort((a, b) => b.keys - a.keys)[0] ?? kinds[0];
     const wanted = [old, this.#shown?.kind, largest?.name].find(name => kinds.some(kind => kind.name === name)) ?? "";
     if (this.#select.value !== wanted) this.#select.value = wanted;
-    if (wanted !== old) this.list.restart();
+    if (wanted !== old) this.#relist();
   }
 
   choose(kind) {
     [this.#select.value, this.#input.value] = [kind, ""];
-    this.list.restart();
+    this.#relist();
     this.#input.focus();
+  }
+
+  /** For another kind or prefix. */
+  #relist() {
+    this.search.clear();
+    this.list.restart();
   }
 
   followAddress() {
@@ -95,7 +105,7 @@ export class Keys {
     this.detail.restart();
     if (this.#shown && this.#select.value && this.#select.value !== kind) {
       [this.#select.value, this.#input.value] = [kind, ""];
-      this.list.restart();
+      this.#relist();
     }
     this.draw();
   }
@@ -115,15 +125,18 @@ export class Keys {
     this.#changes = [...changes.map(change => ({ time: clock(), ...change })), ...this.#changes].slice(0, 8);
   }
 
+  #chip(key) {
+    const kind = this.#select.value;
+    const link = keyLink(kind, key, text(key));
+    link.attributes["aria-current"] = this.#shown?.kind === kind && this.#shown.key === key;
+    return link;
+  }
+
   listView() {
     const { data, error } = this.list;
-    const kind = this.#select.value;
-    const chip = key => {
-      const link = keyLink(kind, key, text(key));
-      link.attributes["aria-current"] = this.#shown?.kind === kind && this.#shown.key === key;
-      return link;
-    };
-    return [
+    const chip = key => this.#chip(key);
+    return this.search.isActive ? this.search.view() : [
+      this.search.view(),
       alert(error),
       data && (data.rows.length > 0
         ? element("p", { class: "row chips" }, data.rows.map(chip)) : hint("No key starts with this text.")),
@@ -172,6 +185,7 @@ export class Keys {
         data && (data.owner ? element("small", {}, `on server ${data.owner}`) : pill("bad", "on no server")),
         data && !error && pill("good live", "live")),
       alert(error),
+      data && historyView(data),
       data && element("div", { class: "halves" },
         element("div", {}, element("h4", {}, "State"), this.#stateView(data)),
         element("div", {}, element("h4", {}, "Changes"), this.#changes.length === 0
@@ -182,6 +196,7 @@ export class Keys {
         data.inbox.total === 0 ? hint("Nothing waits.")
           : element("ul", { class: "items" }, data.inbox.rows.map(item => this.#item(item))),
         this.detail.pager(data.inbox.next),
+        jobsView(data, this.attention),
       ],
     ];
   }

@@ -48,7 +48,8 @@ export function bar(parts) {
 export async function request(path, parameters = {}, method = "GET") {
   // Without the user name and password, which `fetch` refuses in an address.
   const address = new URL(`api/${path}`, location.origin + location.pathname);
-  address.search = new URLSearchParams(Object.entries(parameters).filter(([, value]) => value !== undefined));
+  address.search = new URLSearchParams(Object.entries(parameters)
+    .flatMap(([name, value]) => [value ?? []].flat().map(each => [name, each])));
   const signal = AbortSignal.timeout(path === "status" ? 5000 : 12_000);
   const response = await fetch(address, { method, signal }).catch(() => {
     throw new Error("The inspector does not answer.");

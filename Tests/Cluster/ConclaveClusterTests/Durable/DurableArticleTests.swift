@@ -102,7 +102,11 @@ private struct Report: DurableBehavior {
             let keys = try await directory.keys(of: "account", prefix: "a")
             let ann = try await directory.actor("ann", of: "account")
             for message in try await directory.setAsideMessages() { try await directory.retry(message) }
-            #expect(keys == ["ann"])
+            var rich: [String] = []
+            for try await account in directory.scan(Account.self) where account.state.balance > 10 {
+                rich.append(account.key)
+            }
+            #expect(keys == ["ann"] && rich == ["ann"])
             #expect(ann.stateJSON == #"{"balance":15}"#)
         }
     }

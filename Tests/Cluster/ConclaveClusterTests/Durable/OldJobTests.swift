@@ -66,6 +66,21 @@ private enum Old {
         #expect(steps == messages.map { .send(job.id, $0) })
     }
 
+    @Test("a key shows the jobs that release 0.3.0 stores for it")
+    mutating func situation() throws {
+        try store("unstarted", nil, .start(Old.Order()))
+        try store("delayed", Old.Status(attempts: 3, failures: 2, notBefore: 9_000_000, lastError: "down"))
+        let table = log.machine.durable
+        func read(_ actor: ActorKey) throws -> KeySituation {
+            var found = KeySituation(actor, jobsAfter: 0, jobLimit: 9, in: table, log.machine.replicaView)
+            try found.addOldJobs(in: table.shardsOfOldJobs, isFirstPage: true, jobLimit: 9)
+            return found
+        }
+        let starter = try #require(try read(JobMachine.id("delayed")).anyJob).job.starter
+        #expect(try read(starter).jobs.map(\.attempts).sorted() == [0, 3] && read(starter).jobCount == 2)
+        #expect(try read(ActorKey(kind: "k", key: "other")).jobs.isEmpty)
+    }
+
     @Test("each form of an old job becomes a record with the same key", .proves("job-1"))
     mutating func conversion() throws {
         try store("unstarted", nil, .start(Old.Order(trace: "t")))

@@ -26,7 +26,8 @@ public struct JobAttempt: Sendable {
     /// - Throws: `ClusterError`, with `limit` above 64 KiB, or with `invalid` if the value cannot be encoded and
     ///   decoded again. `CancellationError` if the task is cancelled; the checkpoint is then still recorded.
     public func saveCheckpoint(_ value: some Codable) throws {
-        checkpoints.replace(with: try encodeStored(value, as: "a checkpoint", limit: JobLimit.checkpointBytes))
+        let bytes = try encodeStored(value, as: "a checkpoint", limit: JobLimit.checkpointBytes)
+        checkpoints.replace(with: StoredCheckpoint(value, bytes: bytes).encoded)
         try Task.checkCancellation()
     }
 
@@ -34,7 +35,7 @@ public struct JobAttempt: Sendable {
     ///
     /// - Throws: `ClusterError`, with `incompatible` if the type cannot read all of it. To start over, use `try?`.
     public func lastCheckpoint<Value: Codable>(as type: Value.Type) throws -> Value? {
-        guard case let bytes = checkpoints.latest, !bytes.isEmpty else { return nil }
+        guard case let bytes = StoredCheckpoint(checkpoints.latest).bytes, !bytes.isEmpty else { return nil }
         do { return try WireFormat.decodeWhole(type, from: bytes, context: nil, encodingContext: nil) } catch {
             throw ClusterError(.incompatible, "this build cannot read the job's checkpoint: \(error)")
         }

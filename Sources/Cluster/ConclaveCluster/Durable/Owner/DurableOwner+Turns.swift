@@ -126,7 +126,13 @@ extension DurableOwner {
 
     mutating func hold(_ result: TurnRunners.Result) {
         gates[activation: result.gate] = result.activation
-        hold(result.turns, in: result.gate)
+        var turns = result.turns
+        for index in turns.indices where turns[index].hasFailed && turns[index].call != nil {
+            // The error makes the commit a write, which the table would ignore for a key without state.
+            let mayHaveState = result.activation.map { $0.stored != nil } ?? true
+            if mayHaveState, owned.content.shards.hasJobRecords { turns[index].noteError() }
+        }
+        hold(turns, in: result.gate)
     }
 
     mutating func hold(_ turns: [HeldTurn], in slot: Gates.Slot) {

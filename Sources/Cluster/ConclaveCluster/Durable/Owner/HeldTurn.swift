@@ -42,6 +42,8 @@ struct HeldTurn: Sendable {
     var lines: [TurnLine] = []
     /// For the log, once the steps are committed.
     var warning: String?
+    /// Whether the turn has run and failed.
+    var hasFailed = false
 }
 
 extension HeldTurn {
@@ -73,13 +75,9 @@ extension HeldTurn {
     /// A turn that changes nothing but the count of failures.
     init(call: Call?, item: Item?, failed outcome: CallOutcome, _ failure: Failure) {
         self.init(call: call, item: item, outcome: outcome)
+        hasFailed = true
         guard let item else { return }
-        let reason =
-            switch outcome {
-            case .thrown(let error): error.description
-            case .failed(let error): error.description
-            case .done, .moved: preconditionFailure("\(outcome) is no failure")
-            }
+        let reason = reason
         if failure == .obstacle {
             steps = [.postpone(item.id, failures: 0, pause: Duration.seconds(5).microseconds)]
             warning = "has a message that must wait: " + reason
@@ -92,6 +90,18 @@ extension HeldTurn {
             let pause = backoff.delay(afterFailures: Int(item.failures))
             steps = [.postpone(item.id, failures: 1, pause: pause.microseconds)]
             warning = "will try a message again: " + reason
+        }
+        noteError()
+    }
+
+    /// Lets the commit store why the turn has failed.
+    mutating func noteError() { steps.append(.noteError(reason.shortened)) }
+
+    private var reason: String {
+        switch outcome {
+        case .thrown(let error): error.description
+        case .failed(let error): error.description
+        case .done, .moved, nil: preconditionFailure("the turn has not failed")
         }
     }
 

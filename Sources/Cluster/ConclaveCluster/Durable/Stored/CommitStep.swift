@@ -26,6 +26,8 @@ enum CommitStep: Equatable, Sendable {
     case cancelOwnJobs
     /// The trace of the commit's following sends and timers. Empty for none.
     case trace([UInt8])
+    /// Why a turn has failed, for operators.
+    case noteError([UInt8])
 }
 
 extension CommitStep {
@@ -38,7 +40,7 @@ extension CommitStep {
 
     var changesOwnInbox: Bool {
         switch self {
-        case .save, .send, .remember, .mayWait, .startJob, .cancelJob, .cancelOwnJobs, .trace: false
+        case .save, .send, .remember, .mayWait, .startJob, .cancelJob, .cancelOwnJobs, .trace, .noteError: false
         default: true
         }
     }
@@ -79,7 +81,7 @@ extension CommitStep {
         case .startTimer(let name, _, _, let message): 32 + name.count + message.count
         case .remember(let id, let answer, _, _): 32 + id.count + answer.count
         case .cancelTimer(let name), .moveTimer(let name, _): 32 + name.count
-        case .setAside(_, let text), .trace(let text): 32 + text.count
+        case .setAside(_, let text), .trace(let text), .noteError(let text): 32 + text.count
         case .startJob(let job):
             64 + job.id.kind.count + job.bytes.count + job.trace.count + job.cancellation.count
         case .cancelJob(let id): 48 + id.kind.count + id.key.count

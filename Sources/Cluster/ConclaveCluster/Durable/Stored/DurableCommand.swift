@@ -2,6 +2,11 @@
 struct StoredState: Equatable, Sendable {
     let version: UInt64
     let bytes: [UInt8]
+    /// The log time of the actor's last turn, or 0: see `KeyHistory`. Only the table sets it.
+    var turnAt: Microseconds = 0
+
+    /// Compares the values, and not their times.
+    static func == (a: Self, b: Self) -> Bool { a.version == b.version && a.bytes == b.bytes }
 }
 
 /// The steps of one or more turns of one actor. All are applied, or none.
@@ -307,6 +312,9 @@ extension FieldWriter {
         case .trace(let trace):
             put(byte: 17)
             put(blob: trace)
+        case .noteError(let reason):
+            put(byte: 18)
+            put(blob: reason)
         }
     }
 }
@@ -378,6 +386,7 @@ extension FieldReader {
         case 15: try .cancelJob(jobID())
         case 16: .cancelOwnJobs
         case 17: try .trace(blob(atMost: DurableWork.traceLimitBytes))
+        case 18: try .noteError(blob(atMost: DurableLimit.reasonBytes))
         default: throw UnreadableClusterData()
         }
     }

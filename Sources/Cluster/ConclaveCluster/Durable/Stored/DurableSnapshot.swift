@@ -34,8 +34,9 @@ extension DurableTable {
         }
         for (id, content) in shards.sorted(by: { $0.key < $1.key }) {
             for (key, state) in content.states.sorted(by: { $0.key < $1.key }) {
-                try begin(4, id, key)
+                try begin(state.turnAt == 0 ? 4 : 21, id, key)
                 writer.put(state)
+                if state.turnAt > 0 { writer.put(short: state.turnAt) }
             }
             for (key, inbox) in content.inboxes.sorted(by: { $0.key < $1.key }) {
                 for item in inbox.mail + inbox.timers + inbox.setAside {
@@ -68,10 +69,12 @@ extension DurableTable {
             writer.put(short: content.forgottenThrough)
         }
         if map.hasJobRecords {
-            try jobs.write { record in
+            func add(_ record: (inout FieldWriter) -> Void) throws {
                 if writer.bytes.count >= Self.chunkBytes { try endChunk() }
                 record(&writer)
             }
+            try jobs.write { try add($0) }
+            try history.write { try add($0) }
         }
         for (record, id) in oldJobShards.map({ (UInt8(14), $0) }) + steppedShards.map({ (UInt8(17), $0) }) {
             try begin(record, id, nil)
@@ -133,6 +136,7 @@ extension DurableTable {
         case 18:
             let shard = try from.shard()
             add(fingerprint: try from.number(), to: shard)
+        case 21...23: try readHistory(code, &from)
         default: try jobs.readRecord(code, &from)
         }
     }
@@ -161,7 +165,7 @@ extension DurableTable {
             try from.require(endedHosts.count <= DurableLimit.endedHosts)
         case 4:
             let actor = try from.actor()
-            setState(try from.state(), of: actor)
+            store(try from.state(), of: actor)
         case 5:
             let actor = try from.actor()
             let item = try from.item(version: map.version)

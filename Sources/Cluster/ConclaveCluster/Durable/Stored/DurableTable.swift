@@ -47,6 +47,7 @@ struct DurableTable: Sendable {
     var time = LogTime()
     var shards: [ShardID: Content] = [:]
     var jobs = JobTable()
+    var history = KeyHistory()
     /// The shards whose jobs are still to be converted, the next one last.
     var oldJobShards: [ShardID] = []
     /// The shards whose timers have not followed the last step of the time of day yet, the next one last.
@@ -88,6 +89,7 @@ struct DurableTable: Sendable {
             beginRequestLifetime()
         }
         let now = map.hasJobRecords ? time.advance(to: stamp) : stamp & ~LogTime.steadyFlag
+        if history.beganAt == 0, map.hasJobRecords { history.beganAt = now }
         removeExpiredRequests(at: now)
         defer { if !jobs.startersWithOutcomes.isEmpty { deliverOutcomes(at: now) } }
         switch command {
@@ -160,7 +162,7 @@ struct DurableTable: Sendable {
         var startedKinds: [ClusterName] = []
         for index in commit.steps.indices {
             switch commit.steps[index] {
-            case .save: break
+            case .save, .noteError: break
             case .remember(_, _, _, let deadline): if deadline > 0, now >= deadline { return .tooLate }
             case .startJob(let job): if !startedKinds.contains(job.id.kind) { startedKinds.append(job.id.kind) }
             default: changesAnInbox = true
@@ -182,8 +184,10 @@ struct DurableTable: Sendable {
         for step in commit.steps {
             // A trace must not keep a turn from running in a full cluster.
             if case .trace(let next) = step, mayGrow, map.hasJobRecords { trace = next }
+            if case .noteError(let reason) = step, mayGrow { noteError(reason, of: actor, at: now) }
             apply(step, to: actor, trace: trace, at: now, ownership)
         }
+        if changesAnInbox || !startedKinds.isEmpty { noteTurn(commit, at: now) }
         if changesAnInbox, commit.steps.contains(where: \.changesOwnInbox) {
             wake(actor)
             if jobs.hasOutcomes { jobs.startersWithOutcomes.append(actor) }
@@ -252,7 +256,7 @@ struct DurableTable: Sendable {
                 inbox.change(id) { $0.reason = reason }
             }
         case .attempt(let id): noteAttempt(id, of: actor, ownership)
-        case .mayWait, .trace: break
+        case .mayWait, .trace, .noteError: break
         case .startJob(let job): jobs.start(job, by: actor, at: now)
         case .cancelJob(let id): intervene(.cancel, inJob: id, at: now)
         case .cancelOwnJobs: jobs.detachJobs(of: actor, cancels: true)
@@ -362,7 +366,16 @@ struct DurableTable: Sendable {
         changeInbox(of: actor) { $0.add(item) }
     }
 
+    /// The change counts as the actor's last turn.
     mutating func setState(_ state: StoredState?, of actor: ActorKey) {
+        var state = state
+        if map.hasJobRecords { state?.turnAt = time.now }
+        if state == nil { forgetError(of: actor) }
+        store(state, of: actor)
+    }
+
+    /// Keeps the state's own time.
+    mutating func store(_ state: StoredState?, of actor: ActorKey) {
         func memoryBytes(_ state: StoredState?) -> Int {
             guard let state else { return 0 }
             // A write during a snapshot copies its shard's table, which is most of the memory of small states.
@@ -389,6 +402,7 @@ struct DurableTable: Sendable {
             shards[actor.shard, default: Content()].inboxes[actor.key] = inbox
         } else {
             shards[actor.shard]?.inboxes.shrinkIfSparse()
+            if history.hasErrors, state(of: actor) == nil { forgetError(of: actor) }
         }
         return result
     }

@@ -18,6 +18,12 @@ struct SortedSet<Element: Comparable & Sendable>: Sendable {
         return leaf < leaves.count && index < leaves[leaf].count ? leaves[leaf][index] : nil
     }
 
+    /// The number of elements for which `isBefore` is true. It visits each leaf before them.
+    func count(before isBefore: (Element) -> Bool) -> Int {
+        let (leaf, index) = place(isBefore)
+        return leaves[..<leaf].reduce(index) { $0 + $1.count }
+    }
+
     mutating func insert(_ element: Element) {
         if leaves.isEmpty {
             leaves.append([element])

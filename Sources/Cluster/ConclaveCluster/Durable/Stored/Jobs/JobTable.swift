@@ -32,6 +32,8 @@ struct JobTable: Sendable {
     private(set) var sizeBytes = 0
     /// The jobs that a deletion of their starter cancels or detaches.
     private var attached = SortedSet<StartedJob>()
+    /// The other jobs that have not finished.
+    private var detached = SortedSet<StartedJob>()
     private var finished = SortedSet<StartedJob>()
     /// The jobs that have lost claims, and have not finished.
     private(set) var withLosses: Set<ActorKey> = []
@@ -48,6 +50,23 @@ struct JobTable: Sendable {
     mutating func next() -> UInt64 {
         counter += 1
         return counter
+    }
+
+    /// The starter's oldest `limit` jobs whose numbers are above `number`, and the count of all its jobs.
+    func started(by starter: ActorKey, after number: UInt64, limit: Int) -> (records: [JobRecord], total: Int) {
+        var found = [StartedJob]()
+        var total = 0
+        for jobs in [attached, detached, finished] where jobs.oldest(of: starter) != nil {
+            total += jobs.count(before: { $0.starter <= starter }) - jobs.count(before: { $0.starter < starter })
+            var last = number
+            for _ in 0..<limit {
+                let next = jobs.first { $0.starter == starter ? $0.number <= last : $0.starter < starter }
+                guard let next, next.starter == starter else { break }
+                found.append(next)
+                last = next.number
+            }
+        }
+        return (found.sorted().prefix(limit).compactMap { self[$0.id] }, total)
     }
 
     // MARK: Steps of a turn
@@ -131,7 +150,9 @@ struct JobTable: Sendable {
         if record.isFinished {
             finished.insert(record.job)
             startersWithOutcomes.append(record.job.starter)
-        } else if !record.isDetached {
+        } else if record.isDetached {
+            detached.insert(record.job)
+        } else {
             attached.insert(record.job)
         }
         guard let claim = record.claim else { return }
@@ -146,7 +167,13 @@ struct JobTable: Sendable {
         sizeBytes -= record.sizeBytes
         kinds[id.kind]?.remove(record, thenRank: rank)
         if !record.losses.isEmpty { withLosses.remove(id) }
-        if record.isFinished { finished.remove(record.job) } else { attached.remove(record.job) }
+        if record.isFinished {
+            finished.remove(record.job)
+        } else if record.isDetached {
+            detached.remove(record.job)
+        } else {
+            attached.remove(record.job)
+        }
         guard let claim = record.claim else { return record }
         changes.claims.append((claim.holder, id))
         guard record.separation != .none else { return record }

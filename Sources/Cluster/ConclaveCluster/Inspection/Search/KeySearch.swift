@@ -1,0 +1,205 @@
+import Conclave
+import ConclaveCoding
+import ConclaveText
+
+/// One part of a search through the states of a kind. It ends after `budget`, and says where the next part begins.
+///
+/// It works on the caller's task, in slices. While the cluster has work, it rests between the slices, so that it takes
+/// a fifth of one processor at most.
+package struct KeySearch {
+    /// A slice ends with the state that reaches this size. Each key counts as `keyBytes` more.
+    private static let sliceBytes = 256 << 10
+    private static let keyBytes = 64
+    private static let restFactor = 4
+    /// A slice may seem long only because its thread had to wait.
+    private static let longestRest = Duration.milliseconds(20)
+    private static let countedValueBytes = 1000
+
+    private let filter: KeyFilter
+    private let directory: DurableDirectory
+    private let timeout: Duration
+    private let clock: ActorClock
+    private let deadline: ActorClock.Instant
+    private var cursor: SearchCursor
+    private var sliceBegan: ActorClock.Instant
+    private var bytesOfSlice = 0
+    /// Busy workers resume the task late. That time counts toward the next rests.
+    private var surplusRest = Duration.zero
+
+    /// - Parameters:
+    ///   - budget: no further shard is begun after this time.
+    ///   - timeout: of each wait for a majority.
+    package init(
+        _ filter: KeyFilter,
+        from cursor: SearchCursor,
+        in directory: DurableDirectory,
+        budget: Duration,
+        timeout: Duration
+    ) {
+        self.filter = filter
+        self.cursor = cursor
+        self.directory = directory
+        self.timeout = timeout
+        clock = directory.parts.system.clock
+        sliceBegan = clock.now
+        deadline = sliceBegan.advanced(by: budget)
+    }
+
+    /// The next `limit` keys, or fewer if the time is over. Parts follow the order of the shards.
+    ///
+    /// - Throws: `ClusterError`, with `notFound` for an unknown kind, and `invalid` for a field that no state has.
+    package mutating func keys(limit: Int) async throws -> FoundKeysReport {
+        var report = FoundKeysReport()
+        var found = [ClusterName]()
+        var isOver = !(try await confirmFields(countedBy: nil))
+        var reader = try makeReader(onlyStates: !filter.isOnlyPrefix)
+        while !isOver, let shard = try await next(&reader) {
+            // One more than fits, to learn whether the shard has more.
+            var page = Lowest<ClusterName>(limit: limit - found.count + 1, by: <)
+            var unknown = [ClusterName]()
+            let after = cursor.key
+            func isWanted(_ key: ClusterName) -> Bool { after.map { $0 < key } != false && page.admits(key) }
+            if filter.isOnlyPrefix {
+                for key in shard.keys where isWanted(key) && filter.hasPrefix(key) { page.add(key) }
+                bytesOfSlice += shard.count * Self.keyBytes
+            } else {
+                let facts = reader.facts
+                for (key, state) in shard.states {
+                    switch isWanted(key) ? filter.verdict(key, state, facts) : .no {
+                    case .no: break
+                    case .yes: page.add(key)
+                    case .unknownAge: unknown.append(key)
+                    }
+                    if endsSlice(state) { try await rest(reader) }
+                }
+            }
+            found += page.sorted
+            isOver = found.count > limit
+            if isOver { found.removeLast() }
+            // If the page was full before this shard, the next one begins with it.
+            let last = page.sorted.dropLast().last
+            report.unknownAge += unknown.count { key in !isOver || last.map { key < $0 } == true }
+            if isOver { cursor.key = last ?? after } else { isOver = try await endsPart(after: shard, reader) }
+        }
+        report.rows = found.sorted().map(\.text)
+        report.next = isOver ? cursor.text : nil
+        return report
+    }
+
+    /// Counts the keys from the cursor on, until the time is over. A key counts once for each of its values at `path`.
+    ///
+    /// - Throws: like `keys`, and with `invalid` for too many or too long values.
+    package mutating func count(by path: StatePath?) async throws -> CountReport {
+        guard !filter.kind.isJob else { throw ClusterError(.invalid, "only durable actors can be counted") }
+        var report = CountReport()
+        var counts = [[UInt8]: Int]()
+        var isOver = !(try await confirmFields(countedBy: path))
+        var reader = try makeReader(onlyStates: true)
+        while !isOver, let shard = try await next(&reader) {
+            let facts = reader.facts
+            for (key, state) in shard.states {
+                switch filter.verdict(key, state, facts) {
+                case .no: break
+                case .unknownAge: report.unknownAge += 1
+                case .yes:
+                    report.keys += 1
+                    if let path { try Self.add(state, at: path, to: &counts) }
+                }
+                if endsSlice(state) { try await rest(reader) }
+            }
+            isOver = try await endsPart(after: shard, reader)
+        }
+        try report.setRows(counts)
+        report.next = isOver ? cursor.text : nil
+        return report
+    }
+
+    // MARK: One state
+
+    private static func add(_ state: StoredState, at path: StatePath, to counts: inout [[UInt8]: Int]) throws {
+        var values = [[UInt8]]()
+        WireValue.read(state.bytes) { state -> Void in
+            path.forEachValue(in: state) { values.append(Array((Literal.text(of: $0.content) ?? "{…}").utf8)) }
+        }
+        if values.count != 1 { values = values.isEmpty ? [Array("null".utf8)] : Array(Set(values)) }
+        for value in values {
+            guard value.count <= countedValueBytes else {
+                throw ClusterError(.invalid, "the field has a value of more than 1000 bytes. Count by another one")
+            }
+            counts[value, default: 0] += 1
+        }
+        guard counts.count <= CountReport.valueLimit else { throw ClusterError.tooManyValues }
+    }
+
+    // MARK: Shards
+
+    /// Returns false if the time is over first.
+    private mutating func confirmFields(countedBy path: StatePath?) async throws -> Bool {
+        var check = FieldCheck(filter, countedBy: path, at: cursor)
+        cursor.unconfirmed = check.unconfirmed
+        guard check.unconfirmed != 0 else { return true }
+        var reader = try makeReader(onlyStates: true)
+        // A later part has seen a state.
+        var hasStates = cursor.shard > 0
+        while check.unconfirmed != 0, let shard = try await next(&reader) {
+            for state in shard.states.values {
+                hasStates = true
+                WireValue.read(state.bytes) { check.look(at: $0) }
+                if check.unconfirmed == 0 { break }
+                if endsSlice(state) { try await rest(reader) }
+            }
+            cursor.unconfirmed = check.unconfirmed
+            cursor.unfit = check.unfit
+            if check.unconfirmed != 0, hasStates, try await endsPart(after: shard, reader) { return false }
+        }
+        if hasStates { try check.finish(kind: filter.kind.name, declared: reader.facts.fields) }
+        cursor = SearchCursor()
+        cursor.unconfirmed = 0
+        return true
+    }
+
+    private func makeReader(onlyStates: Bool) throws -> ShardReader {
+        let kind = try ClusterName(filter.kind.stored(), as: "a kind")
+        return ShardReader(kind, from: cursor.shard, onlyStates: onlyStates, in: directory, timeout: timeout)
+    }
+
+    private mutating func next(_ reader: inout ShardReader) async throws -> KeyedParts? {
+        let before = clock.now
+        guard let shard = try await reader.next() else { return nil }
+        // A wait for the majority is no work.
+        sliceBegan = sliceBegan.advanced(by: before.duration(to: clock.now))
+        guard reader.facts.isKnown || cursor.shard > 0 else {
+            let name = filter.kind.name.jsonQuoted
+            throw ClusterError(.notFound, "the cluster has no kind \(name). 'conclave inspect kinds' lists its kinds")
+        }
+        guard filter.idle == nil || reader.facts.historyBeganAt > 0 else {
+            let text = "the cluster stores the times of turns only when no server runs release 0.3.0. Upgrade all"
+            throw ClusterError(.incompatible, text)
+        }
+        return shard
+    }
+
+    /// Moves the cursor behind a shard. Returns whether the time is over, and further shards remain.
+    private mutating func endsPart(after shard: KeyedParts, _ reader: ShardReader) async throws -> Bool {
+        if bytesOfSlice >= Self.sliceBytes { try await rest(reader) }
+        cursor.shard = shard.id.index + 1
+        cursor.key = nil
+        return cursor.shard < ShardID.count && shard.count > 0 && clock.now >= deadline
+    }
+
+    // MARK: Slices
+
+    private mutating func endsSlice(_ state: StoredState) -> Bool {
+        bytesOfSlice += Self.keyBytes + state.bytes.count
+        return bytesOfSlice >= Self.sliceBytes
+    }
+
+    private mutating func rest(_ reader: ShardReader) async throws {
+        let ended = clock.now
+        let pause = min(sliceBegan.duration(to: ended) * Self.restFactor, Self.longestRest) - surplusRest
+        if reader.isClusterBusy, pause > .zero { try await clock.sleep(for: pause) } else { await Task.yield() }
+        bytesOfSlice = 0
+        sliceBegan = clock.now
+        surplusRest = min(max(ended.duration(to: sliceBegan) - pause, .zero), Self.longestRest)
+    }
+}

@@ -1,0 +1,128 @@
+import ConclaveCoding
+import Synchronization
+
+#if canImport(FoundationEssentials)
+    import FoundationEssentials
+#else
+    import Foundation
+#endif
+
+/// A stored value as JSON for people. Making one runs the `Codable` code of the value's type.
+package struct ShownValue: Sendable {
+    let json: String
+    /// False if the type would hide or add fields. The JSON is then the stored form, with the dates of the type.
+    let isTyped: Bool
+    fileprivate let hasDates: Bool
+
+    /// Nil if the type cannot read a message or a job.
+    init?(_ bytes: [UInt8], as type: (some Codable).Type) {
+        if let value = try? WireFormat.decodeWhole(type, from: bytes, context: nil, encodingContext: nil) {
+            self.init(value, stored: nil)
+        } else if let value = try? bytes.withUnsafeBytes({ try WireFormat.decode(type, from: $0, context: nil) }) {
+            self.init(value, stored: bytes)
+        } else {
+            return nil
+        }
+    }
+
+    /// - Parameter stored: the bytes to show in place of the value, if the two differ.
+    fileprivate init?(_ value: some Encodable, stored: [UInt8]?) {
+        let found = FoundDates()
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
+        encoder.nonConformingFloatEncodingStrategy = .convertToString(
+            positiveInfinity: "inf",
+            negativeInfinity: "-inf",
+            nan: "nan"
+        )
+        encoder.dateEncodingStrategy = .custom { date, encoder in
+            guard let text = date.isoText else { return try date.encode(to: encoder) }
+            // The key of a list's element has a number, and another text than that number.
+            let names = encoder.codingPath.filter { key in key.intValue.map { key.stringValue != "Index \($0)" } ?? true
+            }
+            let seconds = date.timeIntervalSinceReferenceDate
+            found.dates.withLock { $0[.init(path: names.map(\.stringValue), seconds: seconds)] = text }
+            try text.encode(to: encoder)
+        }
+        guard let data = try? encoder.encode(value) else { return nil }
+        let dates = found.dates.withLock { $0 }
+        json = stored.map { DurableDirectory.json($0, dates: dates) } ?? String(decoding: data, as: UTF8.self)
+        isTyped = stored == nil
+        hasDates = !dates.isEmpty
+    }
+}
+
+private final class FoundDates: Sendable {
+    let dates = Mutex<[WireFormat.DatePlace: String]>([:])
+}
+
+extension DurableBehavior {
+    /// Nil if this type cannot read the state.
+    static func shownState(_ stored: StoredState) -> ShownValue? {
+        guard stored.version <= UInt64(clamping: version) else { return nil }
+        var form = StoredForm<Self>()
+        var hasOtherFields = false
+        var lacksFields = false
+        let value = try? form.open(stored.bytes) {
+            // A default such as `UUID()` would look as if it were stored.
+            lacksFields = true
+            return try encodeDurable(Self(), limit: .max)
+        } mayDrop: { _ in
+            hasOtherFields = true
+            return true
+        }
+        return value.flatMap { ShownValue($0, stored: hasOtherFields || lacksFields ? stored.bytes : nil) }
+    }
+
+    static func shownMessage(_ bytes: [UInt8]) -> ShownValue? { ShownValue(bytes, as: Message.self) }
+}
+
+/// A job's checkpoint. No server knows its type, so one with dates is stored together with its JSON.
+struct StoredCheckpoint {
+    /// No encoded value starts with it. The value and the JSON follow as blobs.
+    private static let mark: UInt8 = 0xFF
+    /// Each `Date` is stored after this tag.
+    private static let tagOfDouble: UInt8 = 0xA4
+
+    let bytes: [UInt8]
+    private var text: [UInt8] = []
+
+    init(_ value: some Encodable, bytes: [UInt8]) {
+        self.bytes = bytes
+        guard bytes.contains(Self.tagOfDouble), let shown = ShownValue(value, stored: nil), shown.hasDates,
+            bytes.count + shown.json.utf8.count + 16 <= JobLimit.checkpointBytes
+        else { return }
+        text = Array(shown.json.utf8)
+    }
+
+    init(_ encoded: [UInt8]) {
+        var from = FieldReader(encoded.dropFirst())
+        if encoded.first == Self.mark, let bytes = try? from.blob(), let text = try? from.blob() {
+            self.bytes = bytes
+            self.text = text
+        } else {
+            bytes = encoded
+        }
+    }
+
+    var encoded: [UInt8] {
+        guard !text.isEmpty else { return bytes }
+        var writer = FieldWriter()
+        writer.put(byte: Self.mark)
+        writer.put(blob: bytes)
+        writer.put(blob: text)
+        return writer.bytes
+    }
+
+    var json: String { text.isEmpty ? DurableDirectory.json(bytes) : String(decoding: text, as: UTF8.self) }
+}
+
+extension Date {
+    /// In ISO 8601, with milliseconds. Nil if it is more than 30,000 years away.
+    var isoText: String? {
+        abs(timeIntervalSince1970) < 1e12 ? Date.ISO8601FormatStyle(includingFractionalSeconds: true).format(self) : nil
+    }
+}
+
+/// A time of day in ISO 8601.
+func isoText(_ date: Microseconds) -> String { Date(microseconds: date).isoText ?? "never" }
