@@ -176,8 +176,8 @@ let package = Package(
         .target(
             name: "ConclaveAdmin",
             dependencies: [
-                "ConclaveKeyValue", "ConclaveNet", "ConclaveProgram", "ConclaveRaft", "ConclaveRaftLog", "ConclaveText",
-                "RaftCore",
+                "Conclave", "ConclaveKeyValue", "ConclaveNet", "ConclaveProgram", "ConclaveRaft", "ConclaveRaftLog",
+                "ConclaveText", "RaftCore",
             ],
             path: "Sources/Commands/ConclaveAdmin"
         ),

@@ -42,6 +42,8 @@ public final class ActorSystem: @unchecked Sendable {
     package let logLines = Topic<LogLine>()
     let counters = Guarded(EventCounts())
     let failureOutput: FailureOutput
+    let defaultLog: DefaultLog
+    package let recorder: Recorder
     let endReport = EndReport()
     /// Set by `shutdownAfterMail`.
     let stopsAfterMail = Atomic<Bool>(false)
@@ -150,6 +152,8 @@ public final class ActorSystem: @unchecked Sendable {
             return UnsafePointer(memory)
         }
         timers = TimerService(source: time)
+        recorder = Recorder(timers)
+        defaultLog = DefaultLog(failureOutput, of: name, lines: logLines)
         realScheduler = timers.isReal ? (scheduler as? DispatchScheduler).map(Unmanaged.passUnretained) : nil
         let root = ActorCell(
             runtime: Supervisor.self,

@@ -48,6 +48,8 @@ public struct LogLine: Hashable, Sendable {
 extension ActorSystem {
     /// Calls `handler` with a line for each future event from this system's actors and its Raft node.
     ///
+    /// It replaces the default log, which prints the errors of nodes, durable actors and jobs: see `FailureOutput`.
+    ///
     /// One warning counts the messages that a stop or the shutdown has dropped. During the shutdown, ten lines about
     /// actors above the level `debug` are passed on, and one more line counts the others.
     ///
@@ -55,6 +57,7 @@ extension ActorSystem {
     ///   - level: less important lines are skipped.
     ///   - handler: runs on the thread where the event happens, possibly on several at once. It must not block.
     public func onLog(from level: LogLine.Level = .info, _ handler: @escaping @Sendable (LogLine) -> Void) {
+        defaultLog.turnOff()
         let quota = ShutdownQuota()
         let blocked = BlockedQuota(clock)
         onEvent { [endReport, name] event in
@@ -84,14 +87,21 @@ private final class BlockedQuota: Sendable {
 }
 
 extension String {
-    /// One line without control characters. The path of a keyed actor holds its key, which may come from strangers.
+    /// One line without invisible characters. The path of a keyed actor holds its key, which may come from strangers.
     var forLog: String {
-        unicodeScalars.map { scalar in
-            switch scalar.properties.generalCategory {
-            case .control, .format, .lineSeparator, .paragraphSeparator: scalar.escaped(asASCII: true)
-            default: String(scalar)
-            }
-        }.joined()
+        unicodeScalars.map { $0.isInvisible ? $0.escaped(asASCII: true) : String($0) }.joined()
+    }
+}
+
+extension Unicode.Scalar {
+    /// Whether it controls a terminal, has no glyph, or looks like a space without being U+0020.
+    package var isInvisible: Bool {
+        switch properties.generalCategory {
+        case .control, .format, .lineSeparator, .paragraphSeparator: true
+        case .spaceSeparator: self != " "
+        // U+2800 is the empty braille pattern.
+        default: properties.isDefaultIgnorableCodePoint || value == 0x2800
+        }
     }
 }
 

@@ -53,9 +53,6 @@ public struct ActorSnapshot: Sendable {
     public let overflowCount: Int
     /// What only the actor itself knows; nil if it did not answer in time.
     public let details: Details?
-    package let behaviorType: Any.Type
-    /// Unique among its siblings, and the same after a restart.
-    package let number: UInt64
     /// Its children, oldest first.
     public internal(set) var children: [ActorSnapshot] {
         get { branch.children ?? [] }
@@ -87,8 +84,6 @@ public struct ActorSnapshot: Sendable {
         public let monitoring: [String]
         /// The paths of the actors that it is linked with.
         public let links: [String]
-        /// Messages received, without timers, replies and DOWNs. A restart may reset it.
-        package let messageCount: Int
         /// For how long a handler or hook has awaited, or an ask has held the mailbox. Nil if none does.
         package let waitTime: Duration?
     }

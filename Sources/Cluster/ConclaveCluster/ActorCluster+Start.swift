@@ -28,7 +28,8 @@ extension ActorCluster {
         // Looking up the own name and reading the log block the thread.
         let opened: OpenedServer = try await withCheckedThrowingContinuation { continuation in
             DispatchQueue(label: "conclave.cluster").async { [options] in
-                continuation.resume(with: Result { try OpenedServer(options, machine, in: system) })
+                let opened = ActorOrigin.library.marking { Result { try OpenedServer(options, machine, in: system) } }
+                continuation.resume(with: opened)
             }
         }
         options.restoreTime = opened.restoreTime

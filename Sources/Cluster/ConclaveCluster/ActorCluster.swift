@@ -58,9 +58,12 @@ public final class ActorCluster: Sendable {
         in system: ActorSystem
     ) throws {
         self.address = address
-        client = try RaftClient(server, in: system)
-        parts = try ClusterParts(options, server, replicaView, transport, process: process, in: system)
-        actors = try ClusterActors(parts)
+        client = try ActorOrigin.library.marking { try RaftClient(server, in: system) }
+        let parts = try ActorOrigin.library.marking {
+            try ClusterParts(options, server, replicaView, transport, process: process, in: system)
+        }
+        self.parts = parts
+        actors = try ActorOrigin.library.marking { try ClusterActors(parts) }
         // A server whose Raft still answered would never be suspended, so its singletons would never move.
         ActorHandle(actors.supervisor).watch { [node = server.node] in if !$0.isNormal { node.stop() } }
         ActorHandle(actors.supervisor).watch { [watches = replicaView.watches] _ in watches.close() }

@@ -131,7 +131,7 @@ final class ClusterParts: Sendable {
         var fields = fields
         fields["node"] = "\(id)"
         let line = LogLine(level, "\(id): \(text)", event: "cluster", fields)
-        if printed || level == .error { system.publishAndPrint(line) } else { system.logLines.publish(line) }
+        if printed { system.publishAndPrint(line) } else { system.logLines.publish(line) }
     }
 }
 

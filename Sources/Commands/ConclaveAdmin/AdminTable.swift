@@ -15,7 +15,7 @@ package struct AdminTable {
 
     /// A line of titles, then the rows. Columns are two spaces apart.
     package var text: String {
-        let rows = rows.map { $0.map(\.printable) }
+        let rows = rows.map { $0.map(\.visible) }
         let widths = columns.indices.map { place in ([columns] + rows).map { $0[place].count }.max() ?? 0 }
         return ([columns.map { $0.uppercased() }] + rows).map { row in
             var line = ""

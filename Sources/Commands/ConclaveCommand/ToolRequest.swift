@@ -47,7 +47,7 @@ enum ToolRequest: Equatable {
         case .check(let options):
             return try runCheck(options) { StandardStreams.writeOutput($0) }
         case .inspect(let options):
-            StandardStreams.writeOutput(try await runInspect(options))
+            try await printInspection(options)
             return .success
         }
     }

@@ -1,213 +1,232 @@
 import Conclave
-import ConclaveHTTP
 
-/// A snapshot of a system, with what follows from the previous one. A pure value.
+/// A census of a system, with what follows from the previous one. A pure value.
+///
+/// It adds four bytes to each actor's row. All else is kept only for parents and for actors in trouble.
 struct ActorTree: Scan {
     static let maximumActors = 250_000
     /// A shorter mailbox does not change the order, so that the rows of a healthy system keep their places.
     static let longMailbox = 10
     static let stuckAfter = Duration.seconds(1)
-    private static let urgentRows = 8
-    /// For each actor below the selected one.
-    private static let shownChildren = 10
-    private static let maximumDepth = 16
 
-    /// The part of the tree that a viewer wants.
-    struct Selection: Equatable, Sendable {
-        /// The numbers that lead from the root to the first actor.
-        var under: [UInt64] = []
-        var skipped = 0
-        var limit = 100
-        /// The number of levels below the first actor.
-        var depth = 3
-        /// The ids of actors whose children are shown or hidden in spite of `depth`.
-        var toggled: Set<String> = []
+    /// The worst comes last.
+    enum Trouble: CaseIterable, Comparable {
+        case healthy, longMailbox, fullMailbox, failing, stuck
     }
 
-    private struct Place: Hashable {
-        let parent: Int
-        let number: UInt64
+    struct Urgency: Comparable {
+        var trouble = Trouble.healthy
+        /// 0 unless it is long.
+        var mailbox = 0
+
+        static func < (a: Self, b: Self) -> Bool { (a.trouble, a.mailbox) < (b.trouble, b.mailbox) }
     }
 
-    private struct Node {
-        let place: Place
-        let name: String
-        let path: String
-        let type: Any.Type
-        let state: ActorSnapshot.State
-        let isAwaiting: Bool
-        let mailbox: Int?
-        let capacity: Int?
-        var restarts = 0
-        /// From the last scan that the actor has answered.
-        var counted: (messages: Int, at: ActorClock.Instant)?
-        var rate: Double?
-        var busyFor: Duration?
+    /// An actor with children. The sums include the actor and all below it.
+    struct Branch {
+        /// May include actors that have ended.
+        var children: Range<Int>
+        /// The children with trouble in or below them, the worst first.
+        var urgentChildren: [Int] = []
+        var liveCount = 0
+        var collapsedCount = 0
         var totals = ActorReport.Totals()
-        /// Of this actor and all below it, if it is long.
-        var longestMailbox = 0
-        var children: [Int] = []
-
-        var isMailboxCapped: Bool { capacity == nil && mailbox == ActorSnapshot.countLimit }
-        /// An asynchronous handler may wait for ever on purpose, if it delays no message.
-        var isStuck: Bool { busyFor ?? .zero >= ActorTree.stuckAfter && (!isAwaiting || mailbox != 0) }
-        var urgency: (Int, Int) { (min(totals.stuck, 1), longestMailbox) }
+        var urgency = Urgency()
+        var hasActorOfProgram = false
     }
 
-    /// Invariant: the root is the first, and a parent comes before its children.
-    private var nodes: [Node] = []
-    private var indexes: [Place: Int] = [:]
-    private var urgent: [Int] = []
-    private let time: ActorClock.Instant
-    private let isTruncated: Bool
-    private let hasRates: Bool
+    /// Invariant: no `origin` is `parent`.
+    private(set) var rows: [ActorCensus.Row]
+    private(set) var branches: [Int: Branch] = [:]
+    /// Messages per second, for each row. NaN if it is not known.
+    private var rates: [Float]
+    /// For the actors that have not answered: the count from the last scan that they have answered.
+    private var olderCounts: [Int: (messages: Int, at: ActorClock.Instant)] = [:]
+    private(set) var failures: [Int: RecentFailures.Streak] = [:]
+    /// Actors that keep failing, and are not running now.
+    private(set) var absent: [RecentFailures.Streak] = []
+    /// For each trouble, the worst first, the actors that have it most.
+    private(set) var urgent: [[Int]] = []
+    private(set) var collapsedCount = 0
+    private var typeNames: [ObjectIdentifier: String] = [:]
+    let time: ActorClock.Instant
+    let isTruncated: Bool
+    let hasRates: Bool
 
-    var size: Int { nodes.count }
+    var size: Int { rows.count }
 
-    init(_ snapshot: SystemSnapshot, at time: ActorClock.Instant, after previous: ActorTree?) {
+    /// Takes the rows out of `census`, which avoids a copy.
+    init(_ census: inout ActorCensus, at time: ActorClock.Instant, after previous: ActorTree?) {
         self.time = time
-        isTruncated = snapshot.isTruncated
+        isTruncated = census.isTruncated
         hasRates = previous != nil
-        // Without recursion: a tree may be deeper than the stack.
-        var pending = [(actors: [snapshot.root], parent: -1, previousParent: Int?.some(-1))]
-        while let (actors, parent, previousParent) = pending.popLast() {
-            for actor in actors {
-                let old = previousParent.flatMap { previous?.indexes[Place(parent: $0, number: actor.number)] }
-                let index = nodes.count
-                nodes.append(node(actor, parent: parent, old: old.flatMap { previous?.nodes[$0] }, previous))
-                indexes[nodes[index].place] = index
-                if parent >= 0 { nodes[parent].children.append(index) }
-                if !actor.children.isEmpty { pending.append((actor.children, index, old)) }
+        rows = exchange(&census.rows, with: [])
+        rates = Array(repeating: .nan, count: rows.count)
+        for (streak, row) in census.failures {
+            if let row {
+                failures[row] = streak
+            } else if streak.isRepeating(at: time.nanoseconds) {
+                absent.append(streak)
             }
         }
-        for index in nodes.indices.reversed() { finish(index) }
-        urgent = nodes.indices.filter { nodes[$0].isStuck || nodes[$0].mailbox ?? 0 >= Self.longMailbox }
-        func rank(_ node: Node) -> (Duration, Int) { (node.isStuck ? node.busyFor ?? .zero : .zero, node.mailbox ?? 0) }
-        urgent = Array(urgent.sorted { rank(nodes[$0]) > rank(nodes[$1]) }.prefix(Self.urgentRows))
+        absent.sort { ($1.count, $0.path) < ($0.count, $1.path) }
+        for index in rows.indices { link(index) }
+        if let previous { compare(with: previous) }
+        // Children come after their parents.
+        for index in branches.keys.sorted(by: >) { finish(index) }
+        findUrgent()
     }
 
-    private func node(_ actor: ActorSnapshot, parent: Int, old: Node?, _ previous: ActorTree?) -> Node {
-        var node = Node(
-            place: Place(parent: parent, number: actor.number),
-            name: actor.label,
-            path: actor.path,
-            type: actor.behaviorType,
-            state: actor.state,
-            isAwaiting: actor.details?.waitTime != nil,
-            mailbox: actor.mailboxDepth,
-            capacity: actor.mailboxCapacity,
-            restarts: actor.details?.restartCount ?? old?.restarts ?? 0,
-            counted: old?.counted,
-            busyFor: actor.details?.waitTime ?? actor.current?.age
-        )
-        guard let count = actor.details?.messageCount else { return node }
-        node.counted = (count, time)
-        // An actor that a complete scan has not seen has started since.
-        let isNew = old == nil && previous?.isTruncated == false
-        guard let before = isNew ? previous.map({ (messages: 0, at: $0.time) }) : old?.counted, before.at < time else {
-            return node
+    // MARK: One actor
+
+    func typeName(_ index: Int) -> String { typeNames[ObjectIdentifier(rows[index].type)] ?? "" }
+
+    func label(_ index: Int) -> String { rows[index].name ?? typeName(index) }
+
+    func rate(_ index: Int) -> Double? { rates[index].isNaN ? nil : Double(rates[index]) }
+
+    func child(of parent: Int, number: UInt64) -> Int? {
+        guard var range = branches[parent]?.children else { return nil }
+        while !range.isEmpty {
+            let middle = range.lowerBound + range.count / 2
+            if rows[middle].number == number { return rows[middle].state == nil ? nil : middle }
+            range = rows[middle].number < number ? middle + 1..<range.upperBound : range.lowerBound..<middle
         }
+        return nil
+    }
+
+    /// Whether the actor and all below it are the library's.
+    func isCollapsed(_ index: Int) -> Bool {
+        rows[index].origin == .library && branches[index]?.hasActorOfProgram != true
+    }
+
+    /// An asynchronous handler may wait for ever on purpose, if it delays no message.
+    func isStuck(_ index: Int) -> Bool {
+        guard let time = rows[index].busyFor, time >= Self.stuckAfter else { return false }
+        return !rows[index].isAwaiting || rows[index].mailbox != 0
+    }
+
+    /// A backoff may be longer than the time for which failures count as repeated.
+    func isFailing(_ index: Int) -> Bool {
+        guard let streak = failures[index] else { return false }
+        return streak.isRepeating(at: time.nanoseconds) || rows[index].state == .suspended
+    }
+
+    func ownUrgency(_ index: Int) -> Urgency {
+        let mailbox = rows[index].mailbox ?? 0
+        var urgency = mailbox >= Self.longMailbox ? Urgency(trouble: .longMailbox, mailbox: mailbox) : Urgency()
+        if rows[index].isFull { urgency.trouble = .fullMailbox }
+        if isFailing(index) { urgency.trouble = .failing }
+        if isStuck(index) { urgency.trouble = .stuck }
+        return urgency
+    }
+
+    func urgency(_ index: Int) -> Urgency { branches[index]?.urgency ?? ownUrgency(index) }
+
+    func ownTotals(_ index: Int) -> ActorReport.Totals {
+        let row = rows[index]
+        return ActorReport.Totals(
+            stuck: isStuck(index) ? 1 : 0,
+            failing: isFailing(index) ? 1 : 0,
+            full: row.isFull ? 1 : 0,
+            mailbox: row.mailbox ?? 0,
+            isMailboxCapped: row.capacity == nil && row.mailbox == ActorSnapshot.countLimit,
+            restarts: Int(row.restarts),
+            messagesPerSecond: rate(index) ?? 0
+        )
+    }
+
+    func totals(_ index: Int) -> ActorReport.Totals { branches[index]?.totals ?? ownTotals(index) }
+
+    // MARK: Building
+
+    /// Requires that the rows before this one are linked.
+    private mutating func link(_ index: Int) {
+        let type = rows[index].type
+        if typeNames[ObjectIdentifier(type)] == nil { typeNames[ObjectIdentifier(type)] = String(describing: type) }
+        guard index > 0 else {
+            rows[0].origin = .program
+            return
+        }
+        let parent = Int(rows[index].parent)
+        if rows[index].origin == .parent { rows[index].origin = rows[parent].origin }
+        if rows[index - 1].parent == rows[index].parent { return }
+        var end = index + 1
+        while end < rows.count, rows[end].parent == rows[index].parent { end += 1 }
+        branches[parent] = Branch(children: index..<end)
+    }
+
+    private mutating func compare(with previous: ActorTree) {
+        // For each row, its index in `previous`, or -1.
+        var oldIndexes: [Int32] = []
+        oldIndexes.reserveCapacity(rows.count)
+        for index in rows.indices {
+            let old =
+                index == 0
+                ? previous.rows.indices.first
+                : previous.child(of: Int(oldIndexes[Int(rows[index].parent)]), number: rows[index].number)
+            oldIndexes.append(Int32(old ?? -1))
+            if let old {
+                // A burst may overflow a small mailbox between two scans.
+                if previous.rows[old].overflows != rows[index].overflows { rows[index].isFull = true }
+                if !rows[index].hasAnswered { rows[index].restarts = previous.rows[old].restarts }
+                follow(index, from: previous.count(old))
+            } else if !previous.isTruncated {
+                // An actor that a complete scan has not seen has started since.
+                if rows[index].overflows > 0 { rows[index].isFull = true }
+                follow(index, from: (0, previous.time))
+            }
+        }
+    }
+
+    private func count(_ index: Int) -> (messages: Int, at: ActorClock.Instant)? {
+        rows[index].hasAnswered ? (rows[index].messageCount, time) : olderCounts[index]
+    }
+
+    private mutating func follow(_ index: Int, from before: (messages: Int, at: ActorClock.Instant)?) {
+        guard let before else { return }
+        guard rows[index].hasAnswered else {
+            olderCounts[index] = before
+            return
+        }
+        guard before.at < time else { return }
+        let count = rows[index].messageCount
         let messages = count >= before.messages ? count - before.messages : count
-        let elapsed = before.at.duration(to: time)
-        node.rate = Double(messages) / (elapsed / .seconds(1))
-        return node
+        rates[index] = Float(Double(messages) / (before.at.duration(to: time) / .seconds(1)))
     }
 
-    /// Requires that the actor's children are finished.
+    /// Requires that the branches below this one are finished.
     private mutating func finish(_ index: Int) {
-        var node = nodes[index]
-        let mailbox = node.mailbox ?? 0
-        node.totals.stuck = node.isStuck ? 1 : 0
-        node.totals.mailbox = mailbox
-        node.totals.restarts = node.restarts
-        node.totals.isMailboxCapped = node.isMailboxCapped
-        node.totals.messagesPerSecond = node.rate ?? 0
-        node.longestMailbox = mailbox >= Self.longMailbox ? mailbox : 0
-        for child in node.children {
-            node.totals.add(nodes[child].totals)
-            node.longestMailbox = max(node.longestMailbox, nodes[child].longestMailbox)
+        guard var branch = branches[index] else { return }
+        branch.totals = ownTotals(index)
+        branch.urgency = ownUrgency(index)
+        branch.hasActorOfProgram = rows[index].origin == .program
+        var urgentChildren: [(index: Int, urgency: Urgency)] = []
+        for child in branch.children where rows[child].state != nil {
+            let urgency = urgency(child)
+            if urgency.trouble != .healthy { urgentChildren.append((child, urgency)) }
+            branch.urgency = max(branch.urgency, urgency)
+            branch.totals.add(totals(child))
+            branch.liveCount += 1
+            if isCollapsed(child) { branch.collapsedCount += 1 } else { branch.hasActorOfProgram = true }
         }
-        if node.urgency > (0, 0) {
-            let first = node.children.filter { nodes[$0].urgency > (0, 0) }
-            let others = node.children.filter { nodes[$0].urgency == (0, 0) }
-            node.children = first.sorted { nodes[$0].urgency > nodes[$1].urgency } + others
+        branch.urgentChildren = urgentChildren.sorted { $0.urgency > $1.urgency }.map(\.index)
+        branches[index] = branch
+    }
+
+    private mutating func findUrgent() {
+        var found: [Trouble: [Int]] = [:]
+        for index in rows.indices where rows[index].state != nil {
+            if isCollapsed(index) { collapsedCount += 1 }
+            let trouble = ownUrgency(index).trouble
+            if trouble != .healthy { found[trouble, default: []].append(index) }
         }
-        nodes[index] = node
-    }
-
-    // MARK: Reports
-
-    /// Has the selected children, and at most `Question.maximumRows` actors below them.
-    func report(_ selection: Selection) throws(HTTPRefusal) -> TreeReport {
-        guard let index = selection.under.reduce(0, { parent, number in parent.flatMap { self[$0, number] } }) else {
-            throw .notFound("This actor does not exist. It may have ended.")
+        func rank(_ index: Int) -> (Duration, Int, Int) {
+            let busyFor = isStuck(index) ? rows[index].busyFor : nil
+            return (busyFor ?? .zero, isFailing(index) ? failures[index]?.count ?? 0 : 0, rows[index].mailbox ?? 0)
         }
-        var top = row(index)
-        var room = Question.maximumRows
-        let rest = nodes[index].children.dropFirst(selection.skipped)
-        top.children = rest.prefix(selection.limit).map { branch($0, level: 1, selection, room: &room) }
-        return TreeReport(
-            totals: nodes[0].totals,
-            isTruncated: isTruncated,
-            hasRates: hasRates,
-            refreshSeconds: lifetime / .seconds(1),
-            urgent: urgent.map(row),
-            top: top,
-            next: rest.count > selection.limit ? "\(selection.skipped + selection.limit)" : nil
-        )
-    }
-
-    private subscript(parent: Int, number: UInt64) -> Int? { indexes[Place(parent: parent, number: number)] }
-
-    private func branch(_ index: Int, level: Int, _ selection: Selection, room: inout Int) -> ActorReport {
-        var report = row(index)
-        guard level < Self.maximumDepth, (level < selection.depth) != selection.toggled.contains(report.id) else {
-            return report
-        }
-        let shown = nodes[index].children.prefix(min(Self.shownChildren, room))
-        room -= shown.count
-        report.children = shown.map { branch($0, level: level + 1, selection, room: &room) }
-        return report
-    }
-
-    private func row(_ index: Int) -> ActorReport {
-        let node = nodes[index]
-        let line = sequence(first: index) { nodes[$0].place.parent }.prefix { $0 > 0 }
-        return ActorReport(
-            id: index == 0 ? "0" : line.map { "\(nodes[$0].place.number)" }.reversed().joined(separator: "."),
-            name: Self.shortened(node.name),
-            path: Self.shortened(node.path),
-            type: Self.shortened(String(describing: node.type)),
-            state: node.isAwaiting && node.state == .handling ? "awaiting" : node.state.rawValue,
-            busySeconds: node.busyFor.map { $0 / .seconds(1) },
-            isStuck: node.isStuck,
-            mailbox: node.mailbox,
-            isMailboxCapped: node.isMailboxCapped,
-            capacity: node.capacity,
-            restarts: node.restarts,
-            messagesPerSecond: node.rate,
-            totals: node.totals,
-            childCount: node.children.count
-        )
-    }
-
-    /// A name may be a key of any length.
-    private static func shortened(_ text: String) -> String {
-        let start = text.unicodeScalars.prefix(200)
-        return start.endIndex < text.endIndex ? String(start) + "…" : text
-    }
-}
-
-extension ActorTree.Selection {
-    init(_ query: HTTPQuery, limit: Int) throws(HTTPRefusal) {
-        self.limit = limit
-        skipped = try query.number("after", in: 0...ActorTree.maximumActors) ?? 0
-        depth = try query.number("depth", in: 1...ActorTree.maximumDepth) ?? depth
-        toggled = Set(query["toggled"]?.split(separator: ",").map(String.init) ?? [])
-        guard let id = query["under"], id != "0" else { return }
-        for part in id.split(separator: ".", omittingEmptySubsequences: false) {
-            guard let number = UInt64(part) else { throw .badRequest("An actor's id has numbers and dots, as in 3.1.") }
-            under.append(number)
+        urgent = Trouble.allCases.reversed().map { trouble in
+            Array((found[trouble] ?? []).sorted { rank($0) > rank($1) }.prefix(Self.urgentRows))
         }
     }
 }
@@ -216,6 +235,8 @@ extension ActorReport.Totals {
     fileprivate mutating func add(_ other: Self) {
         actors += other.actors
         stuck += other.stuck
+        failing? += other.failing ?? 0
+        full? += other.full ?? 0
         mailbox += other.mailbox
         isMailboxCapped = isMailboxCapped || other.isMailboxCapped
         restarts += other.restarts

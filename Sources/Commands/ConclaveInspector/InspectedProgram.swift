@@ -23,6 +23,8 @@ struct InspectedProgram: Sendable {
     private let waiting = RequestLimit(HTTPConnection.maximumConnections - HTTPConnection.maximumStrangers)
     /// Each listing reads all keys of a kind.
     private let listings = RequestLimit(4)
+    /// Each search reads all actors of a scan.
+    private let searches = RequestLimit(4)
 
     private struct Durable {
         let cluster: ActorCluster
@@ -39,17 +41,15 @@ struct InspectedProgram: Sendable {
         let system = context.system
         self.system = system
         self.allowsChanges = allowsChanges
+        system.recorder.start()
         trees = try context.spawn("actors", options: .permanent) {
             SharedScan<ActorTree> { previous in
-                let snapshot = await system.snapshot(
-                    patience: .milliseconds(100),
-                    maximumActors: ActorTree.maximumActors
-                ) {
+                var census = await system.census(patience: .milliseconds(100), maximumActors: ActorTree.maximumActors) {
                     // This task passes the workers' shared queue behind the questions so far. Otherwise the program's
                     // own work would wait there behind all questions, which busy workers take slowly.
                     await Task(executorPreference: system.taskExecutor) {}.value
                 }
-                return ActorTree(snapshot, at: system.clock.now, after: previous)
+                return ActorTree(&census, at: system.clock.now, after: previous)
             }
         }
         guard let cluster else {
@@ -110,7 +110,10 @@ struct InspectedProgram: Sendable {
             let kinds = status.cluster?.hasMajority == true ? try? await scan().kinds : nil
             return HTTPResponse(metrics: InspectorMetrics(status, kinds: kinds ?? []).text)
         case .actors(let selection):
-            return .json(try await trees.ask(timeout: Self.scanPatience) { .get($0) }.report(selection))
+            let tree: ActorTree = try await trees.ask(timeout: Self.scanPatience) { .get($0) }
+            guard selection.order != nil else { return .json(try tree.report(selection)) }
+            return .json(try await searches.run { try tree.report(selection) })
+        case .history: return .json(HistoryReport(of: system))
         case .kinds:
             let scan = try await scan()
             return .json(ReportPage(rows: scan.kinds, total: scan.kinds.count, ageSeconds: scan.ageSeconds))

@@ -2,6 +2,7 @@ public import Conclave
 public import ConclaveCluster
 import ConclaveHTTP
 public import ConclaveNet
+import ConclaveText
 
 /// Shows a running program to its operator: as a live page, as JSON, and as metrics.
 ///
@@ -15,11 +16,14 @@ public struct Inspector: Sendable {
 
     /// Where it listens, with the port that the kernel has chosen for port 0.
     public let address: SocketAddress
+    private let publicAddress: PublicAddress?
     private let supervisor: ActorRef<Never>
     private let portClosed: AsyncStream<Never>
 
     /// The page's address, such as `http://127.0.0.1:7080/`. For a wildcard address, it names loopback.
-    public var url: String { Self.url(of: address) }
+    ///
+    /// Behind a proxy, it is the public address.
+    public var url: String { publicAddress?.description ?? Self.url(of: address) }
 
     static func url(of address: SocketAddress) -> String {
         let loopback: SocketAddress =
@@ -49,26 +53,68 @@ public struct Inspector: Sendable {
         guard address.isLoopback || password != nil else {
             throw ClusterError(.invalid, "an inspector on \(address) needs a password. Pass one, or use 127.0.0.1")
         }
+        return try Inspector(on: address, in: system, cluster, password, allowsChanges: allowsChanges, behind: nil)
+    }
+
+    /// Starts an inspector that browsers reach through a proxy, such as nginx with its default settings.
+    ///
+    /// `publicAddress` is the page's address in a browser, such as `https://ops.example.org/shop/`, with at most 1,024
+    /// bytes. The proxy may remove its path from requests, or keep it. The other parameters are those of
+    /// ``start(on:in:cluster:password:allowsChanges:)``.
+    ///
+    /// - Throws: what that method throws. Also `ClusterError` with `invalid` if `publicAddress` is malformed, or if
+    ///   there is no password: a proxy makes the requests of all machines look local.
+    @discardableResult
+    public static func start(
+        on address: SocketAddress,
+        in system: ActorSystem,
+        cluster: ActorCluster? = nil,
+        password: Secret?,
+        allowsChanges: Bool = false,
+        publicAddress: String
+    ) throws -> Inspector {
+        guard let proxy = PublicAddress(publicAddress) else {
+            let form = "Write it like https://ops.example.org/shop/, in ASCII and without a query"
+            throw ClusterError(.invalid, "the public address '\(publicAddress.excerpt)' is malformed. \(form)")
+        }
+        // A request for such a path would be ambiguous.
+        if let first = proxy.prefix.split(separator: "/").first, ["api", "metrics", "livez", "readyz"].contains(first) {
+            throw ClusterError(.invalid, "the inspector uses /\(first) itself. Choose another public path")
+        }
+        guard password != nil else { throw ClusterError(.invalid, "an inspector behind a proxy needs a password") }
+        return try Inspector(on: address, in: system, cluster, password, allowsChanges: allowsChanges, behind: proxy)
+    }
+
+    private init(
+        on address: SocketAddress,
+        in system: ActorSystem,
+        _ cluster: ActorCluster?,
+        _ password: Secret?,
+        allowsChanges: Bool,
+        behind proxy: PublicAddress?
+    ) throws {
         let socket = try Socket.listen(on: address)
         // With the system's own events, busy workers would poll this socket between batches, even without a viewer.
         let events = DispatchSocketEvents()
-        let (supervisor, _) = try system.spawnSupervisor("inspector") { context in
-            let program = try InspectedProgram(cluster: cluster, allowsChanges: allowsChanges, under: context)
-            let service = InspectorService(program: program, password: password)
-            try context.spawn("http", options: .permanent) {
-                HTTPConnection.listener(
-                    on: socket,
-                    outputLimitBytes: outputLimitBytes,
-                    service: service,
-                    events: events
-                )
+        let (supervisor, _) = try ActorOrigin.library.marking {
+            try system.spawnSupervisor("inspector") { context in
+                let program = try InspectedProgram(cluster: cluster, allowsChanges: allowsChanges, under: context)
+                let service = InspectorService(program: program, password: password, publicAddress: proxy)
+                try context.spawn("http", options: .permanent) {
+                    HTTPConnection.listener(
+                        on: socket,
+                        outputLimitBytes: Self.outputLimitBytes,
+                        service: service,
+                        events: events
+                    )
+                }
             }
         }
-        return Inspector(
-            address: socket.localAddress ?? address,
-            supervisor: supervisor,
-            portClosed: socket.watchClose()
-        )
+        ActorHandle(supervisor).watch { [recorder = system.recorder] _ in recorder.stop() }
+        self.address = socket.localAddress ?? address
+        publicAddress = proxy
+        self.supervisor = supervisor
+        portClosed = socket.watchClose()
     }
 
     /// Ends all connections, and stops the inspector's actors. The rest of the program continues.

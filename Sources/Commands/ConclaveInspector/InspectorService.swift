@@ -8,12 +8,14 @@ import ConclavePageAssets
 struct InspectorService: HTTPService {
     let program: InspectedProgram
     let password: Secret?
+    var publicAddress: PublicAddress?
 
     func answer(_ request: HTTPRequest, isFromLoopback: Bool, to client: HTTPConnection.Client) throws(HTTPRefusal)
         -> HTTPConnection.Answer
     {
+        if let response = publicAddress?.redirection(of: request) { return .now(response) }
         let question = try Question(
-            request,
+            publicAddress?.asDirect(request) ?? request,
             isFromLoopback: isFromLoopback,
             password: password,
             allowsChanges: program.allowsChanges
@@ -32,6 +34,7 @@ enum Question: Equatable, Sendable {
     case metrics
     case status
     case actors(ActorTree.Selection)
+    case history
     case kinds
     case keys(kind: KindName, prefix: String, after: String?, limit: Int)
     case key(String, kind: KindName, after: InboxCursor?, limit: Int)
@@ -78,8 +81,11 @@ enum Question: Equatable, Sendable {
         case "/api/status", "/api/kinds":
             _ = try HTTPQuery(request.query, allowed: [])
             return request.path == "/api/status" ? .status : .kinds
+        case "/api/history":
+            _ = try HTTPQuery(request.query, allowed: [])
+            return .history
         case "/api/actors":
-            let (query, limit) = try page("under", "depth", "toggled")
+            let (query, limit) = try page("under", "depth", "toggled", "library", "search", "sort")
             return .actors(try ActorTree.Selection(query, limit: limit))
         case "/api/keys":
             let (query, limit) = try page("kind", "job", "prefix")

@@ -96,23 +96,34 @@ package struct StatusReport: Codable, Equatable, Sendable {
     }
 }
 
+/// Release 0.3.0 does not report the properties that are optional without a stated reason.
 package struct ActorReport: Codable, Equatable, Sendable {
+    /// Failures without a pause of ten minutes between them.
+    package struct Failures: Codable, Equatable, Sendable {
+        package let count: Int
+        /// The time since the last one.
+        package let ageSeconds: Double
+        package let error: String
+    }
+
     /// Sums over an actor and all actors below it.
     package struct Totals: Codable, Equatable, Sendable {
         package var actors = 1
         package var stuck = 0
+        package var failing: Int? = 0
+        package var full: Int? = 0
         package var mailbox = 0
         package var isMailboxCapped = false
         package var restarts = 0
         package var messagesPerSecond = 0.0
     }
 
-    /// The numbers of its ancestors and its own, such as `3.1.17`. The root has `0`.
+    /// The numbers of its ancestors and its own, such as `3.1.17`. The root has `0`. Empty if it has ended.
     package let id: String
     package let name: String
     package let path: String
     package let type: String
-    /// An `ActorSnapshot.State`, or `awaiting` in an asynchronous handler.
+    /// An `ActorSnapshot.State`, `awaiting` in an asynchronous handler, or `ended`.
     package let state: String
     /// A lower bound on the time in its current handler.
     package let busySeconds: Double?
@@ -126,7 +137,15 @@ package struct ActorReport: Codable, Equatable, Sendable {
     /// Nil until two scans have reached the actor.
     package let messagesPerSecond: Double?
     package let totals: Totals
+    /// Without those that are collapsed.
     package let childCount: Int
+    package var isLibrary: Bool? = false
+    /// Whether it keeps failing, or waits for its restart after a failure.
+    package var isFailing: Bool? = false
+    /// Whether its mailbox is full, or has overflowed since the previous scan.
+    package var isFull: Bool? = false
+    /// Nil if it has not failed lately.
+    package var failures: Failures?
     /// Some of the children, the urgent ones first.
     package var children: [ActorReport] = []
 }
@@ -139,9 +158,14 @@ package struct TreeReport: Codable, Equatable, Sendable {
     /// False in the first scan.
     package let hasRates: Bool
     package let refreshSeconds: Double
-    /// The first actors that are stuck or have a long mailbox, in the whole system.
+    /// The first actors that are stuck, keep failing, or have a full or a long mailbox, in the whole system.
     package let urgent: [ActorReport]
+    /// After a search or a sort, its `children` are a flat list of the actors below it.
     package let top: ActorReport
+    /// How many of the library's own actors are left out. Nil from release 0.3.0.
+    package let collapsed: Int?
+    /// The length of the flat list, if there is one.
+    package let matches: Int?
     /// The value of `after` for further children of `top`.
     package let next: String?
 }

@@ -16,6 +16,9 @@ static const unsigned char inspector_js[] = {
 static const unsigned char actors_js[] = {
 #embed "Inspector/actors.js" suffix(, 0)
 };
+static const unsigned char tiles_js[] = {
+#embed "Inspector/tiles.js" suffix(, 0)
+};
 static const unsigned char servers_js[] = {
 #embed "Inspector/servers.js" suffix(, 0)
 };
@@ -40,6 +43,7 @@ const unsigned char *conclave_inspector_asset(const char *path) {
     if (strcmp(path, "/inspector.css") == 0) return inspector_css;
     if (strcmp(path, "/inspector.js") == 0) return inspector_js;
     if (strcmp(path, "/actors.js") == 0) return actors_js;
+    if (strcmp(path, "/tiles.js") == 0) return tiles_js;
     if (strcmp(path, "/servers.js") == 0) return servers_js;
     if (strcmp(path, "/keys.js") == 0) return keys_js;
     if (strcmp(path, "/search.js") == 0) return search_js;

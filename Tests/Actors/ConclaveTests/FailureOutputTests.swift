@@ -58,6 +58,20 @@ import Testing
             #expect(lines.contains("shop: 3 messages were dropped when /parent stopped, the first for /parent/child"))
         }
 
+        @Test("a flood of warnings hides no error of any module", .proves("observe-11"))
+        func warnings() async throws {
+            let printed = try await #require(processExitsWith: .success, observing: [\.standardErrorContent]) {
+                let system = ActorSystem("shop")
+                for _ in 0..<1000 { system.publishAndPrint(LogLine(.warning, "slow", event: "cluster")) }
+                system.logLines.publish(LogLine(.error, "bro\u{1B}ken", event: "raft"))
+                system.logLines.publish(LogLine(.info, "elected", event: "raft"))
+                Self.waitForOutput()
+            }
+            let lines = String(decoding: printed.standardErrorContent, as: UTF8.self)
+            #expect(lines.contains("conclave: shop: slow\n") && lines.contains("more warnings were not printed"))
+            #expect(lines.contains(#"conclave: shop: bro\u{1B}ken"#) && !lines.contains("elected"), "\(lines)")
+        }
+
         @Test("a system that exceeds its restart intensity prints which actor caused it")
         func givenUp() async throws {
             let printed = await #expect(processExitsWith: .success, observing: [\.standardErrorContent]) {

@@ -90,6 +90,40 @@ struct InspectorSocketTests {
         await system.shutdown()
     }
 
+    @Test("behind a proxy, the public address may read and act, and other sites may not")
+    func proxy() async throws {
+        func start(_ address: String, password: Secret? = Secret("secret".utf8)) throws -> Inspector {
+            try Inspector.start(on: .loopback(port: 0), in: system, password: password, publicAddress: address)
+        }
+        #expect(throws: ClusterError.self) { try start("https://ops.test", password: nil) }
+        for address in ["ops.test", "https://ops.test/api/"] {
+            #expect(throws: ClusterError.self) { try start(address) }
+        }
+        let inspector = try start("https://ops.test/shop")
+        #expect(inspector.url == "https://ops.test/shop/")
+        let password = "Authorization: Bearer secret"
+        for path in ["/api/history", "/shop/api/history", "/shop/tiles.js"] {
+            let own = ["Origin: https://ops.test", "Referer: https://ops.test/shop/", "Origin: http://localhost"]
+            let others = [
+                "Origin: https://evil.test", "Origin: http://ops.test", "Origin: https://ops.test:8443", "Origin: null",
+                "Referer: https://ops.test.evil.test/", "Referer: https://ops.test@evil.test/",
+                "Sec-Fetch-Site: same-site",
+            ]
+            let found = await codes(inspector, (own + others).map { request("GET " + path, password, $0) })
+            #expect(found == own.map { _ in 200 } + others.map { _ in 403 }, "\(path)")
+            // After DNS rebinding, a site is its own origin, but lacks the password.
+            let rebound = request("GET " + path, host: "evil.test", "Origin: http://evil.test")
+            #expect(await codes(inspector, [rebound, request("GET " + path, own[0])]) == [401, 401])
+        }
+        let texts = await responses(
+            inspector,
+            [request("GET /shop"), request("POST /shop/api/retry?id=1", password, "Origin: https://ops.test")]
+        )
+        #expect(texts[0].contains("\r\nLocation: /shop/\r\n") && texts[1].contains("only reads"))
+        #expect(await codes(inspector, [request("GET /shop/livez"), request("GET /shopx/", password)]) == [200, 404])
+        await system.shutdown()
+    }
+
     @Test("the address of the page names loopback in place of a wildcard")
     func wildcard() throws {
         let urls = try ["0.0.0.0:1", "[::]:1"].map { Inspector.url(of: try SocketAddress($0, loopbackOnly: false)) }
@@ -170,6 +204,7 @@ struct InspectorSocketTests {
         let inspector = try Inspector.start(on: .loopback(port: 0), in: system, cluster: cluster, allowsChanges: true)
         let samples = [
             request("GET /api/actors?under=1&after=1&limit=10&depth=2&toggled=1.1,2"),
+            request("GET /api/actors?search=a%2F&sort=name&library=1&after=1"),
             request("GET /api/key?kind=a%20b&key=%C3%A9+&after=1.18446744073709551615.7"),
             request("GET /api/keys?job=a&prefix=b&after=c&limit=1000"), request("POST /api/cancel-job?kind=a&key=b"),
             request("POST /api/retry?id=9223372036854775807", "Content-Length: 0"),

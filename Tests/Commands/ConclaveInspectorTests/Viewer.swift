@@ -1,3 +1,4 @@
+import Conclave
 import ConclaveHTTP
 import ConclaveSimulation
 import Foundation
@@ -49,8 +50,10 @@ struct Viewer: Sendable {
 
 extension InspectedProgram {
     static func start(in system: ActorSystem, cluster: ActorCluster? = nil) throws -> Self {
-        try system.spawnSupervisor("inspector") {
-            try Self(cluster: cluster, allowsChanges: true, isSimulated: true, under: $0)
-        }.children
+        try ActorOrigin.library.marking {
+            try system.spawnSupervisor("inspector") {
+                try Self(cluster: cluster, allowsChanges: true, isSimulated: true, under: $0)
+            }.children
+        }
     }
 }

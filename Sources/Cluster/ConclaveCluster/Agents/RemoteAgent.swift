@@ -29,7 +29,7 @@ public struct RemoteAgent<State: RemoteAgentState>: Behavior {
             let path = context.myself.path
             let reason = "\(error)".printable
             let text = "a function that was cast to \(path) failed: \(reason)"
-            context.system.logLines.publish(LogLine(.warning, text, event: "cluster", ["actor": path]))
+            context.system.publishAndPrint(LogLine(.warning, text, event: "cluster", ["actor": path]))
         }
     }
 }

@@ -95,8 +95,10 @@ extension ActorCluster {
         // The router decides how long a stop waits for messages.
         options.stopsAfterMail = true
         options.shutdown = .infinite
-        let new = try system.spawn(options: options) { [parts, room = actors.durable.room, directory = durableActors] in
-            DurableFront<Actor>(kind: kind, parts: parts, router: router, room: room, directory: directory)
+        let new = try ActorOrigin.library.marking {
+            try system.spawn(options: options) { [parts, room = actors.durable.room, directory = durableActors] in
+                DurableFront<Actor>(kind: kind, parts: parts, router: router, room: room, directory: directory)
+            }
         }
         ActorHandle(new).issueRoomTickets()
         new.checkOffers { [offers = actors.durable.offers] in offers.accept($1, for: $0, of: kind) }

@@ -38,7 +38,7 @@ extension ActorCluster {
         var options = options
         options.stopsAfterMail = true
         let offer = SingletonOffer(hasShutdownRule: options.shutdown != nil) { [options, remote] token, context in
-            let instance = try context.spawn(options: options) { try make(token) }
+            let instance = try ActorOrigin.program.marking { try context.spawn(options: options) { try make(token) } }
             context.monitor(instance) { _ in .instanceEnded }
             return (ActorHandle(instance), try remote.export(instance).stored())
         }

@@ -45,8 +45,10 @@ final class Route<Message: Codable & Sendable>: AnyRoute {
         // A shutdown stops the router before the cluster, which can then still carry its mail.
         options.stopsAfterMail = true
         options.shutdown = .timeout(.nanoseconds(parts.times.patience))
-        router = try parts.system.spawn(options: options) { [destination] in
-            SingletonRouter(destination: destination, membershipActor: membershipActor)
+        router = try ActorOrigin.library.marking { [destination] in
+            try parts.system.spawn(options: options) {
+                SingletonRouter(destination: destination, membershipActor: membershipActor)
+            }
         }
     }
 

@@ -8,6 +8,7 @@ struct InspectOptions: Equatable {
     enum Action: Equatable {
         case overview
         case actors(under: String?)
+        case history
         case cluster
         case kinds
         case keys(kind: String, prefix: String?)
@@ -24,6 +25,9 @@ struct InspectOptions: Equatable {
 
     let action: Action
     let address: HostAddress
+    /// The path below which a proxy serves the inspector, or empty.
+    let prefix: String
+    let actors: ActorListOptions
     let password: Secret?
     let warning: String?
     let json: Bool
@@ -38,7 +42,10 @@ struct InspectOptions: Equatable {
         action = try Self.action(arguments.words)
         let port = UInt16(try arguments.integer("--port", in: portRange) ?? 7080)
         let host = try arguments.host("--host")
-        address = host?.with(port: port) ?? HostAddress(.loopback(port: port))
+        let proxy = try arguments.inspectorURL()
+        address = proxy?.server ?? host?.with(port: port) ?? HostAddress(.loopback(port: port))
+        prefix = proxy?.prefix ?? ""
+        actors = try ActorListOptions(arguments)
         let passwordFile = try SecretFile("--password-file", in: arguments)
         password = passwordFile?.secret
         warning = passwordFile?.warning
@@ -63,6 +70,7 @@ struct InspectOptions: Equatable {
         }
         switch (first, rest.count) {
         case ("actors", 0...1): return .actors(under: rest.first)
+        case ("history", 0): return .history
         case ("cluster", 0): return .cluster
         case ("kinds", 0): return .kinds
         case ("keys", 1...2): return .keys(kind: rest[0], prefix: rest.dropFirst().first)
@@ -78,7 +86,7 @@ struct InspectOptions: Equatable {
         default:
             let known = [
                 "actors", "cluster", "kinds", "keys", "show", "set-aside", "jobs", "retry", "discard", "cancel",
-                "count",
+                "count", "history",
             ]
             if known.contains(first) {
                 throw UsageError(message: "wrong number of arguments for '\(first)'", verb: .inspect)
@@ -102,6 +110,7 @@ struct InspectOptions: Equatable {
             switch action {
             case .overview, .cluster: ("status", [:])
             case .actors(let id): ("actors", ["under": id, "depth": "8"])
+            case .history: ("history", [:])
             case .kinds: ("kinds", [:])
             case .keys(let kind, let prefix): ("keys", [isJob ? "job" : "kind": kind, "prefix": prefix])
             case .count: ("count", [:])
@@ -115,6 +124,7 @@ struct InspectOptions: Equatable {
             case .cancelJob(let kind, let key): ("cancel-job", ["kind": kind, "key": key])
             }
         let page = HTTPQuery.text(["after": after, "limit": limit?.description])
-        return "/api/\(path)?" + [HTTPQuery.text(parameters), page].filter { !$0.isEmpty }.joined(separator: "&")
+        let parts = [HTTPQuery.text(parameters), actors.query, page]
+        return "/api/\(path)?" + parts.filter { !$0.isEmpty }.joined(separator: "&")
     }
 }

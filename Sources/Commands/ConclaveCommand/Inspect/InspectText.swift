@@ -20,49 +20,6 @@ enum InspectText {
         return text
     }
 
-    // MARK: Actors
-
-    static func actors(_ tree: TreeReport) -> String {
-        var rows = [cells(tree.top, name: tree.top.path)]
-        func add(below actor: ActorReport, indent: String, omitted: Int) {
-            for (index, child) in actor.children.enumerated() {
-                let isLast = index == actor.children.count - 1 && omitted <= 0
-                rows.append(cells(child, name: indent + (isLast ? "└─ " : "├─ ") + child.name))
-                add(
-                    below: child,
-                    indent: indent + (isLast ? "   " : "│  "),
-                    omitted: child.childCount &- child.children.count
-                )
-            }
-            guard omitted > 0 else { return }
-            rows.append(["\(indent)└─ \(omitted) more", "", "", "", "", "", "conclave inspect actors \(actor.id)"])
-        }
-        add(below: tree.top, indent: "", omitted: 0)
-        return summary(tree) + urgent(tree) + "\n" + AdminTable(actorColumns, rows).text + more(tree.next)
-    }
-
-    private static let actorColumns = ["actor", "id", "mailbox", "messages/s", "restarts", "state", "type"]
-
-    private static func cells(_ actor: ActorReport, name: String) -> [String] {
-        let count = (actor.mailbox?.description ?? "?") + (actor.isMailboxCapped ? "+" : "")
-        let mailbox = count + (actor.capacity.map { " of \($0)" } ?? "")
-        let state = actor.isStuck ? "STUCK for \(time(actor.busySeconds ?? 0))" : actor.state
-        return [
-            name, actor.id, mailbox, actor.messagesPerSecond.map(whole) ?? "?", "\(actor.restarts)", state, actor.type,
-        ]
-    }
-
-    private static func summary(_ tree: TreeReport) -> String {
-        let totals = tree.totals
-        return "\(tree.isTruncated ? "more than " : "")\(totals.actors) actors, \(totals.stuck) stuck, "
-            + "\(totals.mailbox)\(totals.isMailboxCapped ? "+" : "") messages waiting, "
-            + "\(whole(totals.messagesPerSecond)) messages/s\n"
-    }
-
-    private static func urgent(_ tree: TreeReport) -> String {
-        tree.urgent.isEmpty ? "" : "\n" + AdminTable(actorColumns, tree.urgent.map { cells($0, name: $0.path) }).text
-    }
-
     // MARK: The cluster
 
     static func cluster(_ cluster: StatusReport.Cluster) -> String {
@@ -97,7 +54,7 @@ enum InspectText {
     // MARK: Durable actors
 
     static func keys(_ page: ReportPage<String>) -> String {
-        page.rows.map { $0.printable + "\n" }.joined() + more(page.next)
+        page.rows.map { $0.visibleKey + "\n" }.joined() + more(page.next)
     }
 
     static func key(_ report: KeyReport) -> String {
@@ -121,7 +78,7 @@ enum InspectText {
     static func setAside(_ page: ReportPage<MessageReport>) -> String {
         guard !page.rows.isEmpty else { return "no message is set aside\n" + age(page) }
         let rows = page.rows.map {
-            ["\($0.id)", label($0.kind, isJob: $0.isJob), $0.key, message($0), $0.reason ?? ""]
+            ["\($0.id)", label($0.kind, isJob: $0.isJob), $0.key.visibleKey, message($0), $0.reason ?? ""]
         }
         return AdminTable(["id", "kind", "key", "message", "error"], rows).text + age(page) + more(page.next)
     }
@@ -131,7 +88,7 @@ enum InspectText {
         let rows = page.rows.map { job in
             let next =
                 job.runsOn.map { "runs on server \($0)" } ?? job.dueInSeconds.map(due) ?? job.state?.rawValue ?? ""
-            let starter = "\(job.starterKind) \(job.starterKey)"
+            let starter = "\(job.starterKind) \(job.starterKey.visibleKey)"
             return [job.kind, job.key, starter, "\(job.attempts)", job.isCancelled ? "cancelled" : next, job.error]
         }
         return AdminTable(["kind", "key", "started by", "attempts", "next", "error"], rows).text + age(page)
@@ -149,7 +106,7 @@ enum InspectText {
     /// Quotes the value for a shell. Only the form `$'…'` turns escapes back into control characters.
     static func more(_ next: String?) -> String {
         guard let next else { return "" }
-        let escaped = next.unicodeScalars.map { $0 == "\\" || $0 == "'" ? "\\\($0)" : String($0).printable }.joined()
+        let escaped = next.unicodeScalars.map(\.shellEscape).joined()
         return "\nFor the next page, add --after=\(escaped == next ? "" : "$")'\(escaped)'\n"
     }
 
@@ -161,5 +118,5 @@ enum InspectText {
         return "\(whole(seconds / size)) \(unit)"
     }
 
-    private static func whole(_ number: Double) -> String { Int(exactly: number.rounded())?.description ?? "\(number)" }
+    static func whole(_ number: Double) -> String { Int(exactly: number.rounded())?.description ?? "\(number)" }
 }

@@ -23,12 +23,15 @@ struct InspectorClient {
 
     let address: HostAddress
     let password: Secret?
+    /// The path below which a proxy serves the inspector.
+    var prefix = ""
 
     /// Returns the value and its JSON.
     func ask<Value: Decodable>(_ target: String, for type: Value.Type, isChange: Bool = false) throws(CommandFailure)
         -> (value: Value, json: String)
     {
-        var lines = ["\(isChange ? "POST" : "GET") \(target) HTTP/1.1", "Host: \(address)"]
+        // With version 1.0, a proxy sends no chunks, and closes the connection after the response.
+        var lines = ["\(isChange ? "POST" : "GET") \(prefix)\(target) HTTP/1.0", "Host: \(address)"]
         if let password {
             lines.append("Authorization: Basic " + Data("conclave:".utf8 + password.revealed).base64EncodedString())
         }
@@ -51,6 +54,11 @@ struct InspectorClient {
             return (value, text)
         }
         let reason = text.trimmed.printable(limitBytes: 1200)
+        // A proxy or another web server has answered. Only a failure of a proxy may hide a change.
+        if status != 401, response[..<gap.lowerBound].firstRange(of: Array("Type: text/plain".utf8)) == nil {
+            let message = "the answer has the status \(status), and is not an inspector's. \(advice)"
+            throw CommandFailure(code: (300..<500).contains(status) ? .unavailable : lost, message: message)
+        }
         switch status {
         case 401:
             throw CommandFailure(

@@ -4,7 +4,7 @@ import ConclaveProgram
 
 /// Returns the output of `conclave inspect`.
 func runInspect(_ options: InspectOptions) async throws -> String {
-    let client = InspectorClient(address: options.address, password: options.password)
+    let client = InspectorClient(address: options.address, password: options.password, prefix: options.prefix)
     func show<Report: Decodable>(isChange: Bool = false, _ text: (Report) throws -> String) throws -> String {
         let (report, json) = try client.ask(options.target, for: Report.self, isChange: isChange)
         return options.json ? json : try text(report)
@@ -22,22 +22,25 @@ func runInspect(_ options: InspectOptions) async throws -> String {
         let tree = try client.ask("/api/actors?depth=1&limit=1", for: TreeReport.self)
         let isReadable = status.value.cluster?.hasMajority == true
         let kinds = isReadable ? try client.ask("/api/kinds", for: ReportPage<KindReport>.self) : nil
-        guard options.json else { return InspectText.overview(status.value, tree.value, kinds?.value) }
+        guard options.json else {
+            return try status.value.checked(InspectText.overview(status.value, tree.value, kinds?.value))
+        }
         let parts = [status.json, tree.json, kinds?.json ?? "null"].map { $0.filter { $0 != "\n" } }
-        return #"{"status":\#(parts[0]),"actors":\#(parts[1]),"kinds":\#(parts[2])}"# + "\n"
+        let json = #"{"status":\#(parts[0]),"actors":\#(parts[1]),"kinds":\#(parts[2])}"#
+        return try status.value.checked(json + "\n")
     case .actors:
         try await prepareRates()
         return try show(InspectText.actors)
+    case .history: return try show(InspectText.activity)
     case .cluster:
-        return try show { (status: StatusReport) in
-            guard let cluster = status.cluster else {
-                throw CommandFailure(
-                    code: .errorReply,
-                    message: "this inspector has no cluster. Pass one to Inspector.start"
-                )
-            }
-            return InspectText.cluster(cluster)
+        let (status, json) = try client.ask(options.target, for: StatusReport.self)
+        guard let cluster = status.cluster else {
+            // The JSON also has the counts of the system.
+            if options.json { return json }
+            let message = "this inspector has no cluster. Pass one to Inspector.start"
+            throw CommandFailure(code: .errorReply, message: message)
         }
+        return try status.checked(options.json ? json : InspectText.cluster(cluster))
     case .kinds: return try show(InspectText.kinds)
     case .keys, .count: return try options.search?.run(options, client) ?? show(InspectText.keys)
     case .jobsOfKey: return try show(InspectText.pendingJobs)

@@ -121,7 +121,15 @@ enum ToolVerbs {
     static let inspectOptions = [
         OptionSpec(name: "--port", short: "-p", placeholder: "PORT", help: "the inspector's port (default 7080)"),
         OptionSpec(name: "--host", placeholder: "HOST", help: "name or address to ask (default 127.0.0.1)"),
+        OptionSpec(name: "--url", placeholder: "URL", help: "the inspector's http:// address behind a proxy"),
         OptionSpec(name: "--password-file", placeholder: "FILE", help: "file with the inspector's password"),
+        OptionSpec(name: "--search", placeholder: "TEXT", help: "for actors: those with TEXT in their path or type"),
+        OptionSpec(
+            name: "--sort",
+            placeholder: "BY",
+            help: "for actors: trouble, mailbox, rate, restarts, failures, name"
+        ),
+        OptionSpec(name: "--library", help: "for actors: also those of Conclave itself"),
         OptionSpec(name: "--limit", placeholder: "N", help: "rows of a page, 1 to 1000 (default 100)"),
         OptionSpec(name: "--after", placeholder: "NEXT", help: "continue a list; the previous page names NEXT"),
         OptionSpec(
@@ -142,6 +150,7 @@ enum ToolVerbs {
 
           (nothing)             a summary, and what needs you
           actors [ID]           the supervision tree, or the part below one actor
+          history               turns, failures, latency and memory of the last five minutes
           cluster               servers, the leader and singletons
           kinds                 the kinds of durable actors and jobs, and each server's share of the keys
           keys KIND [PREFIX]    the keys of a kind, or those that match --where and --idle
@@ -157,7 +166,8 @@ enum ToolVerbs {
 
         The last four need 'allowsChanges: true'. Put -- before a key that begins with a dash.
 
-        Exit codes: 0 done, 1 refused, with the reason, 4 a change may or may not have been made, 69 no inspector
-        answers, or its server has no majority.
+        Exit codes: 0 done, 1 refused, with the reason, 4 a change may or may not have been made, 64 invalid
+        arguments, 69 no inspector answers, or it cannot do this now, 74 the output cannot be written.
+        Without a majority, all but actors and history exit with 69. The summary and cluster still print.
         """
 }

@@ -7,16 +7,51 @@ import { alert, amount, bar, hint, pill, Source, span, text } from "./parts.js";
 const MAXIMUM_TOGGLED = 200;
 const LONG_MAILBOX = 10;
 
+const isTroubled = actor => actor.isStuck || actor.isFailing || actor.isFull;
+
+const table = (kind, title, rows) => element("table", { class: kind },
+  element("thead", {}, element("tr", {},
+    [title, "Mailbox", "Messages/s", "Restarts"].map(name => element("th", { scope: "col" }, name)))),
+  element("tbody", {}, rows));
+
+/** For a closed branch, also the troubles of the actors below it. */
+function pills(actor, isSum) {
+  const { state, totals } = actor;
+  const troubles = [
+    [actor.isStuck, `stuck for ${span(actor.busySeconds)}`, totals.stuck, "stuck"],
+    [actor.isFailing, `failed ${count(actor.failures?.count, "time")}`, totals.failing, "failing"],
+    [actor.isFull, "mailbox full", totals.full, "full"],
+  ].map(([isOwn, own, sum, word]) => (isOwn ? own : isSum && sum > 0 && `${number(sum)} ${word}`)).filter(Boolean);
+  const words = { waitingForWorker: "waits for a worker", suspended: "restarting" }[state] ?? state;
+  return [troubles.map(each => pill("bad", each)), state !== "receiving" && !actor.isStuck && pill("blue", words)];
+}
+
 export class Actors {
   /** The actors that lead to the shown part of the tree. */
   #above = [];
   #toggled = [];
+  #showsLibrary = false;
+  #search = document.getElementById("search");
+  #sort = document.getElementById("sort");
+  #typing;
 
-  /** A cluster has dozens of actors of its own, so its tree starts closed. */
-  constructor(status, changed) {
-    this.source = new Source("actors", () => status.data && {
-      under: this.#above.at(-1)?.id, toggled: this.#toggled.join(), depth: status.data.cluster ? 1 : 2, limit: 25,
-    }, changed);
+  constructor(changed) {
+    // A search reads all actors of a scan, so it is repeated only for the next scan.
+    const pauseMs = () => (this.source.data?.matches === undefined ? 1000 : 1000 * this.source.data.refreshSeconds);
+    this.source = new Source("actors", () => ({
+      under: this.#above.at(-1)?.id, toggled: this.#toggled.join(), depth: 2, limit: 25,
+      library: Number(this.#showsLibrary), search: this.#search.value, sort: this.#sort.value || undefined,
+    }), changed, { pauseMs });
+    this.#sort.onchange = () => this.source.restart();
+    this.#search.oninput = () => {
+      clearTimeout(this.#typing);
+      this.#typing = setTimeout(() => this.source.restart(), 250);
+    };
+  }
+
+  get #scale() {
+    const { mailbox, messagesPerSecond } = this.source.data.totals;
+    return { mailbox: Math.max(LONG_MAILBOX, mailbox), rate: Math.max(1, messagesPerSecond) };
   }
 
   #descend(above) {
@@ -33,9 +68,9 @@ export class Actors {
   /** A closed branch shows the sums over all of its actors. */
   #row(actor, label, depth, scale, isSum = false) {
     const { mailbox, isMailboxCapped, messagesPerSecond: rate, restarts } = isSum ? actor.totals : actor;
-    const { capacity, state, busySeconds, totals } = actor;
-    const tone = actor.isStuck || isSum && totals.stuck > 0 ? "bad" : mailbox >= LONG_MAILBOX ? "gold" : "";
-    const words = { waitingForWorker: "waits for a worker", suspended: "restarting" }[state] ?? state;
+    const { capacity, failures, totals } = actor;
+    const isBad = isTroubled(actor) || isSum && totals.stuck + totals.failing + totals.full > 0;
+    const tone = isBad ? "bad" : mailbox >= LONG_MAILBOX ? "gold" : "";
     const cell = (value, content, tone, share) => element("td", { class: value ? "figure" : "figure zero" },
       element("div", {}, element("span", {}, content), bar([[tone, Math.min(1, share || 0)]])));
     const limit = !isSum && capacity;
@@ -46,9 +81,10 @@ export class Actors {
         element("p", { class: "row" }, label,
           actor.type !== actor.name && text(actor.type, { class: "type" }),
           isSum && element("small", {}, `${count(totals.actors - 1, "actor")} below`),
-          actor.isStuck ? pill("bad", `stuck for ${span(busySeconds)}`)
-            : isSum && totals.stuck > 0 ? pill("bad", `${number(totals.stuck)} stuck`)
-            : state !== "receiving" && pill("blue", words)))),
+          actor.isLibrary && pill("", "Conclave"),
+          pills(actor, isSum),
+          failures && element("span", { class: "error" },
+            `${span(failures.ageSeconds)} ago: `, text(failures.error))))),
       cell(mailbox, mailbox === undefined ? "?" : number(mailbox) + suffix,
         tone || "learner", mailbox / (limit || scale.mailbox)),
       cell(rate, rate === undefined ? "–" : amount(rate), "blue", rate / scale.rate),
@@ -70,27 +106,44 @@ export class Actors {
     ];
   }
 
+  #list(actors) { return actors.map(actor => this.#row(actor, text(actor.path, { class: "name" }), 0, this.#scale)); }
+
+  /** For the top of the page. Empty if all is well. */
+  troubleView() {
+    const actors = this.source.data?.urgent.filter(isTroubled) ?? [];
+    return actors.length > 0 && table("urgent", "Actors in trouble", this.#list(actors));
+  }
+
+  titleView() {
+    if (!this.source.data) return "Actors";
+    const { totals, isTruncated, refreshSeconds } = this.source.data;
+    const pace = refreshSeconds >= 1.5 ? ` · read every ${span(refreshSeconds)}` : "";
+    return ["Actors",
+      element("small", {}, `${isTruncated ? "The first " : ""}${number(totals.actors)} in this process${pace}`)];
+  }
+
   view() {
     const { data, error } = this.source;
     const crumbs = this.#above.length > 0 && element("p", { class: "row crumbs" },
       button("All actors", () => this.#descend([])),
       this.#above.map((actor, index) =>
         button(text(actor.path), () => this.#descend(this.#above.slice(0, index + 1)))));
-    if (!data) return [element("h2", {}, "Actors"), alert(error) ?? hint("Asking the actors…")];
-    const { totals, top, urgent, refreshSeconds } = data;
-    const scale = { mailbox: Math.max(LONG_MAILBOX, totals.mailbox), rate: Math.max(1, totals.messagesPerSecond) };
-    const table = (kind, title, rows) => element("table", { class: kind },
-      element("thead", {}, element("tr", {},
-        [title, "Mailbox", "Messages/s", "Restarts"].map(name => element("th", { scope: "col" }, name)))),
-      element("tbody", {}, rows));
-    const pace = refreshSeconds >= 1.5 ? ` · read every ${span(refreshSeconds)}` : "";
+    if (!data) return alert(error) ?? hint("Asking the actors…");
+    const { top, matches, collapsed } = data;
+    const long = data.urgent.filter(actor => !isTroubled(actor));
+    const toggleLibrary = () => {
+      this.#showsLibrary = !this.#showsLibrary;
+      this.#descend([]);
+    };
+    const library = collapsed > 0 ? `${count(collapsed, "actor")} of Conclave itself` : "Actors of Conclave itself";
     return [
-      element("h2", {}, "Actors",
-        element("small", {}, `${data.isTruncated ? "The first " : ""}${number(totals.actors)} in this process${pace}`)),
-      element("div", {}, alert(error), urgent.length > 0 && table("urgent", "Stuck handlers and long mailboxes",
-        urgent.map(actor => this.#row(actor, text(actor.path, { class: "name" }), 0, scale)))),
+      element("div", {}, alert(error), long.length > 0 && table("urgent", "Long mailboxes", this.#list(long))),
       element("div", {}, crumbs),
-      table("tree", "Supervision tree", top.children.map(actor => this.#branch(actor, 0, scale))),
+      matches === undefined
+        ? table("tree", "Supervision tree", top.children.map(actor => this.#branch(actor, 0, this.#scale)))
+        : table("tree", `${number(matches)} found`, this.#list(top.children)),
+      element("p", { class: "library" },
+        button(library, toggleLibrary, { class: "plain branch", "aria-expanded": this.#showsLibrary })),
       this.source.pager(data.next),
     ];
   }

@@ -2,59 +2,20 @@
 
 import { Actors } from "./actors.js";
 import { Attention } from "./attention.js";
-import { count, element, number, render } from "./dom.js";
+import { count, render } from "./dom.js";
 import { Keys } from "./keys.js";
-import { amount, pill, Source, visible } from "./parts.js";
+import { pill, Source, visible } from "./parts.js";
 import { isUp, kindsView, notesView, ringView, ServerEvents } from "./servers.js";
+import { Tiles } from "./tiles.js";
 
-const SPAN_MS = 60_000;
-
-/** The values of the last minute. */
-class Series {
-  points = [];
-  #totals = [];
-
-  add(value) {
-    const time = performance.now();
-    this.points = [...this.points.filter(point => point.time > time - SPAN_MS), { time, value }];
-  }
-
-  /** Adds the rate at which a counter has grown in the last five readings. */
-  addTotal(value) {
-    const [old, time] = [this.#totals[0], performance.now()];
-    this.#totals = [...this.#totals, { time, value }].slice(-5);
-    if (old && value >= old.value && time > old.time) this.add(1000 * (value - old.value) / (time - old.time));
-  }
-
-  get latest() { return this.points.at(-1)?.value; }
-
-  view() {
-    const most = Math.max(1, ...this.points.map(point => point.value));
-    const end = this.points.at(-1)?.time;
-    const width = Math.max(10_000, end - this.points[0]?.time);
-    const places = this.points.map(({ time, value }) =>
-      [(120 - 120 * (end - time) / width).toFixed(1), (38 - 35 * value / most).toFixed(1)]);
-    const line = places.map(place => place.join(" ")).join("L");
-    return element("svg", { viewBox: "0 0 120 40", preserveAspectRatio: "none", "aria-hidden": true },
-      element("path", { class: "base", d: "M0 38H120" }),
-      places.length > 1 && [
-        element("path", { class: "area", d: `M${places[0][0]} 38L${line}V38Z` }),
-        element("path", { class: "line", d: `M${line}` }),
-      ]);
-  }
-}
-
-const series = Object.fromEntries(["messages", "waiting", "work", "restarts"].map(name => [name, new Series()]));
+const tiles = new Tiles(draw);
 const events = new ServerEvents();
-const sum = (counts, field) => Object.values(counts).reduce((total, each) => total + each[field], 0);
 
 const status = new Source("status", () => ({}), data => {
   if (data) {
-    series.work.addTotal(data.cluster ? sum(data.cluster.turns, "total") : data.deadLetters);
-    series.restarts.addTotal(data.restarts);
+    tiles.takeStatus(data);
     const wasReadable = events.cluster?.hasMajority;
     events.take(data.cluster);
-    if (!actors.source.isAsked) actors.source.load();
     if (data.cluster?.hasMajority && !wasReadable) for (const source of durableSources) source.load();
   }
   draw();
@@ -66,9 +27,8 @@ const kinds = new Source("kinds", () => isReadable() && {}, data => {
 });
 const attention = new Attention(status, isReadable, draw);
 const keys = new Keys(attention, isReadable, draw);
-const actors = new Actors(status, data => {
-  if (data?.hasRates) series.messages.add(data.totals.messagesPerSecond);
-  if (data) series.waiting.add(data.totals.mailbox);
+const actors = new Actors(data => {
+  if (data) tiles.takeTree(data);
   draw();
 });
 const durableSources = [kinds, attention.messages, attention.jobs, keys.list, keys.detail];
@@ -78,7 +38,7 @@ function health() {
   if (!status.data) return pill("", "Connecting…");
   const { cluster } = status.data;
   const down = cluster?.servers.filter(server => !isUp(server)) ?? [];
-  const stuck = actors.source.data?.totals.stuck;
+  const { stuck, failing, full } = actors.source.data?.totals ?? {};
   return [
     !cluster ? pill("good", "Running")
       : cluster.catchUp ? pill("gold", `Catching up: ${cluster.catchUp}`)
@@ -86,6 +46,8 @@ function health() {
       : down.length > 0 ? pill("bad", `${count(down.length, "server is", "servers are")} down`)
       : pill("good", `${count(cluster.servers.length, "server is", "servers are")} up`),
     stuck > 0 && pill("bad", count(stuck, "stuck handler")),
+    failing > 0 && pill("bad", count(failing, "failing actor")),
+    full > 0 && pill("bad", count(full, "full mailbox", "full mailboxes")),
     attention.total > 0 && pill("gold", `${count(attention.total, "thing needs", "things need")} you`),
   ];
 }
@@ -98,34 +60,13 @@ function summary() {
   return cluster && !allowsChanges ? `${subject} · read-only` : subject;
 }
 
-function tiles() {
-  const { cluster, restarts, failures, deadLetters, overflows } = status.data ?? {};
-  const totals = actors.source.data?.totals;
-  const tile = (tone, title, value, note, history) => element("section", { class: `tile ${tone}` },
-    element("div", {},
-      element("small", {}, title),
-      element("b", {}, value === undefined ? "–" : amount(value))),
-    history.view(),
-    element("small", {}, note || "…"));
-  return [
-    tile("blue", "Messages/s", series.messages.latest, totals && `in ${count(totals.actors, "actor")}`,
-      series.messages),
-    tile(totals?.stuck ? "bad" : "learner", totals?.isMailboxCapped ? "In mailboxes, at least" : "In mailboxes",
-      totals?.mailbox, status.data && count(overflows, "overflow"), series.waiting),
-    cluster
-      ? tile("good", "Durable turns/s", series.work.latest,
-        `${number(sum(cluster.turns, "total"))} here, ${number(sum(cluster.turns, "failed"))} failed`, series.work)
-      : tile("vote", "Dead letters", deadLetters, "that no actor received", series.work),
-    tile("gold", "Restarts", restarts,
-      status.data && count(failures, "failure") + (cluster ? ` · ${count(deadLetters, "dead letter")}` : ""),
-      series.restarts),
-  ];
-}
-
 function draw() {
   const cluster = status.data?.cluster;
   const rows = kinds.data?.rows ?? [];
-  const views = { health: health(), summary: summary(), tiles: tiles(), actors: actors.view() };
+  const views = {
+    health: health(), summary: summary(), tiles: tiles.view(status.data, actors.source.data?.totals),
+    trouble: actors.troubleView(), "actors-title": actors.titleView(), tree: actors.view(),
+  };
   if (cluster) {
     Object.assign(views, {
       ring: ringView(cluster, rows),
@@ -143,7 +84,7 @@ function draw() {
 }
 
 function load() {
-  for (const source of [status, actors.source, ...durableSources]) source.load();
+  for (const source of [status, tiles.history, actors.source, ...durableSources]) source.load();
 }
 
 document.addEventListener("visibilitychange", load);

@@ -2,9 +2,11 @@
 
 import { button, element, number, rounded } from "./dom.js";
 
-/** The text with escapes for characters that are invisible, or that change the direction of the text after them. */
-export const visible = text => text.replace(/[\0-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]/g,
-  character => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`);
+const INVISIBLE = /(?! )[\p{Cc}\p{Cf}\p{Z}\p{Default_Ignorable_Code_Point}\u2800]|^ | $/gu;
+
+/** The text with escapes for characters that have no glyph, for unusual spaces, and for a space at either end. */
+export const visible = text => text.replace(INVISIBLE,
+  found => found.split("").map(unit => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`).join(""));
 
 /** Text from the program. It cannot change the direction of the text around it. */
 export const text = (content, attributes = {}) => element("bdi", attributes, visible(content));
@@ -46,7 +48,8 @@ export function bar(parts) {
 
 /** Returns the JSON, or throws an error whose message is for the operator. */
 export async function request(path, parameters = {}, method = "GET") {
-  // Without the user name and password, which `fetch` refuses in an address.
+  // Relative to the page, which a proxy may serve below a prefix. Without the user name and password, which `fetch`
+  // refuses in an address.
   const address = new URL(`api/${path}`, location.origin + location.pathname);
   address.search = new URLSearchParams(Object.entries(parameters)
     .flatMap(([name, value]) => [value ?? []].flat().map(each => [name, each])));
@@ -54,40 +57,40 @@ export async function request(path, parameters = {}, method = "GET") {
   const response = await fetch(address, { method, signal }).catch(() => {
     throw new Error("The inspector does not answer.");
   });
-  if (!response.ok) throw new Error((await response.text()).trim());
-  return response.json();
+  if (response.ok) return response.json();
+  if (response.headers.get("Content-Type")?.startsWith("text/plain")) throw new Error((await response.text()).trim());
+  const doubt = method !== "GET" && response.status >= 500 ? " The change may have been made." : "";
+  throw new Error(`A proxy has answered with the status ${response.status}.${doubt}`);
 }
 
 /** The latest answer to one question. It keeps an old answer during a failure. */
 export class Source {
   data;
   error;
-  isAsked = false;
   /** The values of `after` that have led to this page. */
   trail = [];
   #ticket = 0;
   #timer;
 
   /** `parameters` returns nothing while the question cannot be asked. */
-  constructor(path, parameters, changed, { isLive = true } = {}) {
-    Object.assign(this, { path, parameters, changed, isLive });
+  constructor(path, parameters, changed, { isLive = true, pauseMs = () => 1000 } = {}) {
+    Object.assign(this, { path, parameters, changed, isLive, pauseMs });
   }
 
-  /** Asks now, and a second after each answer. A hidden page asks nothing. */
+  /** Asks now, and `pauseMs` after each answer. A hidden page asks nothing. */
   async load() {
     clearTimeout(this.#timer);
     const ticket = ++this.#ticket;
     if (document.hidden) return;
     const parameters = this.parameters();
     if (parameters) {
-      this.isAsked = true;
       const result = await request(this.path, { ...parameters, after: this.trail.at(-1) })
         .then(data => ({ data, error: undefined }), error => ({ error: error.message }));
       if (ticket !== this.#ticket) return;
       Object.assign(this, result);
       this.changed(result.data);
     }
-    if (this.isLive) this.#timer = setTimeout(() => this.load(), 1000);
+    if (this.isLive) this.#timer = setTimeout(() => this.load(), this.pauseMs());
   }
 
   /** For other parameters. */

@@ -187,7 +187,7 @@ struct AgentBehavior<State: Sendable>: Behavior {
         // Publish the state first, so that a reader that sees the failure also sees all earlier changes.
         shared.published.publish(state)
         shared.failure.publish(error)
-        context.system.publishFailure(path: context.myself.path, error)
+        context.system.publishFailure(of: context.myself.cell, error)
         // Held actions may include asks, which must not wait for a failed agent.
         context.call { _ in
             var actions: Ring<Message> = Ring()

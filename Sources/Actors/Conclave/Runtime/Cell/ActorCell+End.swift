@@ -98,7 +98,7 @@ extension ActorCell {
             isSuspended = life.willRestart(after: reason)
         }
         if case .failed(let error) = reason, relations?.hasReportedFailure != true {
-            system.publishFailure(path: path, error, isThrown: isThrown)
+            system.publishFailure(of: self, error, isThrown: isThrown)
         }
         relations?.hasReportedFailure = false
         if isSuspended, let parent {
@@ -108,6 +108,7 @@ extension ActorCell {
             if life.isEndOrdered {
                 parent.header.post(.childStopped(self))
             } else {
+                if case .killed = reason { system.recorder.noteEnd(of: self, "it was killed") }
                 parent.header.post(.childEnded(self, notBefore: endOfBackoff()))
             }
         } else {

@@ -97,7 +97,11 @@ final class ActorCell: @unchecked Sendable {
         )
         let stopsAsUsual = options.shutdown == nil && options.onStop == .cancelHandler && !options.stopsAfterMail
         let isUsual = stopsAsUsual && options.startTimeout == nil && options.onFailure == nil
-        particulars = name == nil && isUsual ? nil : Particulars(name: name, options, proxy: proxy, mapping: mapping)
+        let origin = thread.pointee.nextOrigin
+        if origin != .parent { thread.pointee.nextOrigin = .parent }
+        particulars =
+            name == nil && isUsual && origin == .parent
+            ? nil : Particulars(name: name, options, origin, proxy: proxy, mapping: mapping)
         let incarnation: IncarnationPointer
         (header, incarnation) = ActorMemory(for: runtime).makeActor(thread)
         // A hollow node keeps the mailbox from being idle: the spawner holds the scheduling right during the start.
@@ -178,6 +182,8 @@ final class ActorCell: @unchecked Sendable {
     var startTimeout: Duration? { particulars?.startTimeout }
 
     var onFailure: (@Sendable (any Error) -> OnFailure)? { particulars?.onFailure }
+
+    var markedOrigin: ActorOrigin { particulars?.origin ?? .parent }
 
     /// How the parent stops this actor.
     var shutdown: Shutdown {

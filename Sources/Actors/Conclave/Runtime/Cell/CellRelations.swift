@@ -139,13 +139,15 @@ final class Particulars: Sendable {
     let shutdown: Shutdown?
     let onStop: OnStop
     let stopsAfterMail: Bool
+    let origin: ActorOrigin
     let startTimeout: Duration?
     let onFailure: (@Sendable (any Error) -> OnFailure)?
     let proxy: Proxy?
     let mapping: Mapping?
 
-    init(name: String?, _ options: SpawnOptions, proxy: Proxy?, mapping: Mapping?) {
+    init(name: String?, _ options: SpawnOptions, _ origin: ActorOrigin, proxy: Proxy?, mapping: Mapping?) {
         self.name = name
+        self.origin = origin
         self.proxy = proxy
         self.mapping = mapping
         shutdown = options.shutdown

@@ -136,7 +136,7 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
     /// `stopping` threw an error.
     @usableFromInline
     func failStop(_ error: any Error) {
-        call { if !$0.life.failStop(error) { $0.system.publishFailure(path: $0.path, error) } }
+        call { if !$0.life.failStop(error) { $0.system.publishFailure(of: $0, error) } }
     }
 }
 
@@ -161,7 +161,7 @@ extension ActorCell {
         let relations = require()
         if case .failed(let error) = reason, !relations.hasReportedFailure {
             relations.hasReportedFailure = true
-            system.publishFailure(path: path, error, isThrown: isThrown)
+            system.publishFailure(of: self, error, isThrown: isThrown)
         }
         // The search for overdue code cannot find a suspended hook, so it needs a timer.
         guard relations.endTimer == nil else { return }

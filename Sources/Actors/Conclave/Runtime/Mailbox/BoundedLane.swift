@@ -158,6 +158,8 @@ final class BoundedLane: @unchecked Sendable {
     /// Whether nothing waits here.
     var isQuiet: Bool { counts.waiting == 0 }
 
+    var isFull: Bool { lock.withLock { queue.messageCount >= queue.capacity } }
+
     /// The number of queued messages and signals, and of overflows so far.
     var counts: (waiting: Int, overflows: Int) { lock.withLock { (queue.count, queue.overflowCount) } }
 }

@@ -4,17 +4,34 @@ extension ActorCell {
     /// Answers a snapshot's inquiry. Called with the scheduling right, outside the mailbox loop.
     func answer(_ inquiry: Inquiry) {
         system.inquiries.withLock { $0[ObjectIdentifier(self)] = nil }
-        let state: ActorSnapshot.State
+        inquiry.answer()
+    }
+
+    /// Nil if the actor has ended. The caller has the scheduling right.
+    var stateFromInside: ActorSnapshot.State? {
         switch life.phase {
         // Relaxed: the caller has the scheduling right.
         case .starting where isStarting.load(ordering: .relaxed), .running where isStarting.load(ordering: .relaxed):
-            state = .starting
-        case .starting, .running: state = isWaitingInHandler ? .handling : .receiving
-        case .ending: state = .ending
-        case .suspended: state = .suspended
-        case .terminated: return inquiry.answer(.ended)
+            .starting
+        case .starting, .running: isWaitingInHandler ? .handling : .receiving
+        case .ending: .ending
+        case .suspended: .suspended
+        case .terminated: nil
         }
-        let waitTime = isWaitingInHandler ? relations?.waitWatch?.age ?? 0 : nil
+    }
+
+    /// Of an actor that did not answer in time.
+    func stateFromOutside(isRunning: Bool) -> ActorSnapshot.State {
+        isStarting.load(ordering: .relaxed) ? .starting : isRunning ? .handling : .waitingForWorker
+    }
+
+    /// In nanoseconds: see `ActorSnapshot.Details.waitTime`. The caller has the scheduling right.
+    var waitTime: UInt64? { isWaitingInHandler ? relations?.waitWatch?.age ?? 0 : nil }
+
+    /// Nil if the actor has ended. The caller has the scheduling right.
+    var snapshotFromInside: ActorSnapshot? {
+        guard let state = stateFromInside else { return nil }
+        let waitTime = waitTime
         let details = ActorSnapshot.Details(
             restartCount: relations?.restartCount ?? 0,
             stashDepth: relations?.stash.count ?? 0,
@@ -22,18 +39,15 @@ extension ActorCell {
             watcherCount: relations.map { $0.listings.count + $0.watches.count } ?? 0,
             monitoring: relations?.monitoring.all.map(\.target.path) ?? [],
             links: relations?.links.all.compactMap { $0.first(where: \.isActive)?.other(than: self).path } ?? [],
-            messageCount: incarnation.pointee.messageCount,
             waitTime: waitTime.map { .nanoseconds(Int64(clamping: $0)) }
         )
         let current = state == .handling ? currentMessage(age: waitTime ?? 0) : nil
-        inquiry.answer(.alive(describe(state, current: current, details: details)))
+        return describe(state, current: current, details: details)
     }
 
     /// Describes an actor that did not answer in time. Reads only constants and what is atomic or has its own lock.
-    func describeFromOutside(isRunning: Bool, since age: UInt64) -> ActorSnapshot {
-        if isStarting.load(ordering: .relaxed) { return describe(.starting) }
-        guard isRunning else { return describe(.waitingForWorker) }
-        return describe(.handling, current: currentMessage(age: age))
+    func snapshotFromOutside(_ state: ActorSnapshot.State, since age: UInt64) -> ActorSnapshot {
+        describe(state, current: state == .handling ? currentMessage(age: age) : nil)
     }
 
     private func currentMessage(age: UInt64) -> ActorSnapshot.CurrentMessage {
@@ -55,9 +69,7 @@ extension ActorCell {
             mailboxDepth: details == nil ? lane?.counts.waiting : countWaitingMail(),
             mailboxCapacity: lane?.capacity == .max ? nil : lane?.capacity,
             overflowCount: lane?.counts.overflows ?? 0,
-            details: details,
-            behaviorType: header.pointee.runtime,
-            number: number.value
+            details: details
         )
     }
 
@@ -80,9 +92,7 @@ extension ActorSnapshot {
         mailboxDepth: 0,
         mailboxCapacity: nil,
         overflowCount: 0,
-        details: nil,
-        behaviorType: Never.self,
-        number: 0
+        details: nil
     )
 }
 

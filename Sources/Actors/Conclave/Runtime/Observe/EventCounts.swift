@@ -59,12 +59,14 @@ extension ActorSystem {
     }
 
     /// - Parameter isThrown: whether the error is also thrown to a caller. A thrown error is not printed.
-    func publishFailure(path: @autoclosure () -> String, _ error: any Error, isThrown: Bool = false) {
+    func publishFailure(of cell: ActorCell, _ error: any Error, isThrown: Bool = false) {
         counters.withLock { $0.failures += 1 }
+        recorder.addFailure()
+        recorder.noteEnd(of: cell, "\(error)")
         if isThrown {
-            publish(.actorFailed(path: path(), error: error))
+            publish(.actorFailed(path: cell.path, error: error))
         } else {
-            publishAndPrint(.actorFailed(path: path(), error: error))
+            publishAndPrint(.actorFailed(path: cell.path, error: error))
         }
     }
 
@@ -76,11 +78,9 @@ extension ActorSystem {
         publish(event())
     }
 
-    /// Publishes a line. If the program has set no log, it also prints a warning or an error.
+    /// Publishes a line. If the program has set no log, a warning is printed too, as every error is.
     package func publishAndPrint(_ line: LogLine) {
-        if case .standardError = failureOutput, line.level >= .warning, !logLines.hasSubscribers {
-            FailureLog.shared.print { [name] in "conclave: \(name): \(line.text)" }
-        }
+        if line.level == .warning { defaultLog.print(line) }
         logLines.publish(line)
     }
 }

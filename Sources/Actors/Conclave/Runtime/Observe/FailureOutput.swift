@@ -1,5 +1,6 @@
 internal import ConclavePlatform
 internal import Dispatch
+internal import Synchronization
 
 #if canImport(Glibc)
     internal import Glibc
@@ -8,11 +9,12 @@ internal import Dispatch
 #endif
 
 /// Where a system reports actor failures, restart limits, and messages that children lose when their parent stops.
-/// Unless the program calls `ActorSystem.onLog`, it also gets the failures of durable actors and jobs.
+/// Unless the program calls `ActorSystem.onLog`, it also gets all errors of a Raft node or a cluster, and the
+/// warnings about durable actors and jobs.
 ///
 /// Each failure is one line. Actors never wait for the output. The process prints at most ten lines per second, and
-/// then the number of lines left out. A failed start is not printed if `spawn` throws its error. A shutdown prints
-/// at most ten lines, and the number of the others.
+/// then the number of lines left out. Warnings take at most five of them. A failed start is not printed if `spawn`
+/// throws its error. A shutdown prints at most ten lines about actors, and the number of the others.
 public enum FailureOutput: Sendable {
     case standardError
     /// Prints nothing, leaving the same information available in `ActorSystem.onLog` and `ActorSystem.events`.
@@ -21,9 +23,36 @@ public enum FailureOutput: Sendable {
 
 extension SystemEvent {
     /// The line to print for a failure.
-    func failureLine(in system: String) -> String {
-        "conclave: \(system): "
-            + "\(self)".prefix(1000).split(whereSeparator: \.isNewline).joined(separator: " ")
+    func failureLine(in system: String) -> String { "\(self)".failureLine(in: system, limitScalars: 1000) }
+}
+
+extension String {
+    fileprivate func failureLine(in system: String, limitScalars: Int) -> String {
+        let start = String(unicodeScalars.prefix(limitScalars))
+        return "conclave: \(system): " + start.split(whereSeparator: \.isNewline).joined(separator: " ").forLog
+    }
+}
+
+/// Prints the errors among a system's log lines until the program sets its own log.
+final class DefaultLog: Sendable {
+    private let system: String
+    /// Relaxed: it guards no other data.
+    private let isOn: Atomic<Bool>
+
+    init(_ output: FailureOutput, of system: String, lines: Topic<LogLine>) {
+        self.system = system
+        isOn = Atomic(output == .standardError)
+        if output == .standardError { lines.observe { [self] in if $0.level == .error { print($0) } } }
+    }
+
+    func turnOff() { isOn.store(false, ordering: .relaxed) }
+
+    func print(_ line: LogLine) {
+        guard isOn.load(ordering: .relaxed) else { return }
+        FailureLog.shared.print(isWarning: line.level < .error) { [system] in
+            // The line may have a key before an error of 1,000 bytes.
+            line.text.failureLine(in: system, limitScalars: 4000)
+        }
     }
 }
 
@@ -36,22 +65,24 @@ struct LineLimit {
         case count(after: UInt64?)
     }
 
-    static var lines: Int { 10 }
     /// Nanoseconds.
     static var period: UInt64 { 1_000_000_000 }
 
+    private let lines: Int
     private var periodStart: UInt64?
     private var admitted = 0
     /// Lines admitted but not printed yet.
     private var waiting = 0
     private var unprinted = 0
 
+    init(lines: Int = 10) { self.lines = lines }
+
     mutating func note(at now: UInt64) -> Verdict {
         if periodStart.map({ now >= $0 + Self.period }) ?? true {
             periodStart = now
             admitted = 0
         }
-        if max(admitted, waiting) < Self.lines, unprinted == 0 {
+        if max(admitted, waiting) < lines, unprinted == 0 {
             admitted += 1
             waiting += 1
             return .print
@@ -68,8 +99,10 @@ struct LineLimit {
 /// Prints lines on standard error for all systems of the process.
 final class FailureLog: Sendable {
     private let limit = Guarded(LineLimit())
-    /// This queue blocks when standard error blocks. It holds at most `LineLimit.lines` lines, one count
-    /// and the last line of each system.
+    /// A warning must pass both limits, so that many warnings hide no error.
+    private let warningLimit = Guarded(LineLimit(lines: 5))
+    /// This queue blocks when standard error blocks. It holds at most ten lines, two counts and the last line of each
+    /// system.
     private let queue = DispatchQueue(label: "conclave.failures")
     /// How long the process waits for unprinted lines when it exits.
     private static var patience: DispatchTimeInterval { .seconds(1) }
@@ -79,25 +112,36 @@ final class FailureLog: Sendable {
         return FailureLog()
     }()
 
-    func print(_ makeLine: @escaping @Sendable () -> String) {
+    func print(isWarning: Bool = false, _ makeLine: @escaping @Sendable () -> String) {
+        if isWarning, case .count(let delay) = warningLimit.withLock({ $0.note(at: MonotonicClock.now) }) {
+            return printCount(ofWarnings: true, after: delay)
+        }
         switch limit.withLock({ $0.note(at: MonotonicClock.now) }) {
         case .print:
             queue.async { [self] in
                 Self.write(makeLine())
                 limit.withLock { $0.notePrinted() }
+                if isWarning { warningLimit.withLock { $0.notePrinted() } }
             }
-        case .count(let delay?):
-            queue.asyncAfter(deadline: .now() + .nanoseconds(Int(clamping: delay))) { self.printCount() }
-        case .count(nil): break
+        case .count(let delay):
+            if isWarning { warningLimit.withLock { $0.notePrinted() } }
+            printCount(ofWarnings: false, after: delay)
+        }
+    }
+
+    private func printCount(ofWarnings: Bool, after delay: UInt64?) {
+        guard let delay else { return }
+        queue.asyncAfter(deadline: .now() + .nanoseconds(Int(clamping: delay))) {
+            self.printCount(ofWarnings: ofWarnings)
         }
     }
 
     /// Prints a line regardless of the limit. Each system calls this at most once.
     func printLast(_ text: String, in system: String) { queue.async { Self.write("conclave: \(system): \(text)") } }
 
-    private func printCount() {
-        let count = limit.withLock { $0.takeUnprinted() }
-        if count > 0 { Self.write("conclave: \(count) more failures were not printed") }
+    private func printCount(ofWarnings: Bool) {
+        let count = ofWarnings ? warningLimit.withLock { $0.takeUnprinted() } : limit.withLock { $0.takeUnprinted() }
+        if count > 0 { Self.write("conclave: \(count) more \(ofWarnings ? "warnings" : "failures") were not printed") }
     }
 
     /// Waits until everything is printed. Returns false if that takes too long.
@@ -105,7 +149,7 @@ final class FailureLog: Sendable {
     func finish() -> Bool {
         let isDone = DispatchSemaphore(value: 0)
         queue.async {
-            self.printCount()
+            for ofWarnings in [false, true] { self.printCount(ofWarnings: ofWarnings) }
             isDone.signal()
         }
         return isDone.wait(timeout: .now() + Self.patience) == .success

@@ -12,37 +12,18 @@ extension ActorSystem {
         patience: Duration = .milliseconds(100),
         maximumActors: Int = 10_000
     ) async -> SystemSnapshot {
-        await snapshot(patience: patience, maximumActors: maximumActors, pause: nil)
-    }
-
-    /// Calls `pause` after each 128 questions.
-    package func snapshot(patience: Duration, maximumActors: Int, pause: (() async -> Void)?) async -> SystemSnapshot {
         let (cells, parents, isTruncated) = findActors(maximumActors)
-        let inspection = Inspection(count: cells.count)
-        var askedAt: [UInt64] = []
-        for (index, cell) in cells.enumerated() {
-            if let pause, index % 128 == 127 { await pause() }
-            askedAt.append(inquire(cell, for: inspection, index))
+        let inspection = Inspection<ActorSnapshot?>(count: cells.count, placeholder: nil) { $0.snapshotFromInside }
+        let answers = await ask(cells, for: inspection, patience: patience, pause: nil) { cell, state, age in
+            cell.snapshotFromOutside(state, since: age)
         }
-        await inspection.complete(within: patience, clock)
-        let running = inspection.isComplete ? [] : Set(scheduler.runningCells())
-        let now = timers.now
         // Children come after their parents. In reverse order each actor is complete before it joins its parent.
         var children: [[ActorSnapshot]] = Array(repeating: [], count: cells.count)
         var root: ActorSnapshot?
         for index in cells.indices.reversed() {
-            var actor: ActorSnapshot
-            switch inspection[index] {
-            case .ended: continue
-            case .some(.alive(let found)): actor = found
-            case nil:
-                let cell = cells[index]
-                let isRunning =
-                    cell.header.pointee.runsOnOwnThread || running.contains(UInt(bitPattern: cell.incarnation))
-                actor = cell.describeFromOutside(isRunning: isRunning, since: now &- askedAt[index])
-            }
+            guard var actor = answers[index] else { continue }
             actor.children = children[index].reversed()
-            if let parent = parents[index] { children[parent].append(actor) } else { root = actor }
+            if index > 0 { children[Int(parents[index])].append(actor) } else { root = actor }
         }
         return SystemSnapshot(
             name: name,
@@ -59,8 +40,38 @@ extension ActorSystem {
         snapshotAddition.withLock { $0 = describe }
     }
 
+    /// Returns one answer for each actor.
+    ///
+    /// - Parameters:
+    ///   - pause: called after each 128 questions.
+    ///   - describe: for an actor that has not answered, with its state and the nanoseconds since it was asked.
+    func ask<Answer>(
+        _ cells: [ActorCell],
+        for inspection: Inspection<Answer>,
+        patience: Duration,
+        pause: (() async -> Void)?,
+        otherwise describe: (ActorCell, ActorSnapshot.State, UInt64) -> Answer
+    ) async -> [Answer] {
+        var askedAt: [UInt64] = []
+        askedAt.reserveCapacity(cells.count)
+        for (index, cell) in cells.enumerated() {
+            if let pause, index % 128 == 127 { await pause() }
+            askedAt.append(inquire(cell, for: inspection, index))
+        }
+        await inspection.complete(within: patience, clock)
+        var (answers, isAnswered) = inspection.takeAnswers()
+        guard isAnswered.contains(false) else { return answers }
+        let running = Set(scheduler.runningCells())
+        let now = timers.now
+        for (index, cell) in cells.enumerated() where !isAnswered[index] {
+            let isRunning = cell.header.pointee.runsOnOwnThread || running.contains(UInt(bitPattern: cell.incarnation))
+            answers[index] = describe(cell, cell.stateFromOutside(isRunning: isRunning), now &- askedAt[index])
+        }
+        return answers
+    }
+
     /// Returns when the actor was asked. That is earlier than this snapshot if an older inquiry is still open.
-    private func inquire(_ cell: ActorCell, for inspection: Inspection, _ index: Int) -> UInt64 {
+    private func inquire(_ cell: ActorCell, for inspection: any Inquirer, _ index: Int) -> UInt64 {
         let now = timers.now
         let (inquiry, isNew): (Inquiry, Bool) = inquiries.withLock { open in
             let known = open[ObjectIdentifier(cell)]
@@ -73,17 +84,17 @@ extension ActorSystem {
         return inquiry.askedAt
     }
 
-    /// All actors, level by level, with the index of each one's parent.
-    private func findActors(_ limit: Int) -> (cells: [ActorCell], parents: [Int?], isTruncated: Bool) {
+    /// All actors, level by level, with the index of each one's parent. The root has -1.
+    func findActors(_ limit: Int) -> (cells: [ActorCell], parents: [Int32], isTruncated: Bool) {
         guard let root else { return ([], [], false) }
         var cells = [root]
-        var parents: [Int?] = [nil]
+        var parents: [Int32] = [-1]
         var next = 0
         while next < cells.count {
             let room = max(limit, cells.count) - cells.count
             let found = cells[next].childTable?.takeUnretainedValue().oldest(room + 1) ?? []
             cells += found.prefix(room)
-            parents += Array(repeating: next, count: min(found.count, room))
+            parents += repeatElement(Int32(next), count: min(found.count, room))
             if found.count > room { return (cells, parents, true) }
             next += 1
         }
@@ -91,29 +102,42 @@ extension ActorSystem {
     }
 }
 
-final class Inspection: Sendable {
-    enum Answer {
-        case alive(ActorSnapshot)
-        case ended
-    }
-    private let state: Guarded<(answers: [Answer?], missing: Int)>
+protocol Inquirer: AnyObject, Sendable {
+    /// It does not wait for answers any more.
+    var isOver: Bool { get }
+    /// Called at most once for each index, with the actor's scheduling right.
+    func note(_ cell: ActorCell, at index: Int)
+}
+
+/// Collects the answers for one snapshot or census.
+final class Inspection<Answer: Sendable>: Inquirer {
+    private let state: Guarded<(answers: [Answer], isAnswered: [Bool], missing: Int)>
+    private let describe: @Sendable (ActorCell) -> Answer
     private let sleeper = Sleeper()
 
-    init(count: Int) { state = Guarded((answers: Array(repeating: nil, count: count), missing: count)) }
+    init(count: Int, placeholder: Answer, describe: @escaping @Sendable (ActorCell) -> Answer) {
+        self.describe = describe
+        state = Guarded((Array(repeating: placeholder, count: count), Array(repeating: false, count: count), count))
+    }
 
-    subscript(index: Int) -> Answer? { state.withLock { $0.answers[index] } }
-    /// The snapshot does not wait for answers any more.
     var isOver: Bool { sleeper.hasFired }
-    var isComplete: Bool { state.withLock { $0.missing == 0 } }
+    private var isComplete: Bool { state.withLock { $0.missing == 0 } }
 
-    func note(_ index: Int, _ answer: Answer) {
+    func note(_ cell: ActorCell, at index: Int) {
+        let answer = describe(cell)
         let isLast = state.withLock { state in
-            guard state.answers[index] == nil else { return false }
+            guard index < state.answers.count else { return false }
             state.answers[index] = answer
+            state.isAnswered[index] = true
             state.missing -= 1
             return state.missing == 0
         }
         if isLast { sleeper.fire() }
+    }
+
+    /// Later answers are ignored. A stuck actor retains this object, and must not retain the answers with it.
+    func takeAnswers() -> (answers: [Answer], isAnswered: [Bool]) {
+        state.withLock { (exchange(&$0.answers, with: []), exchange(&$0.isAnswered, with: [])) }
     }
 
     func complete(within patience: Duration, _ clock: ActorClock) async {
@@ -127,7 +151,7 @@ final class Inquiry: Sendable {
     /// Retained, so that its key in `ActorSystem.inquiries` is not reused.
     private let cell: ActorCell
     let askedAt: UInt64
-    private let served = Guarded<[(inspection: Inspection, index: Int)]>([])
+    private let served = Guarded<[(inspection: any Inquirer, index: Int)]>([])
 
     init(_ cell: ActorCell, askedAt: UInt64) {
         self.cell = cell
@@ -135,14 +159,15 @@ final class Inquiry: Sendable {
     }
 
     /// Adds a snapshot, and removes those that have stopped waiting.
-    func serve(_ inspection: Inspection, _ index: Int) {
+    func serve(_ inspection: any Inquirer, _ index: Int) {
         served.withLock { served in
             served.removeAll { $0.inspection.isOver }
             served.append((inspection, index))
         }
     }
 
-    func answer(_ answer: Inspection.Answer) {
-        for (inspection, index) in served.withLock({ $0 }) { inspection.note(index, answer) }
+    /// Called once, with the actor's scheduling right.
+    func answer() {
+        for (inspection, index) in served.withLock({ $0 }) { inspection.note(cell, at: index) }
     }
 }

@@ -43,6 +43,8 @@ struct ThreadState: ~Copyable {
     @usableFromInline var simulation = SimulationState()
     /// Differs between most threads that run at the same time.
     let number = all.withLock { $0.count }
+    /// See `ActorOrigin.marking`.
+    var nextOrigin = ActorOrigin.parent
 
     /// The value of `running` while the thread runs a job of a task.
     static var job: UInt { 1 }

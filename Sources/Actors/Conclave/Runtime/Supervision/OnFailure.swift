@@ -23,7 +23,7 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
             if isRefusal {
                 cell.refuseExcessOfStash()
             } else if decision == .resume {
-                cell.system.publishFailure(path: cell.path, error)
+                cell.system.publishFailure(of: cell, error)
             } else {
                 cell.requestEnd(.failed(error))
             }

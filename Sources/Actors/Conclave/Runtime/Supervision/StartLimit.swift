@@ -35,7 +35,7 @@ final class StartLimit: TimerEntry, @unchecked Sendable {
         guard phase.compareExchange(expected: .running, desired: .killing, ordering: .relaxed).exchanged else { return }
         cell.kill()
         phase.store(.missed, ordering: .releasing)
-        cell.system.publishFailure(path: cell.path, timeout)
+        cell.system.publishFailure(of: cell, timeout)
     }
 
     /// Called when the start is over. Waits for a kill that is being posted, so that it cannot hit a later incarnation.

@@ -68,14 +68,16 @@ extension ActorCluster {
             kinds.append(RunningJobKind(name: name, input: Input.self, code: PlantedBug.earlyJob.fires ? code : nil))
         }
         // Spawned after the cluster's actors, so that a shutdown stops it first.
-        let (supervisor, _) = try system.spawnSupervisor { [parts] context in
-            let runner = try context.spawn("job-runner") { JobRunner(name, options, code, parts) }
-            try context.spawn("job-drain", options: SpawnOptions(shutdown: .infinite)) {
-                StopStep(parts: parts) { _ in
-                    // A shutdown stops the kinds one after another, and all must begin their grace now.
-                    if parts.system.shutdownPlan != nil { parts.jobStops.publish(()) }
-                    // The runner has the deadlines.
-                    try await runner.ask(timeout: .seconds(Int32.max)) { .drain($0) }
+        let (supervisor, _) = try ActorOrigin.library.marking {
+            try system.spawnSupervisor { [parts] context in
+                let runner = try context.spawn("job-runner") { JobRunner(name, options, code, parts) }
+                try context.spawn("job-drain", options: SpawnOptions(shutdown: .infinite)) {
+                    StopStep(parts: parts) { _ in
+                        // A shutdown stops the kinds one after another, and all must begin their grace now.
+                        if parts.system.shutdownPlan != nil { parts.jobStops.publish(()) }
+                        // The runner has the deadlines.
+                        try await runner.ask(timeout: .seconds(Int32.max)) { .drain($0) }
+                    }
                 }
             }
         }

@@ -20,7 +20,7 @@ struct JobLog {
         case .running, .released, .returned: break
         case .outcome: if record.needsSlot { counter.add(hasFailed: false) }
         case .failed(let reason, let next):
-            counter.add(hasFailed: true)
+            countFailure()
             let reason = String(forLog: reason)
             switch next {
             case .retry, .lastRetry: write(level(.retry), job, "has failed, and will be tried again: \(reason)")
@@ -29,7 +29,7 @@ struct JobLog {
             }
         case .crashed where record.end != nil: write(.error, job, JobRecord.messageFailureText)
         case .crashed:
-            if record.needsSlot { counter.add(hasFailed: true) }
+            if record.needsSlot { countFailure() }
             write(.error, job, "has trapped or kept ending its process, and gets no further attempt")
         case .unreadable(let reason):
             write(level(.unreadable), job, "waits for another build: \(String(forLog: reason))")
@@ -45,6 +45,11 @@ struct JobLog {
             "starterKey": job.starter.key.text,
         ]
         parts.log(level, "the job \(job.id) of \(job.starter) \(text)", fields, printed: true)
+    }
+
+    private func countFailure() {
+        counter.add(hasFailed: true)
+        parts.system.recorder.addFailure()
     }
 
     private mutating func level(_ trouble: Trouble) -> LogLine.Level {

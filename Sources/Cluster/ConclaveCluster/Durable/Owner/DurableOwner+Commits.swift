@@ -111,6 +111,7 @@ extension DurableOwner {
         case .failed?, .moved?, nil: return
         }
         counter.add(hasFailed: failure != nil)
+        endedTurns.add(beganAt: turn.beganAt, hasFailed: failure != nil)
         guard let failure, turn.call != nil else { return }
         let level: LogLine.Level = mayReport(.failedCall(actor.kind)) ? .warning : .debug
         parts.log(level, about: actor, "has failed a caller's message: " + String(forLog: failure.shortened))

@@ -51,6 +51,7 @@ struct DurableOwner: Behavior {
     var gates = Gates()
     var ready = ReadyQueue()
     var waits = WaitingTurns()
+    var endedTurns = EndedTurns()
     var warnings: [Trouble: WarningLimit] = [:]
     /// Gates that wait for a commit. Each is listed once, and keeps its slot because it holds turns.
     var toCommit: ArraySlice<Gates.Slot> = []
@@ -137,6 +138,10 @@ struct DurableOwner: Behavior {
             passivator?.send(exchange(&gates.passivated, with: []))
         }
         setAlarm(at: now, context)
+        if !endedTurns.isEmpty {
+            let turns = exchange(&endedTurns, with: EndedTurns())
+            parts.system.recorder.add(turns.step(endingAt: parts.now))
+        }
         outboxes.send()
         if outboxes.hasOutcomes || !toCommit.isEmpty && pendingCommits.canCommit
             || !toCheck.isEmpty && pendingCommits.canCheck

@@ -81,7 +81,7 @@ extension ActorCluster {
             }
         } catch {
             let text = "decoding an older state of \(kind) has trapped or hung. Fields that were not surveyed are kept"
-            if !parts.isStopped { parts.log(.warning, text) }
+            if !parts.isStopped { parts.log(.warning, text, printed: true) }
         }
         return parts.isStopped ? [] : survey.paths
     }

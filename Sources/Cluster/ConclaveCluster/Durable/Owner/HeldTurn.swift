@@ -44,6 +44,8 @@ struct HeldTurn: Sendable {
     var warning: String?
     /// Whether the turn has run and failed.
     var hasFailed = false
+    /// When its handler began. Nil if none has run and returned.
+    var beganAt: UInt64?
 }
 
 extension HeldTurn {

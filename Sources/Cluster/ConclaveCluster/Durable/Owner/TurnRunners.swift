@@ -50,6 +50,7 @@ final class RunnerState: @unchecked Sendable {
         let turn = consume turn
         work.withLock {
             $0.turns.append(turn)
+            $0.turns[$0.turns.count - 1].beganAt = $0.beganAt
             $0.running = nil
             $0.beganAt = nil
         }

@@ -350,7 +350,7 @@ struct DurableRouter: Behavior {
         let unknown = pendingCalls.values.count { $0.isInFlight }
         guard count > 0 else { return }
         let text = "\(count) messages for durable actors are discarded, because \(reason). "
-        parts.log(.warning, text + "\(unknown) of them may have taken effect", ["count": "\(count)"])
+        parts.log(.warning, text + "\(unknown) of them may have taken effect", ["count": "\(count)"], printed: true)
         giveUp(busyRoutes)
         for id in busyRoutes { _ = routes[id]?.removeWaiting { _ in true } }
         for number in pendingCalls.keys.sorted() { finish(number, .failed(.stopped)) }
