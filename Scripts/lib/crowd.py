@@ -27,7 +27,8 @@ class Crowd:
 
 
 @contextlib.contextmanager
-def crowd(program: str, actors: int, password: str | None = None) -> Iterator[Crowd]:
-    environment = {**os.environ, "CROWD_PASSWORD": password} if password else None
+def crowd(program: str, actors: int, password: str | None = None, public_address: str | None = None) -> Iterator[Crowd]:
+    settings = {"CROWD_PASSWORD": password, "CROWD_ADDRESS": public_address}
+    environment = {**os.environ, **{name: value for name, value in settings.items() if value}}
     with Server([program, str(actors)], is_interactive=True, environment=environment) as server:
         yield Crowd(server)

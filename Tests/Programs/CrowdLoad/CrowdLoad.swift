@@ -1,8 +1,9 @@
 // A system with many actors and an inspector, for Scripts/inspector and Scripts/bench-inspector.
 //
 // It prints the inspector's address. Then it answers each line of its input with one line: a number of seconds runs
-// the load and prints the messages per second, and `jam` blocks one handler and fills one mailbox. The variable
-// CROWD_PASSWORD has the inspector's password, if it needs one.
+// the load and prints the messages per second, `jam` blocks one handler and fills one mailbox, and `trouble` makes
+// one actor crash and a small mailbox overflow from then on. The variables CROWD_PASSWORD and CROWD_ADDRESS have the
+// inspector's password and public address, if it needs them.
 
 import ConclaveInspector
 import Foundation
@@ -38,28 +39,49 @@ struct Guest: Behavior {
     func receive(_ gate: consuming DispatchSemaphore, _ context: borrowing Context<DispatchSemaphore>) { gate.wait() }
 }
 
+/// Fails for each message.
+struct Grump: Behavior {
+    struct Upset: Error {}
+
+    func receive(_ message: consuming Void, _ context: borrowing Context<Void>) throws { throw Upset() }
+}
+
 @main struct CrowdLoad {
     static func main() throws {
         guard CommandLine.arguments.count == 2, let count = Int(CommandLine.arguments[1]), count > 0 else {
             print("usage: CrowdLoad ACTORS")
             exit(2)
         }
-        let system = ActorSystem("crowd")
+        let system = ActorSystem("crowd", failureOutput: .none)
         let tally = Tally()
         let (_, players) = try system.spawnSupervisor("players") { context in
             try (0..<64).map { _ in try context.spawn { Player(tally: tally) } }
         }
         for index in players.indices { players[index].send(.meet(players[index ^ 1])) }
-        let (_, last) = try system.spawnSupervisor("guests") { context in
+        let intensity = RestartIntensity(1000, per: .seconds(1))
+        let (_, (last, grump, shy)) = try system.spawnSupervisor("guests", intensity: intensity) { context in
             for number in 1..<count { try context.spawn("guest-\(number)") { Guest() } }
             let options = SpawnOptions(mailbox: .bounded(1000, overflow: .dropNewest))
-            return try context.spawn("guest-\(count)", options: options) { Guest() }
+            let small = SpawnOptions(mailbox: .bounded(2, overflow: .dropNewest))
+            return (
+                try context.spawn("guest-\(count)", options: options) { Guest() },
+                try context.spawn("grump", options: .permanent) { Grump() },
+                try context.spawn("shy\u{200B}", options: small) { Player(tally: tally) }
+            )
         }
-        let password = ProcessInfo.processInfo.environment["CROWD_PASSWORD"].map { Secret($0.utf8) }
-        answer(try Inspector.start(on: .loopback(port: 0), in: system, password: password).url)
+        answer("http://\(try startInspector(in: system).address)/")
         while let line = readLine() {
             if let seconds = Double(line) {
                 answer("\(play(players, tally, seconds: seconds))")
+            } else if line == "trouble" {
+                Task.detached {
+                    while true {
+                        grump.send(())
+                        for _ in 0..<1000 { shy.send(.meet(players[0])) }
+                        try await Task.sleep(for: .milliseconds(200))
+                    }
+                }
+                answer("troubled")
             } else {
                 let gate = DispatchSemaphore(value: 0)
                 for _ in 0...750 { last.send(gate) }
@@ -67,6 +89,15 @@ struct Guest: Behavior {
             }
         }
         _exit(0)
+    }
+
+    private static func startInspector(in system: ActorSystem) throws -> Inspector {
+        let environment = ProcessInfo.processInfo.environment
+        let password = environment["CROWD_PASSWORD"].map { Secret($0.utf8) }
+        guard let address = environment["CROWD_ADDRESS"] else {
+            return try Inspector.start(on: .loopback(port: 0), in: system, password: password)
+        }
+        return try Inspector.start(on: .loopback(port: 0), in: system, password: password, publicAddress: address)
     }
 
     private static func play(_ players: [ActorRef<Player.Message>], _ tally: Tally, seconds: Double) -> Double {
