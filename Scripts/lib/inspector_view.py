@@ -70,10 +70,10 @@ def see_trouble(browser: Browser, program: str, binary: str) -> None:
         browser.read("#trouble", r"/guests/grump.*failed \d+ times.*Upset.*/guests/shy\\u200b.*mailbox full")
         check(browser.evaluate("document.querySelector('#trouble').getBoundingClientRect().bottom < innerHeight"),
               "the trouble is not on the first screen")
-        browser.evaluate("document.querySelector('#search').focus()")
+        browser.evaluate("document.querySelector('#actor-search').focus()")
         browser.call("Input.insertText", text="GUEST-7777")
         browser.read("#tree", "11 found.*/guests/guest-7777Guest")
-        browser.evaluate("""document.querySelector('#search').value = ''; {
+        browser.evaluate("""document.querySelector('#actor-search').value = ''; {
             const menu = document.querySelector('#sort'); menu.value = 'restarts'; menu.onchange() }""")
         browser.read("#tree .tree tbody", "^/guests/grump")
         browser.visit("about:blank")

@@ -31,7 +31,7 @@ export class Actors {
   #above = [];
   #toggled = [];
   #showsLibrary = false;
-  #search = document.getElementById("search");
+  #search = document.getElementById("actor-search");
   #sort = document.getElementById("sort");
   #typing;
 
