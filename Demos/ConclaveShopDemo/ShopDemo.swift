@@ -21,12 +21,15 @@ struct ShopDemo {
                 Shop: orders on three processes reserve stock, are charged, and are refunded if shipping fails. The
                 payment service is slow and fails at times, and the demo kills each process in turn. No order is
                 charged twice. Each process has an inspector; --stay SECONDS keeps the shop open so that you can look.
+                With --data, one server runs until you end it, and has troubles for you to repair.
                 """,
             options: ["orders": 60, "stay": 1],
-            hidden: ["server": 0]
+            hidden: ["server": 0],
+            texts: ["data": "DIR", "port": "7080", "name": "CLUSTER", "restore": "FILE"]
         )
         do {
             if let id = demo.numbers["server"], id > 0 { return try await ShopServer.run(NodeID(UInt64(id))) }
+            if let directory = demo.texts["data"] { return try await TroubledShop.run(demo, directory: directory) }
             // A partner may answer a server that was just killed.
             signal(SIGPIPE, SIG_IGN)
             var shop = try Self(demo)

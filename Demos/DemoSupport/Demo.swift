@@ -6,6 +6,8 @@ import Foundation
 public struct Demo {
     /// The value of each option.
     public private(set) var numbers: [String: Int]
+    /// The value of each option with a text that was given.
+    public private(set) var texts: [String: String] = [:]
 
     /// Reads the program's arguments. Ends the program after `--help`, and with exit code 2 after wrong arguments.
     ///
@@ -14,11 +16,18 @@ public struct Demo {
     ///   - about: what the demo shows. Printed first.
     ///   - options: options with a positive number, and their defaults: `["jobs": 10]` for `--jobs 10`.
     ///   - hidden: options that the program uses to relaunch itself. They suppress `about`.
-    public init(_ name: String, about: String, options: [String: Int] = [:], hidden: [String: Int] = [:]) {
+    ///   - texts: options with a text, and their placeholders: `["data": "DIR"]` for `--data DIR`.
+    public init(
+        _ name: String,
+        about: String,
+        options: [String: Int] = [:],
+        hidden: [String: Int] = [:],
+        texts: KeyValuePairs<String, String> = [:]
+    ) {
         numbers = options.merging(hidden) { shown, _ in shown }
         var isHidden = false
         let flags = options.sorted { $0.key < $1.key }.map { "[--\($0.key) \($0.value)]" }
-        let usage = (["usage: demo-\(name)"] + flags).joined(separator: " ")
+        let usage = (["usage: demo-\(name)"] + flags + texts.map { "[--\($0) \($1)]" }).joined(separator: " ")
         var arguments = CommandLine.arguments.dropFirst()
         while let argument = arguments.popFirst() {
             if argument == "--help" || argument == "-h" {
@@ -26,6 +35,10 @@ public struct Demo {
                 exit(0)
             }
             let option = String(argument.dropFirst(2))
+            if texts.contains(where: { "--" + $0.key == argument }), let text = arguments.popFirst() {
+                self.texts[option] = text
+                continue
+            }
             guard argument.hasPrefix("--"), numbers[option] != nil, let text = arguments.popFirst(),
                 let number = Int(text), number > 0
             else {

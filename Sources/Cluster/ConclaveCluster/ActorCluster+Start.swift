@@ -33,6 +33,7 @@ extension ActorCluster {
             }
         }
         options.restoreTime = opened.restoreTime
+        options.durable.hasThreads = true
         do {
             try self.init(
                 options,
@@ -63,6 +64,7 @@ private struct OpenedServer: Sendable {
     let restoreTime: UInt64?
 
     init(_ options: ActorClusterOptions, _ machine: ClusterMachine, in system: ActorSystem) throws {
+        try options.restoreIfDue()
         if options.runsAlone {
             let raft = try options.raftOptions()
             let network = RaftTransport.inMemory(RaftNetwork())

@@ -34,6 +34,7 @@ public final class ActorCluster: Sendable {
     let lastRequest = Atomic<NameClaims.Request>(0)
     let routers = Guarded<[ClusterName: any AnyRoute]>([:])
     let offered = Guarded<Set<ClusterName>>([])
+    let repairResources = RepairResources()
     private let removals = RunningCalls()
     let kinds = Mutex<[ClusterName: (type: Any.Type, front: ActorHandle, isHosted: Bool)]>([:])
 

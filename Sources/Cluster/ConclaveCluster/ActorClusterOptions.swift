@@ -34,6 +34,14 @@ public struct ActorClusterOptions: Sendable {
     /// starts a second cluster, with its own singletons and with tokens that begin again. The log warns if it is set
     /// while the cluster has members that are no founders.
     public var isNewCluster = false
+    /// A backup from which a sole founder fills its empty storage; nil by default. Also choose a new ``name``.
+    ///
+    /// It is safe to leave set. Storage that has data is never replaced, and needs no backup file. After a crash during
+    /// the restore, the next start repeats it. Servers that join, and clusters with several founders, ignore it.
+    ///
+    /// A backup is restored once for each name: a file beside it, whose name ends with `.restored`, lists the names. If
+    /// the storage is empty again later, the start fails, because a second cluster of that name must not arise.
+    public var restoreFrom: String?
     /// Whether this server may get a vote; true by default. Only a server that joins can clear it.
     ///
     /// Clear it on servers that come and go, or are far away: they then never count toward a majority. They still hold

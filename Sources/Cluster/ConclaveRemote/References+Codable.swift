@@ -38,6 +38,8 @@ extension Reply: Codable where Value: Codable {
             self = try incoming.reply(at: decoder.singleValueContainer().decode(Int.self))
         } else if let reader = context as? any ReplyReader {
             self = try reader.reply(at: decoder.singleValueContainer().decode(Int.self))
+        } else if let reader = decoder.userInfo[.repliesInJSON] as? any ReplyReader {
+            self = try reader.reply(at: 0)
         } else {
             throw IncomingMessage.missing(in: decoder, reading: Self.self)
         }
@@ -48,11 +50,20 @@ extension Reply: Codable where Value: Codable {
     /// - Throws: `EncodingError` with any other encoder, such as JSON's.
     public func encode(to encoder: any Encoder) throws {
         let context = wireContext(of: encoder)
+        guard context != nil || encoder.userInfo[.repliesInJSON] == nil else {
+            var container = encoder.singleValueContainer()
+            return try container.encodeNil()
+        }
         let writer = context is OutgoingMessage ? nil : context as? any ReplyWriter
         let index = try writer?.index(of: self) ?? OutgoingMessage.of(encoder, writing: Self.self).add(self)
         var container = encoder.singleValueContainer()
         try container.encode(index)
     }
+}
+
+extension CodingUserInfoKey {
+    /// Has a `ReplyReader` while an operator's message is coded as JSON, in which each reply is null.
+    package static let repliesInJSON = CodingUserInfoKey(rawValue: "conclave.replies")!
 }
 
 /// A context of `WireFormat` that takes the replies of a message, but no references.

@@ -5,19 +5,10 @@ import ConclaveRaftLog
 import ConclaveText
 import RaftCore
 
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
-#endif
-
 /// Downloads a snapshot from the first server that delivers one. Replaces `path` only with a checked, durable file.
 func saveBackup(to path: String, _ options: AdminOptions, _ write: (String) -> Void) throws(CommandFailure) -> ExitCode
 {
-    var status = stat()
-    if lstat(path, &status) == 0, status.st_mode & S_IFMT != S_IFREG {
-        throw CommandFailure(code: .ioError, message: "\(path) is not a regular file. Pass the name of a file")
-    }
+    try requireRegularFile(path)
     var failures: [CommandFailure] = []
     for (place, address) in options.firstEndpoints.enumerated() {
         do throws(CommandFailure) {
@@ -41,22 +32,19 @@ private func save(from address: HostAddress, _ options: AdminOptions, isLast: Bo
     throws(CommandFailure) -> SnapshotInfo
 {
     var source = try BackupSource(address, options, isLast: isLast)
-    let partial = "\(path).partial-\(String(UInt32.random(in: .min ... .max), radix: 16))"
-    let descriptor = open(partial, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
-    guard descriptor >= 0 else { throw ioFailure("cannot create \(path)", errno) }
-    defer {
-        close(descriptor)
-        unlink(partial)
+    var info: SnapshotInfo?
+    try saveFile(at: path) { (write) throws(CommandFailure) in
+        try download(&source, write)
+    } check: { (partial) throws(CommandFailure) in
+        info = try openBackup(partial).info
     }
-    try download(&source, into: descriptor, path)
-    guard synchronize(descriptor) else { throw ioFailure("cannot write \(path)", errno) }
-    let info = try openBackup(partial).info
-    guard rename(partial, path) == 0 else { throw ioFailure("cannot replace \(path)", errno) }
-    try synchronizeDirectory(parentDirectory(of: path))
+    guard let info else { preconditionFailure("the backup was not checked") }
     return info
 }
 
-private func download(_ source: inout BackupSource, into descriptor: Int32, _ path: String) throws(CommandFailure) {
+private func download(_ source: inout BackupSource, _ write: ([UInt8]) throws(CommandFailure) -> Void)
+    throws(CommandFailure)
+{
     var progress = ProgressLine()
     defer { progress.clear() }
     let opened = try source.open()
@@ -66,9 +54,8 @@ private func download(_ source: inout BackupSource, into descriptor: Int32, _ pa
         progress.show("saved \(offset >> 20) of \(size >> 20) MB")
         let reply = try source.read(id, at: offset)
         guard case .bulk(let chunk) = reply, !chunk.isEmpty else { throw refusal(reply) }
-        let written = chunk.withUnsafeBytes { writeAll($0, to: descriptor) }
-        guard written == chunk.count else { throw ioFailure("cannot write \(path)", errno) }
-        offset += written
+        try write(Array(chunk))
+        offset += chunk.count
     }
 }
 

@@ -6,6 +6,13 @@ package protocol HTTPService: Sendable {
     /// Called on the connection's actor, which is `client`. Must not block.
     func answer(_ request: HTTPRequest, isFromLoopback: Bool, to client: HTTPConnection.Client) throws(HTTPRefusal)
         -> HTTPConnection.Answer
+
+    /// How large the body of a request with this head may be. It must refuse a stranger who would get more memory.
+    func bodyLimit(for head: HTTPRequest, isFromLoopback: Bool) throws(HTTPRefusal) -> Int
+}
+
+extension HTTPService {
+    package func bodyLimit(for head: HTTPRequest, isFromLoopback: Bool) -> Int { HTTPParser.maximumBodyBytes }
 }
 
 /// Serves one request.
@@ -82,8 +89,18 @@ package struct HTTPConnection: ConnectionBehavior {
     package mutating func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Message>) {
         guard isReading else { return }
         do throws(HTTPRefusal) {
-            guard let request = try parser.append(bytes) else { return }
             let isFromLoopback = connection.remoteAddress?.isLoopback ?? false
+            var hasLargeBody = false
+            let request = try parser.append(bytes) { [service] (head) throws(HTTPRefusal) in
+                hasLargeBody = true
+                return try service.bodyLimit(for: head, isFromLoopback: isFromLoopback)
+            }
+            // The service has accepted the head, so strangers must not displace the upload.
+            if hasLargeBody {
+                isProven = true
+                unproven.remove(context.myself)
+            }
+            guard let request else { return }
             let answer = try service.answer(request, isFromLoopback: isFromLoopback, to: context.myself)
             // Any client can send a probe, so a probe stays under the limit for strangers.
             isProven = !request.isProbe
@@ -116,6 +133,7 @@ package struct HTTPConnection: ConnectionBehavior {
     }
 
     private func respond(_ response: HTTPResponse, _ context: borrowing Context<Message>) {
+        let response = response.dated
         send(parser.isHead ? response.head : response.bytes, context)
         connection.finish()
     }

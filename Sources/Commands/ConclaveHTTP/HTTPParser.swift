@@ -16,7 +16,9 @@ package struct HTTPRequest: Equatable, Sendable {
     var needsHost = true
     /// By name in lower case. Of a repeated header, only the last value is kept.
     var headers: [String: String] = [:]
-    package var body = ""
+    package var bodyBytes: [UInt8] = []
+
+    package var body: String { String(decoding: bodyBytes, as: UTF8.self) }
 }
 
 /// Reads one request in a strict subset of HTTP/1.1 (RFC 9112).
@@ -26,7 +28,8 @@ package struct HTTPRequest: Equatable, Sendable {
 package struct HTTPParser {
     /// Browsers also send the cookies of all other programs on the same host.
     package static let maximumHeadBytes = 16 << 10
-    static let maximumBodyBytes = 256
+    /// Unless the server allows more for a request.
+    package static let maximumBodyBytes = 256
     /// The headers that the server reads. Two different values would be ambiguous. Proxies repeat other headers.
     private static let decisiveHeaders: Set = [
         "authorization", "content-length", "origin", "referer", "sec-fetch-dest", "sec-fetch-site",
@@ -46,15 +49,25 @@ package struct HTTPParser {
 
     /// Returns the request once it is complete, and ignores the bytes after it. Do not call this method again after it
     /// has returned a request or thrown.
-    package mutating func append(_ bytes: [UInt8]) throws(HTTPRefusal) -> HTTPRequest? {
-        for byte in bytes {
-            if bodyBytes == nil { try appendToHead(byte) } else { line.append(byte) }
-            if line.count == bodyBytes {
-                request?.body = String(decoding: line, as: UTF8.self)
-                return request
-            }
+    ///
+    /// - Parameter bodyLimit: gets the head of a POST that announces more than `maximumBodyBytes`, before any of its
+    ///   body is kept.
+    package mutating func append(
+        _ bytes: [UInt8],
+        bodyLimit: (HTTPRequest) throws(HTTPRefusal) -> Int = { _ in maximumBodyBytes }
+    ) throws(HTTPRefusal) -> HTTPRequest? {
+        var rest = bytes[...]
+        while bodyBytes == nil, let byte = rest.popFirst() {
+            try appendToHead(byte)
+            guard let count = bodyBytes, count > Self.maximumBodyBytes, let request else { continue }
+            let limit = try bodyLimit(request)
+            guard count <= limit else { throw .tooLarge(limitBytes: limit) }
         }
-        return nil
+        guard let bodyBytes else { return nil }
+        line += rest.prefix(bodyBytes - line.count)
+        guard line.count == bodyBytes else { return nil }
+        request?.bodyBytes = exchange(&line, with: [])
+        return request
     }
 
     private mutating func appendToHead(_ byte: UInt8) throws(HTTPRefusal) {
@@ -69,7 +82,8 @@ package struct HTTPParser {
         let content = line.dropLast()
         line = []
         if request == nil {
-            request = try Self.requestLine(content)
+            // Empty lines before a request are ignored (RFC 9112, section 2.2).
+            if !content.isEmpty { request = try Self.requestLine(content) }
         } else if content.isEmpty {
             bodyBytes = try announcedBodyBytes()
         } else {
@@ -122,7 +136,7 @@ package struct HTTPParser {
         else { throw .malformed }
         guard let text = request.headers["content-length"] else { return 0 }
         guard text.allSatisfy(\.isNumber), let count = Int(text) else { throw .malformed }
-        guard count <= (request.method == .post ? Self.maximumBodyBytes : 0) else { throw .bodyTooLarge }
+        guard count == 0 || request.method == .post else { throw .bodyTooLarge }
         return count
     }
 }

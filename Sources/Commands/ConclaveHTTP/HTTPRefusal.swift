@@ -11,10 +11,7 @@ package struct HTTPRefusal: Error, Equatable {
         "431 Request Header Fields Too Large",
         "Send at most \(HTTPParser.maximumHeadBytes) bytes of headers."
     )
-    package static let bodyTooLarge = Self(
-        "413 Content Too Large",
-        "Only POST takes a body, of at most \(HTTPParser.maximumBodyBytes) bytes."
-    )
+    package static let bodyTooLarge = tooLarge(limitBytes: HTTPParser.maximumBodyBytes)
     package static let unknownMethod = Self("501 Not Implemented", "Use GET, HEAD or POST.")
     package static let unknownPath = notFound("This path does not exist. Use /, /metrics, /livez or /readyz.")
     package static let notLocal = forbidden("This request works only on the same machine. Use the host 127.0.0.1.")
@@ -25,6 +22,10 @@ package struct HTTPRefusal: Error, Equatable {
     package static func forbidden(_ advice: String) -> Self { Self("403 Forbidden", advice) }
     package static func notFound(_ advice: String) -> Self { Self("404 Not Found", advice) }
     package static func unavailable(_ advice: String) -> Self { Self("503 Service Unavailable", advice) }
+
+    package static func tooLarge(limitBytes: Int) -> Self {
+        Self("413 Content Too Large", "Only POST takes a body, here of at most \(limitBytes) bytes.")
+    }
 
     package static func unauthorized(_ advice: String) -> Self {
         var refusal = Self("401 Unauthorized", advice)

@@ -1,7 +1,6 @@
 import Conclave
 import ConclaveCluster
 import ConclaveHTTP
-import ConclaveText
 
 #if canImport(FoundationEssentials)
     import FoundationEssentials
@@ -30,6 +29,7 @@ struct InspectedProgram: Sendable {
         let cluster: ActorCluster
         let scans: ActorRef<SharedScan<DurableInspection>.Message>
         let readable: ActorRef<ReadableJSON.Message>
+        let repairs: RepairDesk
     }
 
     init(
@@ -62,7 +62,7 @@ struct InspectedProgram: Sendable {
         let readable = try context.spawn("values", options: .permanent) {
             ReadableJSON(cluster, isSimulated: isSimulated)
         }
-        durable = Durable(cluster: cluster, scans: scans, readable: readable)
+        durable = Durable(cluster: cluster, scans: scans, readable: readable, repairs: RepairDesk(cluster))
     }
 
     /// Nil if the answer needs other actors.
@@ -141,6 +141,10 @@ struct InspectedProgram: Sendable {
                         timeout: Self.patience
                     )
             )
+        case .repair(let repair):
+            guard let durable else { throw HTTPRefusal.noCluster }
+            defer { if repair.isChange { durable.scans.send(.outdated) } }
+            return try await durable.repairs.response(to: repair)
         case .retry(let id), .discard(let id):
             let cluster = try cluster
             let absent = HTTPRefusal.notFound("Message \(id) is not set aside. It may have been retried or discarded.")
@@ -176,9 +180,9 @@ struct InspectedProgram: Sendable {
 
 extension HTTPRefusal {
     init(_ error: any Error) {
-        var text = "\(error)".printable(limitBytes: 1000)
+        var text = "\(error)"
         if case AskError.timeout = error { text = "the program is too busy to answer in time. Try again" }
-        let advice = text.prefix(1).uppercased() + text.dropFirst() + "."
+        let advice = String.sentence(text)
         let reason = (error as? ClusterError)?.reason
         let refusal = reason == .invalid ? Self.badRequest : reason == .notFound ? Self.notFound : Self.unavailable
         self = error as? HTTPRefusal ?? refusal(advice)
@@ -186,7 +190,7 @@ extension HTTPRefusal {
 }
 
 extension HTTPResponse {
-    fileprivate static func json(_ value: some Encodable) -> HTTPResponse {
+    static func json(_ value: some Encodable) -> HTTPResponse {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
         guard let data = try? encoder.encode(value) else { preconditionFailure("a report has an infinite number") }

@@ -38,8 +38,8 @@ public struct Inspector: Sendable {
     ///   - system: the actors to show.
     ///   - cluster: the servers and durable actors to show, if the system has a cluster.
     ///   - password: required in every request except `/livez` and `/readyz`. HTTP does not encrypt it.
-    ///   - allowsChanges: whether viewers may retry and discard messages that were set aside, and retry and cancel
-    ///     jobs.
+    ///   - allowsChanges: whether viewers may retry and discard messages, retry and cancel jobs, and make the changes
+    ///     of `DurableRepairs`.
     /// - Throws: `ClusterError` with `invalid` if the address is neither 127.0.0.1 nor ::1 and there is no password;
     ///   `SocketError` if the port cannot be used; `SpawnError` if the system has an inspector or has ended.
     @discardableResult

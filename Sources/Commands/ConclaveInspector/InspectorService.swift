@@ -14,14 +14,25 @@ struct InspectorService: HTTPService {
         -> HTTPConnection.Answer
     {
         if let response = publicAddress?.redirection(of: request) { return .now(response) }
-        let question = try Question(
+        let question = try question(in: request, isFromLoopback: isFromLoopback)
+        if let response = program.immediateResponse(to: question) { return .now(response) }
+        return .task { await program.response(to: question) }
+    }
+
+    func bodyLimit(for head: HTTPRequest, isFromLoopback: Bool) throws(HTTPRefusal) -> Int {
+        guard case .repair(let repair) = try question(in: head, isFromLoopback: isFromLoopback), repair.takesBody else {
+            return HTTPParser.maximumBodyBytes
+        }
+        return RepairQuestion.maximumBodyBytes
+    }
+
+    private func question(in request: HTTPRequest, isFromLoopback: Bool) throws(HTTPRefusal) -> Question {
+        try Question(
             publicAddress?.asDirect(request) ?? request,
             isFromLoopback: isFromLoopback,
             password: password,
             allowsChanges: program.allowsChanges
         )
-        if let response = program.immediateResponse(to: question) { return .now(response) }
-        return .task { await program.response(to: question) }
     }
 }
 
@@ -44,10 +55,15 @@ enum Question: Equatable, Sendable {
     case retry(UInt64)
     case discard(UInt64)
     case intervene(JobIntervention, key: String, kind: String)
+    case repair(RepairQuestion)
 
     init(_ request: HTTPRequest, isFromLoopback: Bool, password: Secret?, allowsChanges: Bool) throws(HTTPRefusal) {
         try request.checkReferer()
         try request.checkAccess(isFromLoopback: isFromLoopback, password: password, otherwise: .needsPassword)
+        if let repair = try RepairQuestion(request, allowsChanges: allowsChanges) {
+            self = .repair(repair)
+            return
+        }
         guard ["/api/retry", "/api/discard", "/api/retry-job", "/api/cancel-job"].contains(request.path) else {
             self = try Self.reading(request)
             try request.require(.get)

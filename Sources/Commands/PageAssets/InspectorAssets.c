@@ -34,6 +34,9 @@ static const unsigned char situation_js[] = {
 static const unsigned char attention_js[] = {
 #embed "Inspector/attention.js" suffix(, 0)
 };
+static const unsigned char repair_js[] = {
+#embed "Inspector/repair.js" suffix(, 0)
+};
 static const unsigned char parts_js[] = {
 #embed "Inspector/parts.js" suffix(, 0)
 };
@@ -49,6 +52,7 @@ const unsigned char *conclave_inspector_asset(const char *path) {
     if (strcmp(path, "/search.js") == 0) return search_js;
     if (strcmp(path, "/situation.js") == 0) return situation_js;
     if (strcmp(path, "/attention.js") == 0) return attention_js;
+    if (strcmp(path, "/repair.js") == 0) return repair_js;
     if (strcmp(path, "/parts.js") == 0) return parts_js;
     int is_shared = strcmp(path, "/icon.svg") == 0 || strcmp(path, "/page.css") == 0 || strcmp(path, "/dom.js") == 0;
     return is_shared ? conclave_page_asset(path) : NULL;

@@ -79,6 +79,18 @@ struct InspectTests {
         #expect(texts[0].contains("last turn: 2 h ago") && texts[0].contains("started by"), "\(texts)")
     }
 
+    @Test("a repair takes only its own words and options")
+    func repairs() throws {
+        let repair = try InspectRepair(ScannedArguments(["replace", "--job", "a", "b c", "{}"], verb: .inspect))
+        #expect(repair?.target("replace", ["request": "r"]) == "/api/replace?job=a&key=b%20c&request=r")
+        for words in [
+            ["send", "a", "b"], ["send", "--job", "a", "b", "{}"], ["export"], ["restore", "file", "directory"],
+            ["kinds", "--replace"], ["remove", "a", "--revision", "1"], ["export", "a", "--limit", "1"],
+        ] {
+            #expect(throws: UsageError.self) { try options(words) }
+        }
+    }
+
     @Test("line feeds and escape codes in a program's text do not reach the terminal")
     func escaping() throws {
         let odd = #""\u001b[2J\n\u202e""#

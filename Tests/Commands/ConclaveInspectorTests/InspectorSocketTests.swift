@@ -19,7 +19,9 @@ import Testing
 struct InspectorSocketTests {
     private let system = ActorSystem.pauseless("inspected")
 
-    private static let changes = ["retry?id=1", "discard?id=1", "retry-job?kind=a&key=b", "cancel-job?kind=a&key=b"]
+    private static let changes =
+        ["retry?id=1", "discard?id=1", "retry-job?kind=a&key=b", "cancel-job?kind=a&key=b"]
+        + ["send?key=b&", "replace?key=b&", "delete?key=b&", "remove?", "import?"].map { $0 + "kind=a&request=r" }
 
     private func request(_ line: String, host: String = "localhost", _ headers: String...) -> [UInt8] {
         Array("\(line) HTTP/1.1\r\nHost: \(host)\r\n\(headers.map { $0 + "\r\n" }.joined())\r\n".utf8)
@@ -86,7 +88,34 @@ struct InspectorSocketTests {
             #expect(text.hasPrefix("HTTP/1.1 200") && text.contains("Cross-Origin-Resource-Policy: same-origin"))
         }
         // An image or a link sends GET.
-        #expect(await codes(inspector, Self.changes.map { request("GET /api/" + $0) }) == [405, 405, 405, 405])
+        #expect(await codes(inspector, Self.changes.map { request("GET /api/" + $0) }) == Self.changes.map { _ in 405 })
+        await system.shutdown()
+    }
+
+    @Test("a large body needs an allowed change, and is refused by its announced length")
+    func bodies() async throws {
+        let password = Secret("secret".utf8)
+        let inspector = try Inspector.start(on: .loopback(port: 0), in: system, password: password, allowsChanges: true)
+        let login = "Authorization: Bearer secret"
+        let line = "POST /api/import?kind=a&request=r"
+        let limit = RepairQuestion.maximumBodyBytes
+        let requests = [
+            request(line, "Content-Length: 257"), request(line, login, "Content-Length: \(limit + 1)"),
+            request("POST /api/retry?id=1", login, "Content-Length: 257"),
+            request(line, login, "Content-Length: 9000") + [UInt8](repeating: 10, count: 9000),
+        ]
+        #expect(await codes(inspector, requests) == [401, 413, 413, 404])
+        await system.shutdown()
+    }
+
+    @Test("empty lines before a request are ignored, and each response has a date")
+    func emptyLinesAndDate() async throws {
+        let inspector = try Inspector.start(on: .loopback(port: 0), in: system)
+        let texts = await responses(inspector, ["GET /livez", "GET /nothing"].map { [13, 10, 13, 10] + request($0) })
+        #expect(texts.map { $0.prefix(12) } == ["HTTP/1.1 200", "HTTP/1.1 404"])
+        #expect(texts.allSatisfy { $0.contains("\r\nDate: ") })
+        let head = String(decoding: HTTPResponse.ok.dated(secondsSince1970: 784_111_777).head, as: UTF8.self)
+        #expect(head.contains("\r\nDate: Sun, 06 Nov 1994 08:49:37 GMT\r\n"), "\(head)")
         await system.shutdown()
     }
 

@@ -82,6 +82,34 @@ import Testing
             }
         }
 
+        @Test("a trap in a repair refuses it, and an export falls back to the stored form")
+        func repairs() async {
+            await #expect(processExitsWith: .success) {
+                let (cluster, _) = try await start(.off)
+                _ = try await cluster.host(Fragile.self).ask("1", timeout: long) { .set(1, $0) }
+                let repairs = cluster.durableRepairs
+                let lines = ["", #"{"key":"2","state":{"number":{"value":2}}}"#]
+                do {
+                    try await repairs.importStates(lines, of: "fragile", requestID: "i", timeout: long)
+                    preconditionFailure("the import was accepted")
+                } catch {
+                    precondition("\(error)".hasPrefix("line 2: the program's Codable code has trapped"), "\(error)")
+                }
+                try await repairs.exportStates(of: "fragile", timeout: long) { precondition($0.contains("stored")) }
+                let old = try await repairs.state("1", of: "fragile", timeout: long)
+                let json = old.json.replacing("1", with: "0")
+                try await repairs.replaceState(
+                    "1",
+                    of: "fragile",
+                    with: json,
+                    revision: old.revision,
+                    requestID: "r",
+                    timeout: long
+                )
+                precondition(traps.load(ordering: .relaxed) == 3)
+            }
+        }
+
         @Test("a message that was set aside after a trap is not decoded")
         func setAside() async {
             await #expect(processExitsWith: .success) {

@@ -11,11 +11,12 @@ struct Viewer: Sendable {
     let simulation: Simulation
     let program: InspectedProgram
 
-    func send(_ target: String, method: String = "GET") throws -> HTTPResponse {
+    func send(_ target: String, method: String = "GET", body: String = "") throws -> HTTPResponse {
         var parser = HTTPParser()
-        let request = try #require(
+        var request = try #require(
             try parser.append(Array("\(method) \(target) HTTP/1.1\r\nHost: localhost\r\n\r\n".utf8))
         )
+        request.bodyBytes = Array(body.utf8)
         let question: Question
         do {
             question = try Question(request, isFromLoopback: true, password: nil, allowsChanges: program.allowsChanges)

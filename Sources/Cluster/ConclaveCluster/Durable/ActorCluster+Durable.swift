@@ -125,8 +125,8 @@ extension ActorCluster {
 
     /// Saves the cluster's state to a file, with every turn that was committed before the call.
     ///
-    /// The cluster keeps running. To restore, call `RaftStorage.restore(backup:cluster:id:)` on empty storage, and
-    /// start one server from it with the new cluster's `name`. Its fencing tokens are higher than the old cluster's.
+    /// The cluster keeps running. To restore, start one server with ``ActorClusterOptions/restoreFrom``, empty storage
+    /// and a new `name`. Its fencing tokens are higher than the old cluster's.
     ///
     /// - Parameters:
     ///   - path: a regular file or a new name. The file is replaced only by a complete backup.

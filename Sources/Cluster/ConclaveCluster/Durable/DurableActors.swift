@@ -20,6 +20,8 @@ package struct DurableOptions: Sendable {
     var gateLimit = 4096
     /// Lets the next turns of an actor hang for a time. A handler cannot do that in a simulation.
     package var batchDelay: (@Sendable (_ kind: String, _ key: String) -> Duration?)?
+    /// False in a simulation, which can start no second system.
+    var hasThreads = false
     var instrument: (any DurableInstrument)?
     /// Of a caller's message, and of its answers.
     var messageLimitBytes = DurableLimit.messageBytes

@@ -36,7 +36,8 @@ package struct ShownValue: Sendable {
             nan: "nan"
         )
         encoder.dateEncodingStrategy = .custom { date, encoder in
-            guard let text = date.isoText else { return try date.encode(to: encoder) }
+            // An operator may edit this JSON and store it, so it must not round.
+            guard let text = date.exactText else { return try date.encode(to: encoder) }
             // The key of a list's element has a number, and another text than that number.
             let names = encoder.codingPath.filter { key in key.intValue.map { key.stringValue != "Index \($0)" } ?? true
             }

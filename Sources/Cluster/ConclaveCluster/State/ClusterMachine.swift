@@ -39,7 +39,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         if DurableCommand.isOne(command) {
             let (command, time) = try DurableCommand.decode(command)
             switch command {
-            case .host, .upkeep, .intervene: isOnlyNames = false
+            case .host, .upkeep, .intervene, .repair: isOnlyNames = false
             case .commit, .retry, .discard, .jobs: isOnlyNames = isOnlyNames ?? true
             }
             hasStamp = true
@@ -72,7 +72,8 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         if !durable.wakes.isEmpty { replicaView.wakes.publish(exchange(&durable.wakes, with: [])) }
         if !durable.changed.isEmpty {
             replicaView.watches.publish(durable.changed, in: durable)
-            durable.changed.removeAll(keepingCapacity: true)
+            // An import may have changed a million keys.
+            durable.changed.removeAll(keepingCapacity: durable.changed.count < 100_000)
         }
     }
 
@@ -109,7 +110,9 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         return hash.value
     }
 
-    package var memoryBytes: Int { state.nameBytes + durable.sizeBytes + durable.jobs.sizeBytes }
+    package var memoryBytes: Int {
+        state.nameBytes + durable.sizeBytes + durable.jobs.sizeBytes + durable.repairs.sizeBytes
+    }
 
     package static func canApply(_ command: ArraySlice<UInt8>) -> Bool {
         if DurableCommand.isOne(command) { return DurableCommand.isReadable(command) }

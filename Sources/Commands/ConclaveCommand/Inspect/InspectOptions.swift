@@ -21,6 +21,7 @@ struct InspectOptions: Equatable {
         case discard(Int)
         case retryJob(kind: String, key: String)
         case cancelJob(kind: String, key: String)
+        case repair(InspectRepair)
     }
 
     let action: Action
@@ -39,7 +40,8 @@ struct InspectOptions: Equatable {
     let search: InspectSearch?
 
     init(_ arguments: ScannedArguments) throws(UsageError) {
-        action = try Self.action(arguments.words)
+        action =
+            if let repair = try InspectRepair(arguments) { .repair(repair) } else { try Self.action(arguments.words) }
         let port = UInt16(try arguments.integer("--port", in: portRange) ?? 7080)
         let host = try arguments.host("--host")
         let proxy = try arguments.inspectorURL()
@@ -54,8 +56,8 @@ struct InspectOptions: Equatable {
         limit = try arguments.integer("--limit", in: 1...1000)
         search = try InspectSearch(arguments)
         isJob = arguments.has("--job")
-        if isJob, !["keys", "show"].contains(arguments.words.first) {
-            throw UsageError(message: "--job is for keys and show", verb: .inspect)
+        if isJob, !["keys", "show", "get", "replace", "remove"].contains(arguments.words.first) {
+            throw UsageError(message: "--job is for keys, show, get, replace and remove", verb: .inspect)
         }
         if let option = ["--after", "--limit"].first(where: arguments.has), !isPaged {
             throw UsageError(message: "\(option) is for actors, keys, show, set-aside and jobs", verb: .inspect)
@@ -84,10 +86,11 @@ struct InspectOptions: Equatable {
         case ("retry", 2): return .retryJob(kind: rest[0], key: rest[1])
         case ("cancel", 2): return .cancelJob(kind: rest[0], key: rest[1])
         default:
-            let known = [
-                "actors", "cluster", "kinds", "keys", "show", "set-aside", "jobs", "retry", "discard", "cancel",
-                "count", "history",
-            ]
+            let known =
+                [
+                    "actors", "cluster", "kinds", "keys", "show", "set-aside", "jobs", "retry", "discard", "cancel",
+                    "count", "history",
+                ] + InspectRepair.Verb.allCases.map(\.rawValue)
             if known.contains(first) {
                 throw UsageError(message: "wrong number of arguments for '\(first)'", verb: .inspect)
             }
@@ -108,7 +111,7 @@ struct InspectOptions: Equatable {
     var target: String {
         let (path, parameters): (String, KeyValuePairs<String, String?>) =
             switch action {
-            case .overview, .cluster: ("status", [:])
+            case .overview, .cluster, .repair: ("status", [:])
             case .actors(let id): ("actors", ["under": id, "depth": "8"])
             case .history: ("history", [:])
             case .kinds: ("kinds", [:])

@@ -26,16 +26,19 @@ struct InspectorClient {
     /// The path below which a proxy serves the inspector.
     var prefix = ""
 
-    /// Returns the value and its JSON.
-    func ask<Value: Decodable>(_ target: String, for type: Value.Type, isChange: Bool = false) throws(CommandFailure)
-        -> (value: Value, json: String)
+    /// Returns the value and its JSON. A change or a request with a body is a POST.
+    func ask<Value: Decodable>(_ target: String, for type: Value.Type, isChange: Bool = false, body: [UInt8]? = nil)
+        throws(CommandFailure) -> (value: Value, json: String)
     {
+        let isPost = isChange || body != nil
         // With version 1.0, a proxy sends no chunks, and closes the connection after the response.
-        var lines = ["\(isChange ? "POST" : "GET") \(prefix)\(target) HTTP/1.0", "Host: \(address)"]
+        var lines = ["\(isPost ? "POST" : "GET") \(prefix)\(target) HTTP/1.0", "Host: \(address)"]
+        if isPost { lines.append("Content-Length: \(body?.count ?? 0)") }
         if let password {
             lines.append("Authorization: Basic " + Data("conclave:".utf8 + password.revealed).base64EncodedString())
         }
-        let response = try exchange(Array((lines + ["", ""]).joined(separator: "\r\n").utf8), isChange: isChange)
+        let head = Array((lines + ["", ""]).joined(separator: "\r\n").utf8)
+        let response = try exchange(head + (body ?? []), isChange: isChange)
         return try Self.decode(response, as: type, isChange: isChange)
     }
 

@@ -47,6 +47,7 @@ func runInspect(_ options: InspectOptions) async throws -> String {
     case .show: return try show(InspectText.key)
     case .setAside: return try show(InspectText.setAside)
     case .jobs: return try show(InspectText.jobs)
+    case .repair(let repair): return try RepairRun(repair, client, isJSON: options.json).run()
     case .retry(let id): return try change("message \(id) is back in its inbox")
     case .discard(let id): return try change("message \(id) is discarded")
     case .retryJob: return try change("the job's pause has ended, unless it waits for a failed server")

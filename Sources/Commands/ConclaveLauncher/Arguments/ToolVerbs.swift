@@ -141,7 +141,12 @@ enum ToolVerbs {
         OptionSpec(name: "--idle", placeholder: "TIME", help: "for keys and count: no turn for this long, such as 1h"),
         OptionSpec(name: "--by", placeholder: "FIELD", help: "for count: such as step or address.city"),
         OptionSpec(name: "--all", help: "for keys: print all pages"),
-        OptionSpec(name: "--job", help: "for keys and show: KIND is the kind of a job"),
+        OptionSpec(name: "--job", help: "for keys, show, get, replace, remove: KIND is the kind of a job"),
+        OptionSpec(name: "--revision", placeholder: "REV", help: "for replace, delete: the one that was read"),
+        OptionSpec(name: "--request-id", placeholder: "ID", help: "a change acts once for its id (default: new)"),
+        OptionSpec(name: "--replace", help: "for import: keys that have a state may get another"),
+        OptionSpec(name: "--name", placeholder: "NAME", help: "for restore: the name of the new cluster"),
+        OptionSpec(name: "--id", placeholder: "N", help: "for restore: the id of its server (default 1)"),
         OptionSpec(name: "--json", help: "print the inspector's JSON"),
     ]
 
@@ -159,15 +164,28 @@ enum ToolVerbs {
           set-aside             messages that failed too often
           jobs                  jobs with three or more failed attempts
           jobs KIND KEY         all jobs that one key has started
+          get KIND KEY          a state with its revision, to edit for replace
+          export KIND [FILE]    the states of a kind, as JSON Lines
+          backup FILE           save all data of the cluster
+          restore FILE DIR      fill an empty directory from a backup; it needs no inspector
+
+        These need 'allowsChanges: true':
+
           retry ID              put a message back into its inbox
           discard ID            remove a message for good
           retry KIND KEY        end a job's pause
           cancel KIND KEY       cancel a job
+          send KIND KEY JSON    send a message, such as '{"pay":{"cents":5}}', and print its answers
+          replace KIND KEY JSON replace a state by what get has printed, or by a bare state with --revision
+          delete KIND KEY       remove a key's state and timers, and cancel its jobs
+          remove KIND           remove a kind that no server runs
+          import KIND FILE      store all states of an export, or none
 
-        The last four need 'allowsChanges: true'. Put -- before a key that begins with a dash.
+        For JSON, you may also pass @FILE, or - for standard input. Put -- before a key that begins with a dash.
 
         Exit codes: 0 done, 1 refused, with the reason, 4 a change may or may not have been made, 64 invalid
-        arguments, 69 no inspector answers, or it cannot do this now, 74 the output cannot be written.
+        arguments, 65 a file is damaged or not text, 69 no inspector answers, or it cannot do this now,
+        74 the output or a file cannot be written or read.
         Without a majority, all but actors and history exit with 69. The summary and cluster still print.
         """
 }

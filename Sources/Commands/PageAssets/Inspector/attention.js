@@ -7,7 +7,7 @@ export const messageView = ({ messageJSON, bytes }) =>
   (messageJSON === undefined ? hint(`A message of ${number(bytes)} bytes`) : text(messageJSON, { class: "json" }));
 
 export class Attention {
-  /** The item whose removal waits for a second click. */
+  /** The item and the path of the change that waits for a second click. */
   #doubted;
   #isBusy = false;
   #error;
@@ -37,9 +37,13 @@ export class Attention {
       this.#doubted = value;
       this.draw();
     };
-    return element("p", { class: "row actions" }, this.#doubted === item
+    const [retry, removal] = [retryPath, removePath].map(path => `${path} ${item}`);
+    return element("p", { class: "row actions" }, this.#doubted === removal
       ? [button(question, change(removePath), { class: "bad" }), button("Keep", doubt(undefined))]
-      : [button(retryLabel, change(retryPath), { class: "good" }), button(removeLabel, doubt(item))]);
+      : this.#doubted === retry
+      ? [button(`Yes, ${retryLabel.toLowerCase()}`, change(retryPath), { class: "good" }),
+        button("No", doubt(undefined))]
+      : [button(retryLabel, doubt(retry), { class: "good" }), button(removeLabel, doubt(removal))]);
   }
 
   messageButtons({ id }) {

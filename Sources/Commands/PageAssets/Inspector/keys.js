@@ -5,6 +5,7 @@ import { count, element, number, render } from "./dom.js";
 import {
   alert, clock, due, hint, keyAddress, keyLink, kindID, kindLabel, kindParameter, pill, Source, span, text, visible,
 } from "./parts.js";
+import { keyButtons, kindButtons } from "./repair.js";
 import { Search } from "./search.js";
 import { historyView, jobsView } from "./situation.js";
 
@@ -141,6 +142,7 @@ export class Keys {
       data && (data.rows.length > 0
         ? element("p", { class: "row chips" }, data.rows.map(chip)) : hint("No key starts with this text.")),
       this.list.pager(data?.next),
+      kindButtons(this.attention.status, this.#select.value),
     ];
   }
 
@@ -186,6 +188,7 @@ export class Keys {
         data && !error && pill("good live", "live")),
       alert(error),
       data && historyView(data),
+      data && keyButtons(this.attention.status, this.#shown.kind, data),
       data && element("div", { class: "halves" },
         element("div", {}, element("h4", {}, "State"), this.#stateView(data)),
         element("div", {}, element("h4", {}, "Changes"), this.#changes.length === 0

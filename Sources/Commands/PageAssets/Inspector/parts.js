@@ -47,14 +47,14 @@ export function bar(parts) {
 }
 
 /** Returns the JSON, or throws an error whose message is for the operator. */
-export async function request(path, parameters = {}, method = "GET") {
+export async function request(path, parameters = {}, method = "GET", body = undefined) {
   // Relative to the page, which a proxy may serve below a prefix. Without the user name and password, which `fetch`
   // refuses in an address.
   const address = new URL(`api/${path}`, location.origin + location.pathname);
   address.search = new URLSearchParams(Object.entries(parameters)
     .flatMap(([name, value]) => [value ?? []].flat().map(each => [name, each])));
   const signal = AbortSignal.timeout(path === "status" ? 5000 : 12_000);
-  const response = await fetch(address, { method, signal }).catch(() => {
+  const response = await fetch(address, { method, signal, body }).catch(() => {
     throw new Error("The inspector does not answer.");
   });
   if (response.ok) return response.json();

@@ -73,12 +73,12 @@ private struct Report: DurableBehavior {
         try await cluster.add(NodeID(3), at: "bank-3:7101")
     }
 
-    private func restore(_ path: String, into directory: String) throws -> ActorClusterOptions {
+    private func restore(_ path: String, into directory: String) -> ActorClusterOptions {
         var options = ActorClusterOptions(directory: directory, isNewCluster: false)
         options.id = NodeID(2)
         options.peers = [NodeID(2): "127.0.0.1:0"]
         options.name = "bank-2"
-        try options.storage.restore(backup: path, cluster: options.name, id: options.id)
+        options.restoreFrom = path
         return options
     }
 
@@ -137,7 +137,7 @@ private struct Report: DurableBehavior {
         let patience = Duration.seconds(120)
         for isRestored in [false, true] {
             var options =
-                try isRestored
+                isRestored
                 ? restore(path, into: root + "/2") : ActorClusterOptions(directory: root + "/1", isNewCluster: true)
             options.lease = .seconds(20)
             let system = ActorSystem("bank", workers: 2)

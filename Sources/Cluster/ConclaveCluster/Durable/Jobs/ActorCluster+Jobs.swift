@@ -65,7 +65,9 @@ extension ActorCluster {
             guard kinds.count < DurableLimit.kinds else {
                 throw ClusterError(.limit, "a server runs at most \(DurableLimit.kinds) kinds of jobs")
             }
-            kinds.append(RunningJobKind(name: name, input: Input.self, code: PlantedBug.earlyJob.fires ? code : nil))
+            let json = JobJSON(kind, limitBytes: parts.jobLimitBytes)
+            let early = PlantedBug.earlyJob.fires ? code : nil
+            kinds.append(RunningJobKind(name: name, input: Input.self, json: json, code: early))
         }
         // Spawned after the cluster's actors, so that a shutdown stops it first.
         let (supervisor, _) = try ActorOrigin.library.marking {
@@ -100,6 +102,7 @@ extension ActorCluster {
 struct RunningJobKind: Sendable {
     let name: ClusterName
     let input: any (Codable & Sendable).Type
+    let json: JobJSON
     /// Only for `PlantedBug.earlyJob`. The work may refer to the cluster, which must not keep it for ever.
     let code: JobCode?
     var supervisor: ActorRef<Never>?

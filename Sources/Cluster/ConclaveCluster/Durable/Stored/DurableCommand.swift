@@ -100,12 +100,13 @@ enum DurableCommand: Equatable, Sendable {
     case upkeep(freesBytes: Int = 0, timeOfDay: Microseconds = 0)
     case jobs(JobBatch)
     case intervene(JobIntervention, inJob: ActorKey)
+    case repair(Repair)
 }
 
 extension DurableCommand {
     private enum Code: UInt8 {
         case host = 32, commit, commitWithoutGrowth, retry, discard
-        case upkeep, jobs, jobsWithGrowth, retryJob, cancelJob
+        case upkeep, jobs, jobsWithGrowth, retryJob, cancelJob, repair, repairWithGrowth
 
         var lowestVersion: UInt8 { rawValue < Self.upkeep.rawValue ? 0 : 2 }
     }
@@ -117,7 +118,7 @@ extension DurableCommand {
     /// Whether the first such command raises the table to `machineVersion` 2.
     var upgradesTable: Bool {
         switch self {
-        case .upkeep, .intervene: true
+        case .upkeep, .intervene, .repair: true
         case .host, .commit, .retry, .discard, .jobs: false
         }
     }
@@ -129,7 +130,9 @@ extension DurableCommand {
 
     static func isOne(_ bytes: some Collection<UInt8>) -> Bool { code(of: bytes) != nil }
 
-    static func mayGrow(_ bytes: [UInt8]) -> Bool { [.commit, .jobsWithGrowth].contains(code(of: bytes)) }
+    static func mayGrow(_ bytes: [UInt8]) -> Bool {
+        [.commit, .jobsWithGrowth, .repairWithGrowth].contains(code(of: bytes))
+    }
 
     /// Writes the leader's time into a durable command. Leaves other commands as they are.
     ///
@@ -179,6 +182,9 @@ extension DurableCommand {
         case .intervene(let intervention, let job):
             begin(intervention == .retry ? .retryJob : .cancelJob)
             writer.put(job)
+        case .repair(let repair):
+            begin(repair.mayGrow ? .repairWithGrowth : .repair)
+            writer.put(repair)
         }
         return writer.bytes
     }
@@ -203,6 +209,7 @@ extension DurableCommand {
             case .upkeep: try from.upkeep()
             case .jobs, .jobsWithGrowth: try .jobs(from.jobBatch())
             case .retryJob, .cancelJob: try .intervene(code == .retryJob ? .retry : .cancel, inJob: from.jobID())
+            case .repair, .repairWithGrowth: try .repair(from.repair(mayGrow: code == .repairWithGrowth))
             }
         try from.require(from.isAtEnd && time & ~LogTime.steadyFlag <= DurableLimit.number)
         return (command, time)

@@ -75,6 +75,7 @@ extension DurableTable {
             }
             try jobs.write { try add($0) }
             try history.write { try add($0) }
+            try repairs.write { try add($0) }
         }
         for (record, id) in oldJobShards.map({ (UInt8(14), $0) }) + steppedShards.map({ (UInt8(17), $0) }) {
             try begin(record, id, nil)
@@ -137,6 +138,7 @@ extension DurableTable {
             let shard = try from.shard()
             add(fingerprint: try from.number(), to: shard)
         case 21...23: try readHistory(code, &from)
+        case RepairTable.recordCodes: try repairs.readRecord(code, &from)
         default: try jobs.readRecord(code, &from)
         }
     }

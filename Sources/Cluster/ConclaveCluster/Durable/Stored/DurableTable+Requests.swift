@@ -30,7 +30,8 @@ extension DurableTable {
     /// When an `upkeep` has something to do, apart from jobs. 0 means at once.
     var upkeepAt: Microseconds? {
         guard steppedShards.isEmpty else { return 0 }
-        let time = min(expiries.actors.next ?? .max, fingerprintsEndAt ?? .max, forgottenEndsAt ?? .max)
+        let requestsAt = min(expiries.actors.next ?? .max, fingerprintsEndAt ?? .max, forgottenEndsAt ?? .max)
+        let time = min(requestsAt, repairs.expiresAt ?? .max)
         return time == .max ? nil : time + Self.upkeepDelay
     }
 
@@ -127,6 +128,15 @@ extension DurableTable {
                 expiries.fingerprintedThrough = max(expiries.fingerprintedThrough, entry.time, 1)
             }
         }
+    }
+
+    /// For a kind that is removed.
+    mutating func forgetRequests(of shard: ShardID) {
+        for key in shards[shard]?.requests.keys.sorted() ?? [] {
+            changeRequests(of: ActorKey(key, in: shard)) { $0 = RequestLog() }
+        }
+        sizeBytes -= (shards[shard]?.fingerprints.count ?? 0) * Self.fingerprintBytes
+        shards[shard]?.fingerprints = []
     }
 
     private var requestsKeptFor: Microseconds {

@@ -48,6 +48,7 @@ struct DurableTable: Sendable {
     var shards: [ShardID: Content] = [:]
     var jobs = JobTable()
     var history = KeyHistory()
+    var repairs = RepairTable()
     /// The shards whose jobs are still to be converted, the next one last.
     var oldJobShards: [ShardID] = []
     /// The shards whose timers have not followed the last step of the time of day yet, the next one last.
@@ -91,6 +92,7 @@ struct DurableTable: Sendable {
         let now = map.hasJobRecords ? time.advance(to: stamp) : stamp & ~LogTime.steadyFlag
         if history.beganAt == 0, map.hasJobRecords { history.beganAt = now }
         removeExpiredRequests(at: now)
+        repairs.removeExpired(at: now)
         defer { if !jobs.startersWithOutcomes.isEmpty { deliverOutcomes(at: now) } }
         switch command {
         case .host(let kind, let memberEpoch, let fields):
@@ -146,6 +148,7 @@ struct DurableTable: Sendable {
             return .done
         case .intervene(let intervention, let id):
             return intervene(intervention, inJob: id, at: now) ? .done : .absent
+        case .repair(let repair): return .committed(apply(repair, at: now, ownership).encoded)
         }
     }
 
@@ -206,7 +209,7 @@ struct DurableTable: Sendable {
         return inbox.isInOrder(commit.steps, at: PlantedBug.ownClock.fires ? .max : now)
     }
 
-    private mutating func apply(
+    mutating func apply(
         _ step: CommitStep,
         to actor: ActorKey,
         trace: [UInt8],

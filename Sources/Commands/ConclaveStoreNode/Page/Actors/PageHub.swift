@@ -104,7 +104,7 @@ struct PageHub: Behavior {
         viewers[lastNumber] = client
         context.monitor(client) { [lastNumber] _ in .viewerLeft(lastNumber) }
         let hello = "retry: 2000\nevent: hello\ndata: {\"mayInjectFaults\":\(mayInjectFaults)}\n\n"
-        client.send(.frame(HTTPResponse.eventStream.bytes + Array(hello.utf8)))
+        client.send(.frame(HTTPResponse.eventStream.dated.bytes + Array(hello.utf8)))
         hurry(context)
     }
 

@@ -1,6 +1,6 @@
 import RaftCore
 
-/// What a turn stores of a job. It never changes, and the table never looks into its bytes.
+/// What a turn stores of a job. Only a repair replaces it, and the table never looks into its bytes.
 final class StoredJob: Sendable {
     /// The kind has `ClusterName.jobPrefix`, and the key is the idempotency key.
     let id: ActorKey
@@ -118,7 +118,7 @@ struct JobRecord: Equatable, Sendable {
         let until: Microseconds
     }
 
-    let job: StartedJob
+    var job: StartedJob
     var state = State.waiting
     /// Once it is set, no attempt follows.
     var end: End?

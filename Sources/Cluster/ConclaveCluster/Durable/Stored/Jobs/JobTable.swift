@@ -120,6 +120,13 @@ struct JobTable: Sendable {
         return (job.stored, message)
     }
 
+    /// Removes a job without an outcome.
+    mutating func discard(_ id: ActorKey) {
+        _ = remove(id, thenRank: nil)
+        changes.kinds.insert(id.kind)
+        removeIfUnused(id.kind)
+    }
+
     mutating func removeIfUnused(_ kind: ClusterName) {
         if kinds[kind]?.count == 0, kinds[kind]?.runners.isEmpty == true { kinds[kind] = nil }
     }

@@ -1,0 +1,186 @@
+import ConclaveBytes
+
+/// A change that an operator makes. Stored in the log: see "Repairs" in Internals/Formats.md.
+struct Repair: Equatable, Sendable {
+    /// Makes a repetition harmless.
+    struct Request: Equatable, Sendable {
+        let id: ClusterName
+        /// Tells a repetition from another request with the same id.
+        let digest: UInt64
+    }
+
+    enum Change: Equatable, Sendable {
+        case replace(ActorKey, StoredState, revision: UInt64)
+        /// If it is forced, another revision does not prevent it.
+        case delete(ActorKey, revision: UInt64, isForced: Bool)
+        case replaceJob(StoredJob, revision: UInt64)
+        case removeKind(ClusterName)
+        case importPart(ImportPart)
+    }
+
+    let request: Request
+    let change: Change
+    /// Whether a cluster that is short of space refuses it.
+    var mayGrow = false
+}
+
+/// Some lines of an import. The table collects them, and stores all states with the last part.
+struct ImportPart: Equatable, Sendable {
+    struct Entry: Equatable, Sendable {
+        let key: ClusterName
+        let line: UInt64
+        let state: StoredState
+    }
+
+    let kind: ClusterName
+    /// A part that begins with line 1 discards the earlier parts of its request.
+    let lines: Range<UInt64>
+    var entries: [Entry] = []
+    var isLast = false
+    /// Whether keys that have a state may get another.
+    var replaces = false
+}
+
+/// What became of a repair. It travels as `ClusterAnswer.committed`.
+struct RepairAnswer: Equatable, Sendable {
+    /// Only `done` has changed anything. The raw value is stored.
+    enum Result: UInt8, Sendable {
+        case done, repeated, idTaken, changed, absent
+        /// A server hosts the kind, or the job runs or has finished.
+        case inUse
+        /// The kind's actors have `number` jobs.
+        case hasJobs
+        /// The part does not follow an earlier one.
+        case lostImport
+        /// The line `number` has the key of `otherLine`.
+        case duplicate
+        /// The key of the line `number` has a state.
+        case exists
+        case tooLarge
+    }
+
+    let result: Result
+    /// For `done`, the number of keys or jobs.
+    var number: UInt64 = 0
+    var otherLine: UInt64 = 0
+    /// What a forced deletion has removed, if that had another revision.
+    var oldState: [UInt8] = []
+}
+
+/// The limits of repairs. They decide what a command does, so a change needs a new `machineVersion`.
+enum RepairLimit {
+    /// How many of the latest repairs a repetition finds.
+    static let requests = 1000
+    /// Of unfinished imports. A further one discards the one that has been idle for longest.
+    static let imports = 4
+    static let importKeys = 1_000_000
+    /// Of the keys and the encoded states of one import.
+    static let importBytes = 1 << 30
+    /// An unfinished import is discarded this long after its last part.
+    static let importIdleTime: Microseconds = 600_000_000
+}
+
+extension [UInt8] {
+    /// The digest of a stored state or job that a repair names, to prove that it has not changed.
+    var revision: UInt64 {
+        var digest = FNV1a()
+        withUnsafeBytes { digest.add($0) }
+        return digest.value
+    }
+}
+
+extension RepairAnswer {
+    var encoded: [UInt8] {
+        var writer = FieldWriter()
+        writer.put(byte: result.rawValue)
+        writer.put(short: number)
+        writer.put(short: otherLine)
+        writer.put(blob: oldState)
+        return writer.bytes
+    }
+
+    init(decoding bytes: [UInt8]) throws(UnreadableClusterData) {
+        var from = FieldReader(bytes[...])
+        guard let result = Result(rawValue: try from.byte()) else { throw UnreadableClusterData() }
+        try self.init(result: result, number: from.short(), otherLine: from.short(), oldState: from.blob())
+    }
+}
+
+extension FieldWriter {
+    mutating func put(_ request: Repair.Request) {
+        put(request.id)
+        put(request.digest)
+    }
+
+    mutating func put(_ entry: ImportPart.Entry) {
+        put(entry.key)
+        put(short: entry.line)
+        put(entry.state)
+    }
+
+    mutating func put(_ repair: Repair) {
+        put(repair.request)
+        switch repair.change {
+        case .replace(let actor, let state, let revision):
+            put(byte: 1)
+            put(actor)
+            put(state)
+            put(revision)
+        case .delete(let actor, let revision, let isForced):
+            put(byte: 2)
+            put(actor)
+            put(revision)
+            put(byte: isForced ? 1 : 0)
+        case .replaceJob(let job, let revision):
+            put(byte: 3)
+            put(job)
+            put(revision)
+        case .removeKind(let kind):
+            put(byte: 4)
+            put(kind)
+        case .importPart(let part):
+            put(byte: 5)
+            put(part.kind)
+            put(short: part.lines.lowerBound)
+            put(count: part.lines.count)
+            put(byte: part.isLast ? 1 : 0)
+            put(byte: part.replaces ? 1 : 0)
+            for entry in part.entries { put(entry) }
+        }
+    }
+}
+
+extension FieldReader {
+    mutating func repairRequest() throws(UnreadableClusterData) -> Repair.Request {
+        try Repair.Request(id: name(), digest: number())
+    }
+
+    mutating func importEntry() throws(UnreadableClusterData) -> ImportPart.Entry {
+        try ImportPart.Entry(key: name(), line: short(), state: state())
+    }
+
+    mutating func repair(mayGrow: Bool) throws(UnreadableClusterData) -> Repair {
+        let request = try repairRequest()
+        let change: Repair.Change =
+            switch try byte() {
+            case 1: try .replace(actor(), state(), revision: number())
+            case 2: try .delete(actor(), revision: number(), isForced: count(atMost: 1) == 1)
+            case 3: try .replaceJob(job(), revision: number())
+            case 4: try .removeKind(name())
+            case 5: try .importPart(importPart())
+            default: throw UnreadableClusterData()
+            }
+        return Repair(request: request, change: change, mayGrow: mayGrow)
+    }
+
+    private mutating func importPart() throws(UnreadableClusterData) -> ImportPart {
+        let kind = try name()
+        let first = try short(atMost: DurableLimit.number / 2)
+        var part = ImportPart(kind: kind, lines: first..<first + (try short(atMost: DurableLimit.number / 2)))
+        part.isLast = try count(atMost: 1) == 1
+        part.replaces = try count(atMost: 1) == 1
+        while !isAtEnd { part.entries.append(try importEntry()) }
+        try require(!kind.isKindOfJob)
+        return part
+    }
+}

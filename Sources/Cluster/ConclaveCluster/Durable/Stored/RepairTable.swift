@@ -1,0 +1,98 @@
+/// The latest repairs, and the imports that have not got their last part. A pure value, as a part of `DurableTable`.
+struct RepairTable: Sendable {
+    struct Import: Sendable {
+        let request: Repair.Request
+        let kind: ClusterName
+        var nextLine: UInt64 = 1
+        var lastPartAt: Microseconds = 0
+        private(set) var entries: [ClusterName: ImportPart.Entry] = [:]
+        /// For `RepairLimit.importBytes`.
+        private(set) var contentBytes = 0
+        /// See `MemoryCost`.
+        private(set) var memoryBytes = 0
+
+        /// Returns the earlier entry of the same key, if there is one.
+        mutating func add(_ entry: ImportPart.Entry) -> ImportPart.Entry? {
+            contentBytes += entry.key.count + entry.state.bytes.count
+            memoryBytes += MemoryCost.slot(ImportPart.Entry.self, for: entry.key)
+            memoryBytes += MemoryCost.array(entry.state.bytes.count)
+            return entries.updateValue(entry, forKey: entry.key)
+        }
+    }
+
+    /// The oldest first.
+    private var done: [Repair.Request] = []
+    /// The one that has been idle for longest comes first.
+    private(set) var imports: [Import] = []
+
+    var sizeBytes: Int { imports.reduce(0) { $0 + $1.memoryBytes } }
+
+    /// When the next import is discarded.
+    var expiresAt: Microseconds? { imports.first.map { $0.lastPartAt + RepairLimit.importIdleTime } }
+
+    /// Nil if no repair with this id was made.
+    func earlierResult(of request: Repair.Request) -> RepairAnswer.Result? {
+        done.last { $0.id == request.id }.map { $0.digest == request.digest ? .repeated : .idTaken }
+    }
+
+    mutating func remember(_ request: Repair.Request) {
+        if done.count == RepairLimit.requests { done.removeFirst() }
+        done.append(request)
+    }
+
+    mutating func removeExpired(at now: Microseconds) { while now >= expiresAt ?? .max { imports.removeFirst() } }
+
+    mutating func takeImport(_ request: Repair.Request) -> Import? {
+        imports.firstIndex { $0.request == request }.map { imports.remove(at: $0) }
+    }
+
+    mutating func keep(_ unfinished: Import) {
+        if imports.count == RepairLimit.imports { imports.removeFirst() }
+        imports.append(unfinished)
+    }
+}
+
+// The records 30 to 32 of a snapshot.
+extension RepairTable {
+    static let recordCodes: ClosedRange<UInt8> = 30...32
+
+    /// Calls `record` for each record, with the function that writes it.
+    func write(_ record: ((inout FieldWriter) -> Void) throws -> Void) rethrows {
+        for request in done {
+            try record {
+                $0.put(byte: 30)
+                $0.put(request)
+            }
+        }
+        for unfinished in imports {
+            try record {
+                $0.put(byte: 31)
+                $0.put(unfinished.request)
+                $0.put(unfinished.kind)
+                $0.put(short: unfinished.nextLine)
+                $0.put(short: unfinished.lastPartAt)
+            }
+            for entry in unfinished.entries.values.sorted(by: { $0.key < $1.key }) {
+                try record {
+                    $0.put(byte: 32)
+                    $0.put(entry)
+                }
+            }
+        }
+    }
+
+    mutating func readRecord(_ code: UInt8, _ from: inout FieldReader) throws(UnreadableClusterData) {
+        switch code {
+        case 30: remember(try from.repairRequest())
+        case 31:
+            var unfinished = try Import(request: from.repairRequest(), kind: from.name())
+            unfinished.nextLine = try from.short()
+            unfinished.lastPartAt = try from.short()
+            keep(unfinished)
+        default:
+            try from.require(!imports.isEmpty)
+            let entry = try from.importEntry()
+            try from.require(imports[imports.count - 1].add(entry) == nil)
+        }
+    }
+}

@@ -1,0 +1,112 @@
+import Conclave
+import ConclaveCoding
+
+/// An operator's message, ready for the router.
+struct PreparedMessage: Sendable {
+    let bytes: [UInt8]
+    let digest: MessageDigest
+    let readers: [JSONReplies.Reader]
+}
+
+// Between stored bytes and an operator's JSON. All of this runs the program's code: see `ActorCluster.isolated`.
+extension DurableBehavior {
+    /// The JSON of the value that a turn would see. Nil if the type cannot read the state.
+    ///
+    /// - Parameter mustBeExact: whether to return nil unless the JSON gives the same state again, with all its fields.
+    static func json(of stored: StoredState, mustBeExact: Bool) -> String? {
+        guard stored.version <= UInt64(clamping: version) else { return nil }
+        var form = StoredForm<Self>()
+        var hasOtherFields = false
+        let value = try? form.open(stored.bytes) {
+            try encodeDurable(Self(), limit: .max)
+        } mayDrop: { _ in
+            hasOtherFields = true
+            return true
+        }
+        guard let value, let json = try? TypedJSON.text(of: value) else { return nil }
+        guard mustBeExact else { return json }
+        guard !hasOtherFields, let copy = try? TypedJSON.read(Self.self, from: json),
+            let digest = try? WireFormat.contentDigest(of: value)
+        else { return nil }
+        return (try? WireFormat.contentDigest(of: copy)) == digest ? json : nil
+    }
+
+    /// The state for a line of an import.
+    ///
+    /// - Parameter writer: the version of the build that has exported it. As for stored state, missing fields then come
+    ///   from `init()`, and a lower version may lose fields.
+    static func state(importing tree: JSONTree, writer: UInt64?) throws -> StoredState {
+        let own = UInt64(clamping: version)
+        guard writer ?? 0 <= own else { throw higherVersion(writer ?? 0) }
+        let value = try TypedJSON.decode(Self.self, from: tree, mayDrop: writer ?? own < own) {
+            writer == nil ? nil : try? JSONTree(parsing: Array(TypedJSON.text(of: Self()).utf8))
+        }
+        return try stored(value)
+    }
+
+    /// The state that replaces `old`. As in a turn, it keeps the fields that this build does not know.
+    ///
+    /// - Returns: `isFresh` if this build cannot open `old`, so that nothing of it is kept.
+    static func state(
+        from tree: JSONTree,
+        replacing old: StoredState,
+        mayOpen: Bool,
+        of actor: ActorKey,
+        fieldsOfVersion: Set<UInt64>
+    ) throws -> (state: StoredState, isFresh: Bool) {
+        guard old.version <= UInt64(clamping: version) else { throw higherVersion(old.version) }
+        guard mayOpen, let opened = try? OpenedState<Self>(old, of: actor, fieldsOfVersion: fieldsOfVersion) else {
+            return (try stored(TypedJSON.decode(Self.self, from: tree)), true)
+        }
+        do { opened.value = try TypedJSON.decode(Self.self, from: tree) } catch {
+            // The inspector shows the stored form if the type has other fields than the state.
+            guard let shown = try? JSONTree(parsing: Array(DurableDirectory.json(old.bytes).utf8)),
+                let typed = try? JSONTree(parsing: Array(TypedJSON.text(of: opened.value).utf8))
+            else { throw error }
+            opened.value = try TypedJSON.decode(Self.self, from: tree.carried(from: shown, to: typed))
+        }
+        return (try opened.save() ?? old, false)
+    }
+
+    static func message(from tree: JSONTree, limit: Int, root: ActorHandle) throws -> PreparedMessage {
+        let replies = JSONReplies(in: root)
+        defer { replies.discard() }
+        let message = try TypedJSON.decode(Message.self, from: tree, replies: replies)
+        let (bytes, readers) = try replies.encode(message, limit: limit)
+        let arguments = comparesRetriedArguments ? argumentDigest(of: message) : 0
+        let digest = MessageDigest(caseName: caseDigest(of: bytes), arguments: arguments)
+        return PreparedMessage(bytes: bytes, digest: digest, readers: readers)
+    }
+
+    private static func stored(_ value: Self) throws -> StoredState {
+        let limit = DurableLimit.stateBytes
+        let bytes = try encodeDurable(value, as: "a durable actor's state", limit: limit)
+        var form = StoredForm<Self>()
+        guard let noted = try? form.rewrite(bytes, limit: limit, notesDerivedFields: true) else {
+            throw ClusterError(.invalid, "the type cannot decode this state again once it is stored")
+        }
+        return StoredState(version: UInt64(clamping: version), bytes: noted)
+    }
+
+    private static func higherVersion(_ found: UInt64) -> ClusterError {
+        ClusterError(.incompatible, "the state has version \(found), and this server's type has \(version). Upgrade it")
+    }
+}
+
+/// The same for a kind of job.
+struct JobJSON: Sendable {
+    /// Nil if the type cannot read the job.
+    let text: @Sendable ([UInt8]) -> String?
+    let stored: @Sendable (JSONTree) throws -> (bytes: [UInt8], cancellation: [UInt8])
+
+    init<Input, Value, Message>(_ kind: JobKind<Input, Value, Message>, limitBytes: Int) {
+        text = {
+            try? TypedJSON.text(of: WireFormat.decodeWhole(Input.self, from: $0, context: nil, encodingContext: nil))
+        }
+        stored = { tree in
+            let input = try TypedJSON.decode(Input.self, from: tree)
+            let bytes = try encodeStored(input, as: "a job", limit: limitBytes)
+            return (bytes, kind.preparesCancellation ? (try? encodeStored(kind.message(input, .cancelled))) ?? [] : [])
+        }
+    }
+}

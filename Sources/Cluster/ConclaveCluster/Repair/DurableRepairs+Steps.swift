@@ -1,0 +1,270 @@
+import Conclave
+import ConclaveRaft
+import ConclaveText
+import Synchronization
+
+// The steps that all repairs share: read, decode, log, commit.
+extension DurableRepairs {
+    static let changed = ClusterError(.conflict, "the value has changed since it was read. Read it again")
+
+    static func noState(_ actor: ActorKey) -> ClusterError { ClusterError(.notFound, "\(actor) has no stored state") }
+
+    static func kindOfActors(_ kind: String) throws -> ClusterName {
+        try ClusterName(KindName(kind, isJob: false).stored(), as: "a kind")
+    }
+
+    // MARK: Reading
+
+    func read<Found: Sendable>(_ timeout: Duration, _ body: @escaping @Sendable (DurableTable) -> Found) async throws
+        -> Found
+    {
+        try await cluster.durableActors.read(timeout, body)
+    }
+
+    /// Nil if this repair has been made.
+    func read<Found: Sendable>(
+        unlessDone request: Repair.Request,
+        _ timeout: Duration,
+        _ body: @escaping @Sendable (DurableTable) -> Found
+    ) async throws -> Found? {
+        let (earlier, found) = try await read(timeout) { ($0.repairs.earlierResult(of: request), body($0)) }
+        guard earlier != .idTaken else { throw RepairAnswer.idTaken }
+        return earlier == nil ? found : nil
+    }
+
+    // MARK: Coding
+
+    func type(of kind: ClusterName) -> (any DurableBehavior.Type)? {
+        cluster.kinds.withLock { $0[kind]?.type as? any DurableBehavior.Type }
+    }
+
+    func requiredType(of kind: ClusterName) throws -> any DurableBehavior.Type {
+        guard let type = type(of: kind) else {
+            throw ClusterError(.notFound, "this server has no type for the kind \(kind). Ask one that hosts it")
+        }
+        return type
+    }
+
+    func jobCoder(of kind: ClusterName) -> JobJSON? {
+        cluster.parts.jobKinds.withLock { $0.first { $0.name == kind }?.json }
+    }
+
+    /// Decodes what the operator has written.
+    func decode<Decoded: Sendable>(
+        _ input: UInt64,
+        _ timeout: Duration,
+        _ body: @escaping @Sendable () throws -> Decoded
+    ) async throws -> Decoded {
+        do { return try await cluster.isolated(input, timeout: timeout, body) } catch is CoderTrap {
+            throw ClusterError(.invalid, "the program's Codable code has trapped for this JSON")
+        }
+    }
+
+    /// Nil if this server has no type that reads the state.
+    func typedJSON(of state: StoredState, kind: ClusterName, mustBeExact: Bool, _ timeout: Duration) async throws
+        -> String?
+    {
+        guard let type = type(of: kind) else { return nil }
+        do {
+            return try await cluster.isolated((kind.bytes + state.bytes).revision, timeout: timeout) {
+                type.json(of: state, mustBeExact: mustBeExact)
+            }
+        } catch is CoderTrap {
+            return nil
+        }
+    }
+
+    func loggedJSON(of state: StoredState?, _ kind: ClusterName, _ timeout: Duration) async -> String {
+        guard let state else { return "null" }
+        let typed = try? await typedJSON(of: state, kind: kind, mustBeExact: true, timeout)
+        return typed ?? DurableDirectory.json(state.bytes)
+    }
+
+    func json(ofJob bytes: [UInt8], _ kind: ClusterName, _ timeout: Duration) async -> (text: String, isTyped: Bool) {
+        let coder = jobCoder(of: kind)
+        let typed = try? await cluster.isolated((kind.bytes + bytes).revision, timeout: timeout) { coder?.text(bytes) }
+        return (typed ?? DurableDirectory.json(bytes), typed != nil)
+    }
+
+    func answer(_ result: Result<[UInt8], any Error>, _ reader: @escaping JSONReplies.Reader, _ timeout: Duration) async
+        -> Answer
+    {
+        switch result {
+        case .success(let bytes):
+            let typed = try? await cluster.isolated(bytes.revision, timeout: timeout) { try reader(bytes) }
+            return Answer(json: typed ?? DurableDirectory.json(bytes), error: nil)
+        case .failure(let error): return Answer(json: nil, error: "\(error)")
+        }
+    }
+
+    /// The same JSON, with escapes for the characters that control a terminal.
+    static func safe(_ json: String) -> String {
+        json.utf8.allSatisfy { $0 < 0x7F } ? json : (try? JSONTree(parsing: Array(json.utf8)))?.text ?? json
+    }
+
+    /// Takes `{"revision":"…","value":…}` apart.
+    package static func unwrap(_ json: [UInt8]) throws -> (json: String, revision: String) {
+        let tree = try JSONTree(parsing: json)
+        guard tree.members?.count == 2, let revision = tree["revision"]?.string, let value = tree["value"] else {
+            throw ClusterError(.invalid, #"pass the revision, or JSON of the form {"revision":"…","value":…}"#)
+        }
+        return (value.text, revision)
+    }
+
+    static func fields(of old: [UInt8], lostIn new: [UInt8]) -> [String] {
+        let trees = [old, new].map { (try? JSONTree(parsing: Array(DurableDirectory.json($0).utf8))) ?? .null }
+        return trees[0].paths(lostIn: trees[1])
+    }
+
+    // MARK: Logging
+
+    /// The line comes before the commit, so that no change is made without one.
+    func log(_ request: Repair.Request, _ action: String, of actor: ActorKey, old: String, new: JSONTree? = nil) {
+        let fields = ["key": actor.key.text, "new": new?.text].compactMapValues { $0 }
+        log(request, action, kind: actor.kind, old: old, fields)
+    }
+
+    func log(
+        _ request: Repair.Request,
+        _ action: String,
+        kind: ClusterName,
+        old: String,
+        _ more: [String: String] = [:]
+    ) {
+        let fields = more.merging(["kind": kind.text, "request": request.id.text]) { $1 }
+        let text = "the repair \(request.id) \(action). The old value: \(Self.safe(old))"
+        cluster.parts.log(.warning, text, fields, printed: true)
+    }
+
+    /// Takes back the line that has announced the repair.
+    func logged(_ error: any Error, _ request: Repair.Request) -> any Error {
+        let isUnknown = (error as? ClusterError)?.reason == .outcomeUnknown || error is CancellationError
+        let text = "the repair \(request.id) \(isUnknown ? "has an unknown outcome" : "has changed nothing")"
+        cluster.parts.log(.warning, "\(text): \("\(error)".printable)", ["request": request.id.text], printed: true)
+        return error
+    }
+
+    // MARK: Committing
+
+    func commit(_ change: Repair.Change, _ request: Repair.Request, mayGrow: Bool, _ timeout: Duration) async throws
+        -> Receipt
+    {
+        do {
+            let answer = try await submit(Repair(request: request, change: change, mayGrow: mayGrow), timeout)
+            if case .delete(let actor, _, _) = change, !answer.oldState.isEmpty {
+                log(
+                    request,
+                    "has deleted a later state of \(actor)",
+                    of: actor,
+                    old: DurableDirectory.json(answer.oldState)
+                )
+            }
+            return try answer.receipt(for: change)
+        } catch {
+            throw logged(error, request)
+        }
+    }
+
+    func submit(_ repair: Repair, _ timeout: Duration) async throws -> RepairAnswer {
+        do {
+            let answer = try await cluster.client.submit(DurableCommand.repair(repair).encoded, timeout: timeout)
+            guard case .committed(let bytes) = answer else { throw UnreadableClusterData() }
+            return try RepairAnswer(decoding: bytes)
+        } catch let error as NotDone {
+            switch error.reason {
+            case .unreadable: throw ClusterError(.incompatible, "repairs need all servers upgraded; \(error)")
+            case .diskFull, .outOfMemory, .tooLarge: throw ClusterError(.limit, "\(error)")
+            default: throw cluster.callError(timedOut: true)
+            }
+        } catch {
+            throw Self.unknown
+        }
+    }
+
+    private static let unknown = ClusterError(
+        .outcomeUnknown,
+        "the change may or may not have been made. Repeat it with the same request id"
+    )
+
+    static func failure(ofAsk error: any Error) -> any Error {
+        switch error {
+        case AskError.mailboxFull: ClusterError(.limit, "too many messages of operators wait. Try again later")
+        case AskError.noProcess, is SpawnError: ClusterError.stopped
+        case is AskError: unknown
+        default: error
+        }
+    }
+}
+
+/// The first old values of a change of many keys, for the log.
+struct OldValues {
+    private static let limit = 100
+    private static let limitBytes = 1 << 20
+
+    private(set) var count = 0
+    private var first = Lowest<(key: ClusterName, bytes: [UInt8])>(limit: limit) { $0.key < $1.key }
+
+    mutating func add(_ bytes: [UInt8], of key: ClusterName) {
+        count += 1
+        first.add((key, bytes))
+    }
+
+    /// An object with the stored form of each key.
+    var json: String {
+        var size = 0
+        let shown = first.sorted.prefix { value in
+            defer { size += value.bytes.count }
+            return size < Self.limitBytes
+        }
+        return "{" + shown.map { "\($0.key):\(DurableDirectory.json($0.bytes))" }.joined(separator: ",") + "}"
+    }
+}
+
+extension [UInt8] {
+    var revisionText: String { String(revision, radix: 16) }
+}
+
+extension DurableTable {
+    /// By the index of their shard.
+    func states(of kind: ClusterName) -> [[ClusterName: StoredState]] {
+        (0..<ShardID.count).map { shards[ShardID(kind: kind, index: $0)]?.states ?? [:] }
+    }
+}
+
+extension Repair.Request {
+    /// - Parameter words: what the operator asks for.
+    init(_ id: String, for words: [String]) throws(ClusterError) {
+        guard id.utf8.count <= 200, let name = ClusterName(bytes: id.utf8) else {
+            throw ClusterError(.invalid, "a repair's request id has 1 to 200 bytes of UTF-8, not \(id.utf8.count)")
+        }
+        // No UTF-8 has the byte FF.
+        self.init(id: name, digest: words.flatMap { Array($0.utf8) + [0xFF] }.revision)
+    }
+}
+
+extension RepairAnswer {
+    fileprivate static let idTaken = ClusterError(.invalid, "another repair has used this request id. Choose a new one")
+
+    /// Throws unless the change is made.
+    func receipt(for change: Repair.Change) throws(ClusterError) -> DurableRepairs.Receipt {
+        let isKind = if case .removeKind = change { true } else { false }
+        switch result {
+        case .done: return DurableRepairs.Receipt(count: Int(number))
+        case .repeated: return DurableRepairs.Receipt(wasRepeated: true)
+        case .idTaken: throw Self.idTaken
+        case .changed: throw DurableRepairs.changed
+        case .absent: throw ClusterError(.notFound, isKind ? "the cluster has no such kind" : "the key is gone")
+        case .inUse where isKind:
+            throw ClusterError(.conflict, "a server still runs this kind. First deploy a build without it everywhere")
+        case .inUse: throw ClusterError(.conflict, "the job runs or has finished. Try again after this attempt")
+        case .hasJobs:
+            throw ClusterError(.conflict, "the kind's actors have \(number) jobs. Wait for their end, or cancel them")
+        case .lostImport:
+            throw ClusterError(.conflict, "the cluster does not have the earlier lines. Begin the import again")
+        case .duplicate: throw ClusterError(.invalid, "line \(number): line \(otherLine) has the same key")
+        case .exists:
+            throw ClusterError(.conflict, "line \(number): this key has a state, and the import may not replace any")
+        case .tooLarge: throw ClusterError(.limit, "an import has at most a million keys and 1 GiB. Split the file")
+        }
+    }
+}

@@ -1,0 +1,71 @@
+import ConclaveCoding
+import ConclaveText
+
+#if canImport(FoundationEssentials)
+    import FoundationEssentials
+#else
+    import Foundation
+#endif
+
+/// One line of an export: `{"key":"17","version":0,"state":{…}}`.
+///
+/// If the type's JSON would lose anything, `state` is the stored form, and the line also has `kind` and `stored`. That
+/// is the stored state in Base64, which an import takes as it is.
+enum StateLine {
+    private static let names = ["key", "version", "state", "kind", "stored"]
+
+    /// With a type, it runs the program's code.
+    static func text(of state: StoredState, _ actor: ActorKey, type: (any DurableBehavior.Type)?) -> String {
+        if let type, let json = type.json(of: state, mustBeExact: true) {
+            return #"{"key":\#(actor.key),"version":\#(type.version),"state":\#(DurableRepairs.safe(json))}"#
+        }
+        let head = #"{"key":\#(actor.key),"version":\#(state.version),"state":\#(storedForm(state.bytes) ?? "null")"#
+        return head + #","kind":\#(actor.kind),"stored":"\#(Data(state.bytes).base64EncodedString())"}"#
+    }
+
+    /// Nil for a blank line. With a type, it runs the program's code.
+    static func entry(_ bytes: [UInt8], line: UInt64, of kind: ClusterName, type: (any DurableBehavior.Type)?) throws
+        -> ImportPart.Entry?
+    {
+        guard !bytes.allSatisfy({ $0 == 0x20 || $0 == 0x09 || $0 == 0x0D }) else { return nil }
+        let form = #"Each line must be one object, such as {"key":"17","state":{…}}"#
+        let tree: JSONTree
+        do { tree = try JSONTree(parsing: bytes) } catch { throw ClusterError(error.reason, "\(error). \(form)") }
+        if let other = tree.members?.first(where: { !names.contains($0.name) }) {
+            throw ClusterError(.invalid, "a line has no field '\(other.name.excerpt)'. \(form)")
+        }
+        guard let text = tree["key"]?.string else { throw ClusterError(.invalid, "no string 'key' is there. \(form)") }
+        guard let json = tree["state"] else { throw ClusterError(.invalid, "no 'state' is there. \(form)") }
+        let key = try ClusterName(text, as: "a key")
+        let version = try tree["version"].map { value in
+            guard let number = Double(value.text).flatMap(UInt32.init(exactly:)) else {
+                throw ClusterError(.invalid, "'version' must be a whole number, not \(value.text.excerpt)")
+            }
+            return UInt64(number)
+        }
+        if let named = tree["kind"], !named.matches(.string(kind.text)) {
+            throw ClusterError(.invalid, "the line is of the kind \(named.text.excerpt), not \(kind)")
+        }
+        if let stored = tree["stored"] {
+            return ImportPart.Entry(key: key, line: line, state: try state(stored, shownAs: json, version: version))
+        }
+        guard let type else {
+            throw ClusterError(.notFound, "this server has no type for the kind \(kind). Ask one that hosts it")
+        }
+        return ImportPart.Entry(key: key, line: line, state: try type.state(importing: json, writer: version))
+    }
+
+    private static func state(_ stored: JSONTree, shownAs json: JSONTree, version: UInt64?) throws -> StoredState {
+        guard let bytes = stored.string.flatMap({ Data(base64Encoded: $0) }).map({ [UInt8]($0) }), let version,
+            bytes.count <= DurableLimit.stateBytes, let form = storedForm(bytes)
+        else { throw ClusterError(.invalid, "'stored' is damaged, or 'version' is missing") }
+        guard try JSONTree(parsing: Array(form.utf8)).matches(json) else {
+            throw ClusterError(.invalid, "'state' differs from 'stored'. To import an edited state, remove 'stored'")
+        }
+        return StoredState(version: version, bytes: bytes)
+    }
+
+    private static func storedForm(_ bytes: [UInt8]) -> String? {
+        (try? WireFormat.json(bytes) { $0 }) == nil ? nil : DurableDirectory.json(bytes)
+    }
+}

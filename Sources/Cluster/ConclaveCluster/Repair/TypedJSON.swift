@@ -1,0 +1,138 @@
+import ConclaveRemote
+import ConclaveText
+
+#if canImport(FoundationEssentials)
+    import FoundationEssentials
+#else
+    import Foundation
+#endif
+
+/// The JSON of the program's own types, in both directions. It runs their `Codable` code.
+enum TypedJSON {
+    /// How many missing fields one value may get.
+    private static let additionLimit = 256
+
+    static func text(of value: some Encodable, replies: JSONReplies? = nil) throws -> String {
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
+        encoder.nonConformingFloatEncodingStrategy = .convertToString(
+            positiveInfinity: "inf",
+            negativeInfinity: "-inf",
+            nan: "nan"
+        )
+        encoder.dateEncodingStrategy = .custom { date, encoder in
+            if let text = date.exactText { try text.encode(to: encoder) } else { try date.encode(to: encoder) }
+        }
+        encoder.userInfo[.repliesInJSON] = replies
+        return String(decoding: try encoder.encode(value), as: UTF8.self)
+    }
+
+    /// Decodes JSON, and refuses it if the type ignores one of its fields.
+    ///
+    /// - Parameters:
+    ///   - replies: makes the replies of a message, which the JSON may leave out.
+    ///   - mayDrop: whether fields may be ignored.
+    ///   - defaults: has the values for missing fields.
+    static func decode<Value: Codable>(
+        _ type: Value.Type,
+        from tree: JSONTree,
+        replies: JSONReplies? = nil,
+        mayDrop: Bool = false,
+        defaults: () -> JSONTree? = { nil }
+    ) throws(ClusterError) -> Value {
+        var completed = tree
+        var lastMissing: DecodingError?
+        for _ in 0...additionLimit {
+            let value: Value
+            do { value = try read(type, from: completed.text, replies: replies) } catch {
+                guard case DecodingError.keyNotFound(let key, let context) = error else {
+                    // The null that stood in for a reply has met another type.
+                    let isAdded = replies != nil && lastMissing?.path == (error as? DecodingError)?.path
+                    throw refusal(isAdded ? lastMissing ?? error : error)
+                }
+                let path = context.codingPath + [key]
+                let added = replies != nil ? JSONTree.null : path.reduce(defaults()) { $0?[$1.stringValue] }
+                guard let next = added.flatMap({ completed.adding($0, at: path[...]) }) else { throw refusal(error) }
+                completed = next
+                lastMissing = error as? DecodingError
+                continue
+            }
+            if !mayDrop { try requireAll(of: tree, in: value, replies: replies) }
+            return value
+        }
+        throw ClusterError(.invalid, "the JSON lacks more than \(additionLimit) fields")
+    }
+
+    /// Decodes JSON without further checks.
+    static func read<Value: Decodable>(_ type: Value.Type, from text: String, replies: JSONReplies? = nil) throws
+        -> Value
+    {
+        let decoder = JSONDecoder()
+        decoder.nonConformingFloatDecodingStrategy = .convertFromString(
+            positiveInfinity: "inf",
+            negativeInfinity: "-inf",
+            nan: "nan"
+        )
+        decoder.dateDecodingStrategy = .custom { decoder in
+            guard let text = try? String(from: decoder) else { return try Date(from: decoder) }
+            guard let date = Date(exactText: text) else {
+                let problem = "'\(text.excerpt)' is not a date with a time zone, such as 2026-01-31T12:00:00Z"
+                throw DecodingError.dataCorrupted(.init(codingPath: decoder.codingPath, debugDescription: problem))
+            }
+            return date
+        }
+        // The stored form shows bytes as a list.
+        decoder.dataDecodingStrategy = .custom { decoder in
+            try (try? String(from: decoder)).flatMap { Data(base64Encoded: $0) } ?? Data([UInt8](from: decoder))
+        }
+        decoder.userInfo[.repliesInJSON] = replies
+        return try decoder.decode(type, from: Data(text.utf8))
+    }
+
+    private static func requireAll(of tree: JSONTree, in value: some Encodable, replies: JSONReplies?)
+        throws(ClusterError)
+    {
+        let kept: String
+        do { kept = try text(of: value, replies: replies) } catch { throw refusal(error) }
+        let lost = tree.paths(lostIn: try JSONTree(parsing: Array(kept.utf8)))
+        guard !lost.isEmpty else { return }
+        let names = lost.map { "'\($0.excerpt)'" }.joined(separator: ", ")
+        throw ClusterError(.invalid, "this server's type would not keep \(names). Check the spelling, or remove it")
+    }
+
+    private static func refusal(_ error: any Error) -> ClusterError {
+        guard let error = error as? DecodingError else {
+            return ClusterError(.invalid, "the type refuses the value: \("\(error)".printable(limitBytes: 500))")
+        }
+        let place = error.path.isEmpty ? "the value" : "the field '\(error.path.excerpt)'"
+        let problem: String
+        switch error {
+        case .keyNotFound: problem = "is missing"
+        case .valueNotFound: problem = "cannot be null"
+        case .typeMismatch(_, let context) where context.debugDescription.hasPrefix("Invalid number of keys"):
+            problem = #"names no case of its enum. Write one, as in {"pay":{"cents":5}} or {"close":{}}"#
+        case .typeMismatch(let type, let context) where context.debugDescription.isEmpty: problem = "is no \(type)"
+        case .typeMismatch(_, let context), .dataCorrupted(let context):
+            let cause = context.underlyingError.map { "\($0)" } ?? context.debugDescription
+            problem = "is invalid: " + String(cause.dropLast(cause.hasSuffix(".") ? 1 : 0)).printable(limitBytes: 500)
+        @unknown default: problem = "is invalid"
+        }
+        return ClusterError(.invalid, "\(place) \(problem)")
+    }
+}
+
+extension DecodingError {
+    /// Such as `items[2].price`.
+    fileprivate var path: String {
+        let keys: [any CodingKey] =
+            switch self {
+            case .keyNotFound(let key, let context): context.codingPath + [key]
+            case .valueNotFound(_, let context), .typeMismatch(_, let context), .dataCorrupted(let context):
+                context.codingPath
+            @unknown default: []
+            }
+        return keys.reduce("") { path, key in
+            key.intValue.map { "\(path)[\($0)]" } ?? (path.isEmpty ? "" : path + ".") + key.stringValue
+        }
+    }
+}

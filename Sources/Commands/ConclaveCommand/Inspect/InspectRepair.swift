@@ -1,0 +1,69 @@
+import ConclaveHTTP
+import ConclaveLauncher
+
+/// The arguments of those subcommands of `conclave inspect` that repair, export, import, back up or restore.
+struct InspectRepair: Equatable {
+    enum Verb: String, CaseIterable {
+        case get, send, replace, delete, remove, export, `import`, backup, restore
+
+        /// What follows the verb. A word in brackets may be missing.
+        fileprivate var usage: [String] {
+            switch self {
+            case .get, .delete: ["KIND", "KEY"]
+            case .send, .replace: ["KIND", "KEY", "JSON"]
+            case .remove: ["KIND"]
+            case .export: ["KIND", "[FILE]"]
+            case .import: ["KIND", "FILE"]
+            case .backup: ["FILE"]
+            case .restore: ["FILE", "DIR"]
+            }
+        }
+    }
+
+    private static let verbsOfOptions: KeyValuePairs<String, [Verb]> = [
+        "--revision": [.replace, .delete], "--request-id": [.send, .replace, .delete, .remove, .import],
+        "--replace": [.import], "--name": [.restore], "--id": [.restore],
+    ]
+
+    let verb: Verb
+    /// Those after the verb.
+    let words: [String]
+    let isJob: Bool
+    let revision: String?
+    let requestID: String?
+    let replaces: Bool
+    /// Of the restored cluster.
+    let name: String
+    let serverID: Int
+
+    /// Nil for other subcommands.
+    init?(_ arguments: ScannedArguments) throws(UsageError) {
+        let verb = arguments.words.first.flatMap(Verb.init)
+        for (option, verbs) in Self.verbsOfOptions where arguments.has(option) && verb.map(verbs.contains) != true {
+            let names = verbs.map(\.rawValue).joined(separator: ", ")
+            throw UsageError(message: "\(option) is only for: \(names)", verb: .inspect)
+        }
+        guard let verb else { return nil }
+        self.verb = verb
+        words = Array(arguments.words.dropFirst())
+        guard (verb.usage.count { !$0.hasPrefix("[") }...verb.usage.count).contains(words.count) else {
+            throw UsageError(message: "'\(verb.rawValue)' takes \(verb.usage.joined(separator: " "))", verb: .inspect)
+        }
+        guard verb != .restore || arguments.has("--name") else {
+            throw UsageError(message: "'restore' needs --name NAME, which no cluster has had before", verb: .inspect)
+        }
+        isJob = arguments.has("--job")
+        revision = arguments.values["--revision"]
+        requestID = arguments.values["--request-id"]
+        replaces = arguments.has("--replace")
+        name = arguments.values["--name"] ?? ""
+        serverID = try arguments.integer("--id", in: 1...Int.max) ?? 1
+    }
+
+    /// The path and the query of a request about the kind, and about the key if the verb has one.
+    func target(_ path: String, _ more: KeyValuePairs<String, String?> = [:]) -> String {
+        let key = verb.usage.contains("KEY") ? words[1] : nil
+        let parts = [HTTPQuery.text([isJob ? "job" : "kind": words[0], "key": key]), HTTPQuery.text(more)]
+        return "/api/\(path)?" + parts.filter { !$0.isEmpty }.joined(separator: "&")
+    }
+}

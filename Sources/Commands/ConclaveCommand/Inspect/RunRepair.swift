@@ -1,0 +1,210 @@
+import ConclaveAdmin
+import ConclaveCluster
+import ConclaveInspector
+import ConclaveProgram
+import ConclaveText
+import RaftCore
+
+#if canImport(FoundationEssentials)
+    import FoundationEssentials
+#else
+    import Foundation
+#endif
+#if canImport(Glibc)
+    import Glibc
+#else
+    import Darwin
+#endif
+
+/// Carries out an `InspectRepair`.
+struct RepairRun {
+    /// An inspector takes bodies of 4 MiB.
+    private static let valueLimits = TextLimits(lineBytes: 4 << 20, fileBytes: 4 << 20)
+    private static let importLimits = TextLimits(lineBytes: 3 << 20, fileBytes: 2 << 30)
+
+    private let repair: InspectRepair
+    private let client: InspectorClient
+    private let isJSON: Bool
+    private let requestID: String
+
+    init(_ repair: InspectRepair, _ client: InspectorClient, isJSON: Bool) {
+        self.repair = repair
+        self.client = client
+        self.isJSON = isJSON
+        requestID = repair.requestID ?? String(UInt64.random(in: 1 << 60 ... .max), radix: 16)
+    }
+
+    /// Returns the output. Data goes to standard output as it is.
+    func run() throws(CommandFailure) -> String {
+        let words = repair.words
+        switch repair.verb {
+        case .get:
+            let (value, json) = try client.ask(repair.target("value"), for: ValueReport.self)
+            let text = #"{"revision":\#(value.revision.jsonQuoted),"value":\#(value.valueJSON)}"# + "\n"
+            StandardStreams.writeOutput(Array((isJSON ? json : text).utf8))
+            return ""
+        case .send: return try change("send", body: value(words[2])) { _ in "the message is handled" }
+        case .replace:
+            return try change("replace", body: value(words[2])) { _ in
+                repair.isJob ? "the job is replaced, and may run" : "the state is replaced"
+            }
+        case .delete: return try change("delete") { _ in "the key is deleted" }
+        case .remove:
+            return try change("remove") { "the kind is removed, with \($0) \(repair.isJob ? "jobs" : "keys")" }
+        case .export: return try export(to: words.dropFirst().first)
+        case .import: return try importLines(of: InputFile(words[1]))
+        case .backup: return try backup(to: words[0])
+        case .restore: return try restore(words[0], into: words[1])
+        }
+    }
+
+    // MARK: Changes
+
+    /// The JSON itself, `@FILE`, or `-` for standard input.
+    private func value(_ word: String) throws(CommandFailure) -> [UInt8] {
+        guard word == "-" || word.utf8.first == UInt8(ascii: "@") else { return Array(word.utf8) }
+        let file = InputFile(word == "-" ? word : String(decoding: word.utf8.dropFirst(), as: UTF8.self))
+        return try file.parse(Self.valueLimits) { Array($0.map(\.bytes).joined(separator: [UInt8(ascii: "\n")])) }
+    }
+
+    private func change(_ path: String, body: [UInt8] = [], _ summary: (Int) -> String) throws(CommandFailure) -> String
+    {
+        let target = repair.target(path, ["revision": repair.revision, "request": requestID])
+        return output(try post(target, body), summary)
+    }
+
+    private func post(_ target: String, _ body: [UInt8]) throws(CommandFailure) -> (value: RepairReport, json: String) {
+        do { return try client.ask(target, for: RepairReport.self, isChange: true, body: body) } catch {
+            guard error.code == .unknownOutcome else { throw error }
+            let advice = "Repeat the command with --request-id \(requestID.printable). It then acts at most once"
+            throw CommandFailure(code: error.code, message: "\(error.message)\n\(advice)")
+        }
+    }
+
+    private func output(_ answer: (value: RepairReport, json: String), _ summary: (Int) -> String) -> String {
+        guard !isJSON else { return answer.json }
+        let report = answer.value
+        var lines = [report.wasRepeated ? "an earlier request with this id has made the change" : summary(report.count)]
+        lines += report.answers.map { $0.valueJSON.map { "answer: \($0)" } ?? "no answer: \($0.error ?? "")" }
+        if !report.droppedFields.isEmpty {
+            lines.append(
+                "these fields of the unreadable value are gone: " + report.droppedFields.joined(separator: ", ")
+            )
+        }
+        return lines.map { $0.printable + "\n" }.joined()
+    }
+
+    // MARK: Transfers
+
+    private func export(to path: String?) throws(CommandFailure) -> String {
+        var count = 0
+        func pass(to write: ([UInt8]) throws(CommandFailure) -> Void) throws(CommandFailure) {
+            var progress = ProgressLine()
+            defer { progress.clear() }
+            var after: String?
+            repeat {
+                if path != nil { progress.show("exported \(count) keys") }
+                let page = try client.ask(repair.target("export", ["after": after]), for: ReportPage<String>.self).value
+                try write(page.rows.flatMap { Array($0.utf8) + [UInt8(ascii: "\n")] })
+                count += page.rows.count
+                after = page.next
+            } while after != nil
+        }
+        guard let path, path != "-" else {
+            try pass { (bytes) throws(CommandFailure) in
+                guard StandardStreams.writeOutput(bytes) else {
+                    throw CommandFailure(code: .ioError, message: "the export is incomplete")
+                }
+            }
+            return ""
+        }
+        try saveFile(at: path, fill: pass) { _ in }
+        return isJSON ? #"{"count":\#(count)}"# + "\n" : "exported \(count) keys to \(path.printable)\n"
+    }
+
+    /// Reads the whole file first, so that an unreadable one takes no memory in the cluster.
+    private func importLines(of file: InputFile) throws(CommandFailure) -> String {
+        var parts: [(lines: Int, bytes: [UInt8])] = [(0, [])]
+        try file.readLines(Self.importLimits) { line in
+            if let last = parts.last,
+                last.lines == DurableRepairs.partLines || last.bytes.count >= DurableRepairs.partBytes
+            {
+                parts.append((0, []))
+            }
+            parts[parts.count - 1].lines += 1
+            parts[parts.count - 1].bytes += line.bytes + [UInt8(ascii: "\n")]
+        }
+        var progress = ProgressLine()
+        defer { progress.clear() }
+        var line = 1
+        for (index, part) in parts.enumerated() {
+            progress.show("sent \(line - 1) lines")
+            let more = index < parts.count - 1 ? "1" : nil
+            let replace = repair.replaces ? "1" : nil
+            let target = repair.target(
+                "import",
+                ["line": "\(line)", "more": more, "replace": replace, "request": requestID]
+            )
+            do {
+                let answer = try post(target, part.bytes)
+                if answer.value.done { return output(answer) { "imported \($0) keys" } }
+            } catch {
+                guard error.code == .errorReply else { throw error }
+                throw CommandFailure(code: .errorReply, message: "\(file.name): \(error.message) Nothing has changed")
+            }
+            line += part.lines
+        }
+        throw CommandFailure(code: .unknownOutcome, message: "the inspector expects more lines than the file has")
+    }
+
+    private func backup(to path: String) throws(CommandFailure) -> String {
+        var size = 0
+        try saveFile(at: path) { (write) throws(CommandFailure) in
+            var progress = ProgressLine()
+            defer { progress.clear() }
+            let backup = try awaitSnapshot(&progress)
+            while size < backup.bytes {
+                progress.show("saved \(size >> 20) of \(backup.bytes >> 20) MB")
+                let part = try client.ask("/api/backup-part?id=\(backup.id)&offset=\(size)", for: BackupPart.self).value
+                guard let bytes = Data(base64Encoded: part.base64), !bytes.isEmpty else {
+                    throw CommandFailure(code: .unavailable, message: "the answer is not a part of a backup")
+                }
+                try write(Array(bytes))
+                size += bytes.count
+            }
+        } check: { (partial) throws(CommandFailure) in
+            _ = try openBackup(partial)
+        }
+        return isJSON ? #"{"bytes":\#(size)}"# + "\n" : "saved \(size) bytes to \(path.printable)\n"
+    }
+
+    private func awaitSnapshot(_ progress: inout ProgressLine) throws(CommandFailure) -> (id: Int, bytes: Int) {
+        let deadline = ContinuousClock.now + .seconds(600)
+        while .now < deadline {
+            let report = try client.ask("/api/backup?request=\(requestID)", for: BackupReport.self, body: []).value
+            if let id = report.id, let bytes = report.bytes { return (id, bytes) }
+            progress.show("the server writes a snapshot")
+            usleep(50_000)
+        }
+        throw CommandFailure(code: .unavailable, message: "the server has written no snapshot within ten minutes")
+    }
+
+    /// It needs no inspector.
+    private func restore(_ file: String, into directory: String) throws(CommandFailure) -> String {
+        _ = try openBackup(file)
+        let id = NodeID(UInt64(repair.serverID))
+        var options = ActorClusterOptions(id: id, peers: [id: "127.0.0.1:0"], directory: directory)
+        options.name = repair.name
+        options.restoreFrom = file
+        let isRestored: Bool
+        do { isRestored = try options.restoreIfDue() } catch {
+            throw CommandFailure(code: error is ClusterError ? .errorReply : .ioError, message: "\(error)".printable)
+        }
+        guard isRestored else {
+            let message = "\(directory.printable) has data, which is never replaced. Choose an empty directory"
+            throw CommandFailure(code: .errorReply, message: message)
+        }
+        let text = "restored. Start \(id) on \(directory), with the cluster name \(repair.name.jsonQuoted)"
+        return isJSON ? #"{"done":true}"# + "\n" : text.printable + "\n"
+    }
+}

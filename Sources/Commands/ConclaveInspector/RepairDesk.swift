@@ -1,0 +1,142 @@
+import Conclave
+import ConclaveCluster
+import ConclaveHTTP
+import ConclaveText
+import Synchronization
+
+#if canImport(FoundationEssentials)
+    import FoundationEssentials
+#else
+    import Foundation
+#endif
+
+/// Answers a `RepairQuestion`. Each request does a small part of a transfer, so that it ends within its time limit.
+final class RepairDesk: Sendable {
+    /// For each step of a repair.
+    private static let patience = Duration.seconds(4)
+    /// A server keeps this many snapshots open.
+    private static let backupLimit = 4
+
+    private struct Backup {
+        let request: String
+        /// Nil while the snapshot is written.
+        var result: Result<BackupReport, ClusterError>?
+    }
+
+    private let repairs: DurableRepairs
+    /// Those whose result has not been fetched, the oldest first.
+    private let backups = Mutex<[Backup]>([])
+    /// Each may hold a body and its decoded values.
+    private let running = RequestLimit(4)
+
+    init(_ cluster: ActorCluster) { repairs = cluster.durableRepairs }
+
+    func response(to question: RepairQuestion) async throws -> HTTPResponse {
+        do {
+            return try await running.run { try await answer(question) }
+        } catch let error as ClusterError {
+            let advice = String.sentence(error.description)
+            switch error.reason {
+            case .outcomeUnknown: throw HTTPRefusal("504 Gateway Timeout", advice)
+            case .conflict, .incompatible, .limit: throw HTTPRefusal("409 Conflict", advice)
+            default: throw error
+            }
+        } catch let error where !(error is HTTPRefusal) {
+            guard case .send = question, !(error is CancellationError) else {
+                throw question.isChange ? HTTPRefusal("504 Gateway Timeout", "The request was cancelled.") : error
+            }
+            throw HTTPRefusal("409 Conflict", .sentence("the handler has thrown, and nothing has changed: \(error)"))
+        }
+    }
+
+    private func answer(_ question: RepairQuestion) async throws -> HTTPResponse {
+        let timeout = Self.patience
+        let receipt: DurableRepairs.Receipt
+        switch question {
+        case .value(let key, let kind):
+            let value = try await (kind.isJob ? repairs.job : repairs.state)(key, kind.name, timeout)
+            return .json(ValueReport(valueJSON: value.json, revision: value.revision))
+        case .export(let kind, let after):
+            return .json(try await repairs.exportPage(of: kind, after: after, timeout: timeout))
+        case .backup(let request): return .json(try backup(request))
+        case .backupPart(let id, let offset):
+            guard let bytes = await repairs.backupPart(id, at: offset) else {
+                throw HTTPRefusal.notFound("This backup is no longer open, or is shorter. Begin a new one.")
+            }
+            return .json(BackupPart(base64: Data(bytes).base64EncodedString()))
+        case .importPart(let body, let upload): return .json(try await add(body, to: upload))
+        case .send(let body, let key, let kind, let id):
+            receipt = try await repairs.send(Self.text(body), to: key, of: kind, requestID: id, timeout: timeout)
+        case .replace(let body, let key, let kind, let revision, let id):
+            let value = try revision.map { (json: try Self.text(body), revision: $0) } ?? DurableRepairs.unwrap(body)
+            let replace = kind.isJob ? repairs.replaceJob : repairs.replaceState
+            receipt = try await replace(key, kind.name, value.json, value.revision, id, timeout)
+        case .delete(let key, let kind, let revision, let id):
+            receipt = try await repairs.delete(key, of: kind, revision: revision, requestID: id, timeout: timeout)
+        case .remove(let kind, let id):
+            receipt = try await (kind.isJob ? repairs.removeJobKind : repairs.removeKind)(kind.name, id, timeout)
+        }
+        return .json(RepairReport(receipt, nextLine: nil))
+    }
+
+    private static func text(_ body: [UInt8]) throws(HTTPRefusal) -> String {
+        guard let text = String(validating: body, as: UTF8.self) else { throw .badRequest("The body is not UTF-8.") }
+        return text
+    }
+
+    private func add(_ body: [UInt8], to upload: DurableRepairs.Upload) async throws -> RepairReport {
+        let lines: [TextLine]
+        do {
+            lines = try TextLines.split(body, TextLimits(lineBytes: RepairQuestion.maximumBodyBytes, lines: 100_000))
+        } catch {
+            throw ClusterError(.invalid, "line \(upload.firstLine + error.line - 1): \(error.problem)")
+        }
+        let receipt = try await repairs.importPart(lines.map { Array($0.bytes) }, upload, timeout: Self.patience)
+        let isDone = upload.isLast || receipt.wasRepeated
+        return RepairReport(receipt, nextLine: isDone ? nil : upload.firstLine + lines.count)
+    }
+
+    /// Begins a backup, or tells how far it is. A large snapshot takes longer than a request may.
+    private func backup(_ request: String) throws -> BackupReport {
+        let known = try backups.withLock { backups -> Backup? in
+            if let index = backups.firstIndex(where: { $0.request == request }) {
+                return backups[index].result == nil ? backups[index] : backups.remove(at: index)
+            }
+            if backups.count == Self.backupLimit {
+                guard let index = backups.firstIndex(where: { $0.result != nil }) else { throw HTTPRefusal.busy }
+                backups.remove(at: index)
+            }
+            backups.append(Backup(request: request))
+            return nil
+        }
+        if let known { return try known.result?.get() ?? BackupReport() }
+        repairs.beginBackup { [self] result in
+            backups.withLock { backups in
+                guard let index = backups.firstIndex(where: { $0.request == request }) else { return }
+                backups[index].result = result.map { BackupReport(id: $0.id, bytes: $0.bytes) }
+            }
+        }
+        return BackupReport()
+    }
+}
+
+extension RepairReport {
+    fileprivate init(_ receipt: DurableRepairs.Receipt, nextLine: Int?) {
+        self.init(
+            done: nextLine == nil,
+            wasRepeated: receipt.wasRepeated,
+            count: receipt.count,
+            droppedFields: receipt.droppedFields,
+            answers: receipt.answers.map { Answer(valueJSON: $0.json, error: $0.error) },
+            nextLine: nextLine
+        )
+    }
+}
+
+extension String {
+    /// An error's text as the body of a response.
+    static func sentence(_ text: String) -> String {
+        let line = text.printable(limitBytes: 1000)
+        return line.prefix(1).uppercased() + line.dropFirst() + "."
+    }
+}

@@ -1,0 +1,93 @@
+import ConclaveCluster
+import ConclaveHTTP
+
+/// A request that repairs, exports, imports or backs up.
+enum RepairQuestion: Equatable, Sendable {
+    static let maximumBodyBytes = 4 << 20
+
+    case value(String, kind: KindName)
+    case send([UInt8], key: String, kind: String, request: String)
+    /// Without a revision, the body is what `value` has answered.
+    case replace([UInt8], key: String, kind: KindName, revision: String?, request: String)
+    case delete(String, kind: String, revision: String?, request: String)
+    case remove(KindName, request: String)
+    case export(String, after: String?)
+    case importPart([UInt8], DurableRepairs.Upload)
+    case backup(request: String)
+    case backupPart(Int, offset: Int)
+
+    /// Nil for other paths.
+    init?(_ request: HTTPRequest, allowsChanges: Bool) throws(HTTPRefusal) {
+        func query(_ method: HTTPRequest.Method, _ names: String...) throws(HTTPRefusal) -> HTTPQuery {
+            try request.require(method)
+            return try HTTPQuery(request.query, allowed: names)
+        }
+        switch request.path {
+        case "/api/value":
+            let query = try query(.get, "kind", "job", "key")
+            self = .value(try query.required("key"), kind: try query.kind())
+        case "/api/export":
+            let query = try query(.get, "kind", "after")
+            self = .export(try query.required("kind"), after: query["after"])
+        // It changes no data, but another site must not cause snapshots with a GET.
+        case "/api/backup": self = .backup(request: try query(.post, "request").required("request"))
+        case "/api/backup-part":
+            let query = try query(.get, "id", "offset")
+            guard let id = try query.number("id", in: 1...Int.max) else {
+                throw .badRequest("The parameter 'id' is missing.")
+            }
+            self = .backupPart(id, offset: try query.number("offset", in: 0...Int.max) ?? 0)
+        case "/api/send", "/api/replace", "/api/delete", "/api/remove", "/api/import":
+            try request.require(.post)
+            guard allowsChanges else { throw .readOnly }
+            self = try Self.change(request)
+        default: return nil
+        }
+    }
+
+    private static func change(_ request: HTTPRequest) throws(HTTPRefusal) -> Self {
+        let names: [String] =
+            switch request.path {
+            case "/api/send": ["key"]
+            case "/api/replace": ["job", "key", "revision"]
+            case "/api/delete": ["key", "revision"]
+            case "/api/remove": ["job"]
+            default: ["line", "more", "replace"]
+            }
+        let query = try HTTPQuery(request.query, allowed: ["kind"] + names + ["request"])
+        let kind = try query.kind()
+        let id = try query.required("request")
+        let body = request.bodyBytes
+        switch request.path {
+        case "/api/send": return .send(body, key: try query.required("key"), kind: kind.name, request: id)
+        case "/api/replace":
+            return .replace(body, key: try query.required("key"), kind: kind, revision: query["revision"], request: id)
+        case "/api/delete":
+            return .delete(try query.required("key"), kind: kind.name, revision: query["revision"], request: id)
+        case "/api/remove": return .remove(kind, request: id)
+        default:
+            let upload = DurableRepairs.Upload(
+                kind: kind.name,
+                requestID: id,
+                replaces: try query.number("replace", in: 0...1) == 1,
+                firstLine: try query.number("line", in: 1...1 << 40) ?? 1,
+                isLast: try query.number("more", in: 0...1) != 1
+            )
+            return .importPart(body, upload)
+        }
+    }
+
+    var takesBody: Bool {
+        switch self {
+        case .send, .replace, .importPart: true
+        default: false
+        }
+    }
+
+    var isChange: Bool {
+        switch self {
+        case .send, .replace, .delete, .remove, .importPart: true
+        case .value, .export, .backup, .backupPart: false
+        }
+    }
+}

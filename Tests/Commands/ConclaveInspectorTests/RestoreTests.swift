@@ -1,0 +1,65 @@
+import ConclaveTestSupport
+import Foundation
+import Testing
+
+@testable import ConclaveCluster
+
+/// Real files. The lease is long, so that a busy machine changes nothing.
+@Suite("Restoring at the start")
+struct RestoreTests {
+    private let root = FileManager.default.temporaryDirectory.appendingPathComponent("restore-\(UUID())").path
+    private let patience = Duration.seconds(120)
+
+    /// With another id, the restored server does not wait for the old one's lease.
+    private func restoring() -> ActorClusterOptions {
+        var options = ActorClusterOptions(id: NodeID(2), peers: [NodeID(2): "127.0.0.1:0"], directory: root + "/new")
+        options.name = "shop-2"
+        options.restoreFrom = root + "/backup"
+        return options
+    }
+
+    private func add(_ number: Int, _ options: ActorClusterOptions, backup: String? = nil) async throws -> Int {
+        var options = options
+        options.lease = .seconds(20)
+        let system = ActorSystem("shop", workers: 2, failureOutput: .none)
+        let cluster = try await ActorCluster(options, in: system)
+        let total = try await cluster.host(Till.self).ask("a", timeout: patience) { .add(number, $0) }
+        if let backup { try await cluster.saveBackup(to: backup, timeout: patience) }
+        await system.shutdown()
+        return total
+    }
+
+    @Test("a backup is restored once, also after a crash, and never over newer data", .proves("durable-33"))
+    func once() async throws {
+        let files = FileManager.default
+        try files.createDirectory(atPath: root + "/new", withIntermediateDirectories: true)
+        defer { try? files.removeItem(atPath: root) }
+        #expect(throws: ClusterError.self) { try restoring().restoreIfDue() }
+        _ = try await add(
+            7,
+            ActorClusterOptions(directory: root + "/old", isNewCluster: true),
+            backup: root + "/backup"
+        )
+
+        // A crash at the last step of the restore, and then one before its record.
+        try restoring().storage.restore(backup: root + "/backup", cluster: "shop-2", id: NodeID(2))
+        try Data().write(to: URL(filePath: root + "/new/INCOMPLETE"))
+        #expect(try restoring().restoreIfDue())
+        try Data().write(to: URL(filePath: root + "/backup.restored"))
+        #expect(try await add(1, restoring()) == 8)
+
+        try files.moveItem(atPath: root + "/backup", toPath: root + "/away")
+        #expect(try await add(1, restoring()) == 9)
+        try files.moveItem(atPath: root + "/away", toPath: root + "/backup")
+
+        try files.removeItem(atPath: root + "/new")
+        let error = await #expect(throws: ClusterError.self) { try await add(1, restoring()) }
+        #expect(error?.description.contains("has been restored as the cluster 'shop-2' before") == true)
+        var joining = ActorClusterOptions(joiningAs: NodeID(2), directory: root + "/new")
+        joining.restoreFrom = root + "/backup"
+        #expect(try !joining.restoreIfDue())
+        var renamed = restoring()
+        renamed.name = "shop-3"
+        #expect(try renamed.restoreIfDue())
+    }
+}
