@@ -70,6 +70,11 @@ package struct FaultDriver: Sendable {
         }
     }
 
+    private init(surprisesIn world: SimulatedWorld) {
+        self.world = world
+        lane = Decision.surpriseLane
+    }
+
     /// Schedules the faults, and returns at once.
     package func start(_ faults: some FaultList) {
         var faults = faults
@@ -111,6 +116,22 @@ package struct FaultDriver: Sendable {
             try await wait(fault)
             begin(fault)
         }
+    }
+
+    /// Decides about a fault that the running step offers, and tells it if it happens. The caller then causes it.
+    ///
+    /// - Parameters:
+    ///   - number: names the surprise among those of this driver, in each run.
+    ///   - isDrawn: whether the seed wants it. A replay follows its list of faults instead.
+    package func causesSurprise(number: Int, isDrawn: Bool, _ describe: () -> InjectedFault) -> Bool {
+        // The steps that another fault runs, as in a crash, belong to that fault.
+        let isWanted = world.locked { !$0.isInjecting && (isDrawn || $0.explored?.schedule.admitsAllFaults == false) }
+        let fault = PlannedFault(number: number &+ lane, start: world.now) { nil }
+        guard isWanted, FaultDriver(surprisesIn: world).admits(fault) else { return false }
+        let surprise = describe()
+        tell { surprise.text }
+        world.locked { $0.explored?.coverage.surprises[surprise.kind, default: 0] += 1 }
+        return true
     }
 
     @discardableResult

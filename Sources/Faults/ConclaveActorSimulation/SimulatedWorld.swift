@@ -33,7 +33,7 @@ package final class SimulatedWorld: @unchecked Sendable {
     private let crashNotice: String
     private let messagesPerBatch: Int
     private let keepsTrace: Bool
-    let isExplored: Bool
+    package let isExplored: Bool
     let properties = Properties()
     /// The threads that run the loop while a step is interrupted.
     let helpers = DispatchGroup()

@@ -22,6 +22,8 @@ package struct DurableOptions: Sendable {
     package var batchDelay: (@Sendable (_ kind: String, _ key: String) -> Duration?)?
     /// False in a simulation, which can start no second system.
     var hasThreads = false
+    /// Decides which surprises happen. Nil outside of an exploration.
+    package var surprises: Surprise.Source?
     var instrument: (any DurableInstrument)?
     /// Of a caller's message, and of its answers.
     var messageLimitBytes = DurableLimit.messageBytes

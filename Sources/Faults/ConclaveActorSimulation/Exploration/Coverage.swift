@@ -5,6 +5,8 @@ package struct Coverage: CustomStringConvertible {
     package var seeds: (first: UInt64, last: UInt64) = (0, 0)
     /// The faults of `injectFaults`, by kind.
     package var faults: [String: Int] = [:]
+    /// The faults that were aimed at the user's work, by kind.
+    package var surprises: [String: Int] = [:]
     package var turns = 0
     package var attempts = 0
     /// For each condition of `sometimes`, the number of runs in which it has held.
@@ -22,16 +24,22 @@ package struct Coverage: CustomStringConvertible {
         runs += 1
         add((run.turns, run.attempts))
         faults.merge(run.faults, uniquingKeysWith: +)
+        surprises.merge(run.surprises, uniquingKeysWith: +)
         reached.merge(run.reached, uniquingKeysWith: +)
     }
 
     package var description: String {
-        let kinds = faults.sorted { $0.key < $1.key }.map { "\($0.key) \($0.value)" }.joined(separator: ", ")
+        func list(_ counts: [String: Int]) -> String {
+            let kinds = counts.sorted { $0.key < $1.key }.map { "\($0.key) \($0.value)" }
+            return kinds.isEmpty ? "none" : kinds.joined(separator: ", ")
+        }
         var parts = [
             "runs: \(runs), with the seeds \(seeds.first) to \(seeds.last)",
-            "random faults: " + (kinds.isEmpty ? "none" : kinds),
+            "random faults: " + list(faults),
         ]
-        if turns > 0 || attempts > 0 { parts += ["durable turns: \(turns)", "attempts of jobs: \(attempts)"] }
+        if turns > 0 || attempts > 0 || !surprises.isEmpty {
+            parts += ["surprises: " + list(surprises), "durable turns: \(turns)", "attempts of jobs: \(attempts)"]
+        }
         parts += reached.sorted { $0.key < $1.key }.map { "runs in which \($0.key.debugDescription): \($0.value)" }
         return parts.joined(separator: "; ")
     }

@@ -179,7 +179,7 @@ struct Exploration {
     /// - Parameter reserve: the steps that must remain.
     private func failsSooner(with fault: Decision, _ strategy: Strategy, reserve: Int, _ state: inout Shrinking) -> Bool
     {
-        guard case .fault(let lane, let number, _) = fault else { return false }
+        guard case .fault(let lane, let number, _) = fault, lane != Decision.surpriseLane else { return false }
         let gaps = Array(zip(state.userMoments, state.userMoments.dropFirst()))
         let stepsToFail = max(Self.leastStepsToFail, 2 * (state.best.steps - (state.best.lastFaultStep ?? 0)))
         var random = SimulationRandom(seed: state.seed)

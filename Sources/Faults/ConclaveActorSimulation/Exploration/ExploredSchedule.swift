@@ -19,6 +19,9 @@ enum Decision: Hashable {
     /// `movedTo` is a time in nanoseconds at which the fault begins instead, unless it is due before that.
     case fault(lane: Int, number: Int, movedTo: UInt64?)
 
+    /// The lane of the faults that are bound to a step of the user's work, and so cannot be moved.
+    static let surpriseLane = 0
+
     var isFault: Bool { if case .fault = self { true } else { false } }
     var isInterruption: Bool { if case .interrupt = self { true } else { false } }
 }
@@ -67,7 +70,7 @@ struct ExploredSchedule {
     /// Nil in a replay.
     private var strategy: Strategy?
     private var script: Set<Decision> = []
-    private var admitsAllFaults = false
+    private(set) var admitsAllFaults = false
     private var replacements: [Decision.Moment: UInt64] = [:]
     private var progress: [Progress] = []
     private var interruptionCount = 0

@@ -15,6 +15,7 @@ struct ActorWorld<Program: Sendable>: Sendable {
     let consensus: ConsensusOptions
     /// The times of day, for the timers of durable actors.
     let clocks: WrongClocks
+    let surprises: Surprises?
     let setUp: @Sendable (ActorCluster) async throws -> Program
 
     init(
@@ -36,6 +37,8 @@ struct ActorWorld<Program: Sendable>: Sendable {
         options.durable.onDirectSend = { [weak simulation] actor in
             simulation?.fail("the durable actor \(actor) sent a message directly. Send it through its turn")
         }
+        surprises = Surprises(simulation, lease: options.lease)
+        surprises?.install(in: &options.durable)
         self.options = options
         self.setUp = setUp
     }

@@ -113,10 +113,16 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     /// Up to 4.5 leases (9 s by default) pass between two faults or repairs. If `duration` is under eight leases, these
     /// gaps shrink in proportion.
     ///
-    /// `Simulation.explore` removes the faults that a failure does not need, and reports the others.
-    public func injectFaults(for duration: Duration) {
+    /// In `Simulation.explore`, the seed also aims *surprises* at durable actors, jobs and watches during this time: a
+    /// turn or an attempt runs again or late, an answer is lost, an attempt times out after its effect, a watch skips
+    /// states. `explore` removes the faults and surprises that a failure does not need, and reports the others.
+    public func injectFaults(for duration: Duration) { injectFaults(for: duration, surprises: true) }
+
+    /// Like ``injectFaults(for:)``. If `surprises` is false, only servers, disks, clocks and links fail.
+    public func injectFaults(for duration: Duration, surprises: Bool) {
         let weights = FaultKind.survivable.merging([.stop: 3], uniquingKeysWith: +)
-        startFaults(weights, for: duration, lease: world.options.lease)
+        let driver = startFaults(weights, for: duration, lease: world.options.lease)
+        if surprises { world.surprises?.begin(with: driver, for: duration) }
     }
 
     // MARK: Processes

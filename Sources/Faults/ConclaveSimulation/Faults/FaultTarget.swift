@@ -103,7 +103,8 @@ extension FaultTarget {
     /// Schedules a random plan from now on, and a repair at its end.
     ///
     /// - Parameter lease: the time after which the cluster replaces a silent server.
-    func startFaults(_ weights: [FaultKind: Int], for duration: Duration, lease: Duration) {
+    @discardableResult
+    func startFaults(_ weights: [FaultKind: Int], for duration: Duration, lease: Duration) -> FaultDriver {
         precondition(duration <= .seconds(86_400), "faults can last for at most a day, not \(duration)")
         let driver = FaultDriver(in: simulation.world, for: duration)
         var random = simulation.makeRandom()
@@ -116,6 +117,7 @@ extension FaultTarget {
             return inject(fault)
         }
         driver.start(faults)
+        return driver
     }
 
     // MARK: Single faults

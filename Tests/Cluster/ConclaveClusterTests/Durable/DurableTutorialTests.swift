@@ -30,12 +30,17 @@ private struct Account: DurableBehavior {
 }
 
 private struct Bank: Sendable {
+    @TaskLocal static var omitsRequestID = false
     let accounts: ActorRef<KeyedMessage<String, Account.Message>>
 
     init(_ cluster: ActorCluster) throws { accounts = try cluster.host(Account.self) }
 
     func pay(_ amount: Int, from: String, to: String, id: String) async throws -> Bool {
-        try await retrying { try await accounts.ask(from, requestID: id) { .pay(amount, to: to, $0) } }
+        if Self.omitsRequestID {
+            try await retrying { try await accounts.ask(from) { .pay(amount, to: to, $0) } }
+        } else {
+            try await retrying { try await accounts.ask(from, requestID: id) { .pay(amount, to: to, $0) } }
+        }
     }
 
     func balance(of name: String) async throws -> Int {
@@ -86,6 +91,14 @@ private func serve() async throws {
                 return try await [bank?.balance(of: "ann"), bank?.balance(of: "bob")] == [20, 180]
             }
         }
+    }
+
+    @Test("the tutorial's test fails without the request id")
+    func withoutRequestID() throws {
+        let failure = try #require(throws: ExplorationFailure.self) {
+            try Bank.$omitsRequestID.withValue(true) { try faultsLoseNoMoney() }
+        }
+        #expect("\(failure.cause)".contains("each order is paid once"), "\(failure)")
     }
 
     @Test("the tutorial has fewer than 100 lines of code, and this file compiles them")

@@ -92,7 +92,7 @@ private protocol Partners: Sendable {
 
 private func openShop(on cluster: ActorCluster, _ partners: some Partners) throws {
     _ = try (cluster.host(Order.self), cluster.host(Stock.self))
-    try cluster.run(Charge.self, limit: 16, timeout: .seconds(5)) { job, attempt in
+    try cluster.run(Charge.self, limit: 16, timeout: .seconds(5), attempts: 3) { job, attempt in
         try await partners.charge(job.cents, order: job.order, key: attempt.key)
     }
     try cluster.run(Ship.self, attempts: 10) { job, attempt in
@@ -128,45 +128,73 @@ private func latestPage(of customer: String, in cluster: ActorCluster) async thr
     return try await cluster.wait(for: HistoryPage.self, key: key) { $0.orders.count >= count - page * 100 }.orders
 }
 
-/// Is slow, fails before or after its effect, and sometimes handles a call twice.
 private final class FakePartners: Partners {
     let charges = Mutex<[String: String]>([:])
     let refunds = Mutex<Set<String>>([])
-    private let simulation: Simulation
-    private let random: Mutex<SimulationRandom>
 
-    init(_ simulation: Simulation) {
-        self.simulation = simulation
-        random = Mutex(simulation.makeRandom())
+    func charge(_ cents: Int, order: String, key: String) -> Done {
+        charges.withLock { $0[key] = order }
+        return Done()
     }
 
-    func charge(_ cents: Int, order: String, key: String) async throws -> Done {
-        try await call { charges.withLock { $0[key] = order } }
+    func ship(order: String, key: String) throws -> Done {
+        if order == "3" { throw JobFailure("no such address") }
+        return Done()
     }
 
-    func ship(order: String, key: String) async throws -> Done {
-        try await call { if order == "3" { throw JobFailure("no such address") } }
-    }
-
-    func refund(key: String) async throws -> Done { try await call { refunds.withLock { _ = $0.insert(key) } } }
-
-    private func call(_ effect: () throws -> Void) async throws -> Done {
-        struct Unavailable: Error {}
-        let (delay, luck) = random.withLock {
-            (Int.random(in: 0...6000, using: &$0), Int.random(in: 0..<8, using: &$0))
-        }
-        await simulation.sleep(for: .milliseconds(delay))
-        if luck == 0 { throw Unavailable() }
-        for _ in 0..<(luck == 1 ? 2 : 1) { try effect() }
-        if luck == 2 { throw Unavailable() }
+    func refund(key: String) -> Done {
+        refunds.withLock { _ = $0.insert(key) }
         return Done()
     }
 }
 
+/// Changes the calls of the shop into those of a shop that lacks one protection.
+private final class CarelessShop: Partners {
+    enum Mistake { case newKeyForEachAttempt, noRefundAfterFailedCharge }
+
+    private let mistake: Mistake
+    private let partners: FakePartners
+    private let shippedOrders = Mutex<Set<String>>([])
+
+    init(_ mistake: Mistake, _ partners: FakePartners) {
+        self.mistake = mistake
+        self.partners = partners
+    }
+
+    func charge(_ cents: Int, order: String, key: String) -> Done {
+        let isNewKey = mistake == .newKeyForEachAttempt && partners.charges.withLock { $0[key] != nil }
+        return partners.charge(cents, order: order, key: isNewKey ? key + "-again" : key)
+    }
+
+    func ship(order: String, key: String) throws -> Done {
+        shippedOrders.withLock { _ = $0.insert(order) }
+        return try partners.ship(order: order, key: key)
+    }
+
+    func refund(key: String) -> Done {
+        let order = partners.charges.withLock { $0[key] } ?? ""
+        let isSkipped = mistake == .noRefundAfterFailedCharge && !shippedOrders.withLock { $0.contains(order) }
+        return isSkipped ? Done() : partners.refund(key: key)
+    }
+}
+
 @Suite struct OutsideWorldTests {
+    private var mistake: CarelessShop.Mistake?
+
+    private func openShop(on cluster: ActorCluster, _ partners: FakePartners) throws {
+        guard let mistake else { return try ConclaveClusterTests.openShop(on: cluster, partners) }
+        try ConclaveClusterTests.openShop(on: cluster, CarelessShop(mistake, partners))
+    }
+
+    private func failure(with mistake: CarelessShop.Mistake) throws -> ExplorationFailure {
+        var tests = self
+        tests.mistake = mistake
+        return try #require(throws: ExplorationFailure.self) { try tests.eachOrderIsChargedOnce() }
+    }
+
     @Test func eachOrderIsChargedOnce() throws {
-        try Simulation.explore(seeds: 2) { simulation in
-            let partners = FakePartners(simulation)
+        try Simulation.explore(seeds: 10) { simulation in
+            let partners = FakePartners()
             let servers = try SimulatedActorCluster(simulation, servers: 3) { try openShop(on: $0, partners) }
             servers.injectFaults(for: .seconds(15))
             try simulation.run {
@@ -196,10 +224,22 @@ private final class FakePartners: Partners {
         }
     }
 
+    @Test("the article's test fails without the idempotency key")
+    func withoutKey() throws {
+        let failure = try failure(with: .newKeyForEachAttempt)
+        #expect("\(failure.cause)".contains("no order is charged twice"), "\(failure)")
+    }
+
+    @Test("the article's test fails without the refund after a failed charge")
+    func withoutRefund() throws {
+        let failure = try failure(with: .noRefundAfterFailedCharge)
+        #expect("\(failure.cause)".contains("only shipped ones are paid"), "\(failure)")
+    }
+
     @Test("a watcher sees an order's steps, up to its refund")
     func watching() throws {
         let simulation = Simulation(seed: 7)
-        let partners = FakePartners(simulation)
+        let partners = FakePartners()
         let servers = try SimulatedActorCluster(simulation, servers: 1) { try openShop(on: $0, partners) }
         let cluster = try #require(servers.cluster(on: NodeID(1)))
         try simulation.run {
@@ -211,7 +251,7 @@ private final class FakePartners: Partners {
                 if order.isFinished { break }
             }
             let order = try await cluster.wait(for: Order.self, key: "17", timeout: .seconds(30)) { $0.isFinished }
-            #expect(steps.suffix(3) == [.charging, .shipping, .shipped] && order.step == .shipped)
+            #expect(steps.suffix(2) == [.shipping, .shipped] && order.step == .shipped)
             let refused = try await cluster.wait(for: Order.self, key: "3", timeout: .seconds(60)) { $0.isFinished }
             #expect(refused.step == .failed && partners.refunds.withLock { $0 == [refused.chargeKey] })
             #expect(try await cluster.wait(for: Stock.self, key: "lamp") { _ in true }.count == 49)

@@ -66,6 +66,8 @@ public struct JobOptions: Sendable {
         }
     }
 
+    var timeoutText: String { "the attempt has timed out after \(timeout)" }
+
     /// The result of an attempt that has failed. The job's key decides the jitter.
     func result(of error: any Error, _ record: JobRecord) -> JobReport.Result {
         let reason = "\(error)".shortened

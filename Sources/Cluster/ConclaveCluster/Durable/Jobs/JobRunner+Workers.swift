@@ -36,7 +36,8 @@ extension JobRunner {
 
     /// While a server is missing, a second one must not fail: that could end the majority.
     private mutating func spawn(_ claim: RunningClaim, _ context: borrowing Context<Message>) throws -> Worker {
-        let behavior = JobWorker(claim: claim, code: code, instrument: parts.durable.instrument)
+        let delay = lateness(of: claim.record)
+        let behavior = JobWorker(claim: claim, code: code, instrument: parts.durable.instrument, delay: delay)
         guard context.system.forgoesTrapIsolation,
             claim.record.needsIsolation || parts.memberStatus(parts.replicaView.content.ownership).isAnyAbsent
         else { return try context.spawn { behavior } }
@@ -49,7 +50,7 @@ extension JobRunner {
         guard let work = works[token], work.fallback == nil else { return }
         let record = work.claim.record
         guard record.needsSlot else { return cancel(token, .crashed, context) }
-        var text = "the attempt has timed out after \(options.timeout)"
+        var text = options.timeoutText
         if options.checkpointRestartsTimeout {
             let elapsed = work.claim.checkpoints.savedAt.map { Duration.nanoseconds(parts.now - $0) }
             if let elapsed, elapsed < options.timeout {
@@ -97,7 +98,7 @@ extension JobRunner {
                 slots.abandoned.remove(at: index)
             }
         }
-        if let result = claim.finalResult(after: reason) { return report(result, of: claim) }
+        if let result = claim.finalResult(after: reason) { return finish(work, with: result, context) }
         guard !work.isAbandoned else { return }
         switch (work.fallback, claim.result) {
         case (_, .unreadable(let error)?):

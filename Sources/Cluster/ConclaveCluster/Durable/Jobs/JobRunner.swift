@@ -17,6 +17,8 @@ struct JobRunner: Behavior {
         /// The work has not returned half a lease after its cancellation.
         case overdue(UInt64)
         case workerEnded(UInt64, ExitReason)
+        /// The delay of a `Surprise` is over.
+        case lateCancellation(UInt64), lateResult(RunningClaim, JobReport.Result)
         /// The server stops, so the grace begins.
         case stop
         /// Like `stop`, and replies when the claims are released or that takes too long.
@@ -34,6 +36,8 @@ struct JobRunner: Behavior {
         /// Whether the job continues without this worker, which still counts toward the limit.
         var isAbandoned = false
         var savesCheckpointAt: UInt64 = 0
+        /// Whether `lateCancellation` is on its way.
+        var isCancelledLate = false
     }
 
     private static let checkpointNanoseconds: UInt64 = 1_000_000_000
@@ -87,6 +91,8 @@ struct JobRunner: Behavior {
         case .timedOut(let token): timeOut(token, context)
         case .overdue(let token): abandon(token, kills: graceEndsAt != nil)
         case .workerEnded(let token, let reason): ended(token, reason, context)
+        case .lateCancellation(let token): cancel(token, .released, context)
+        case .lateResult(let claim, let value): reportUnlessLost(value, of: claim)
         case .stop: beginGrace(context)
         case .drain(let reply):
             drained = reply
@@ -130,7 +136,7 @@ struct JobRunner: Behavior {
             guard let token = record.claim?.token else { continue }
             let isCancelled = record.isCancelled && record.end == nil
             guard held.updateValue(token, forKey: key) == nil else {
-                if isCancelled { cancel(token, .released, context) }
+                if isCancelled { followCancellation(token, context) }
                 continue
             }
             let claim = RunningClaim(record, token: token, clock: parts.system.clock)

@@ -81,9 +81,17 @@ struct JobWorker: AsyncBehavior {
     let claim: RunningClaim
     let code: JobCode
     let instrument: (any DurableInstrument)?
+    /// See `Surprise.Kind.lateAttempt`.
+    let delay: Duration?
 
     func receive(_ message: consuming Begin, _ context: borrowing Context<Begin>) async {
         defer { context.stop() }
+        if let delay {
+            // A cancellation does not reach this task. Only the end of the system wakes it early.
+            let system = context.system
+            let sleep = Task(executorPreference: system.taskExecutor) { try await system.clock.sleep(for: delay) }
+            guard case .success = await sleep.result else { return }
+        }
         let job: JobCode.Job
         do { job = try code.decode(claim.record.job.stored.bytes) } catch { return claim.end(.unreadable(error)) }
         do { claim.end(.message(try await run(job))) } catch { claim.end(.thrown(error)) }

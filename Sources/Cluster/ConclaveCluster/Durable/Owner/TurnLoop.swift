@@ -54,7 +54,12 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
                 }
             }
             runnerState.begin(index, at: now)
-            let turn = run(inputs[index], runnerState.replies)
+            let turn =
+                if let surprises = cluster.parts.durable.surprises {
+                    run(inputs[index], runnerState.replies, with: surprises)
+                } else {
+                    run(inputs[index], runnerState.replies)
+                }
             bytes += turn.memoryBytes
             if turn.item != nil {
                 steps += turn.steps
@@ -62,6 +67,17 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
             }
             runnerState.end(turn)
         }
+    }
+
+    /// May discard the turn and run it again, as after a commit that is refused or lost.
+    private func run(_ input: TurnInput, _ replies: TurnReplies, with surprises: Surprise.Source) -> HeldTurn {
+        if case .decided(let turn) = input { return turn }
+        let before = stored
+        let turn = run(input, replies)
+        guard surprises(Surprise(.repeatedTurn, key)) != nil else { return turn }
+        stored = before
+        passivate()
+        return run(input, replies)
     }
 
     private func run(_ input: TurnInput, _ replies: TurnReplies) -> HeldTurn {

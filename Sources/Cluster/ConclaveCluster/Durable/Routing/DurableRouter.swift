@@ -72,9 +72,11 @@ struct DurableRouter: Behavior {
         switch consume message {
         case .adopt(let front): adopt(front, context)
         case .frontEnded(let front): fronts.removeAll { $0 == front }
-        case .send(let pending): admit(pending, context)
+        case .send(let pending): if !isLost(pending) { admit(pending, context) }
         case .outcomes(let outcomes, let sender):
-            for (number, outcome) in outcomes { noteOutcome(number, outcome, from: sender) }
+            for (number, outcome) in outcomes where !isLost(number, outcome, from: sender, context) {
+                noteOutcome(number, outcome, from: sender)
+            }
             drainLimit?.noteOutcome(at: context.now.nanoseconds)
         case .shutdownNotice(let server):
             if let index = link(to: server, context) {
@@ -328,6 +330,37 @@ struct DurableRouter: Behavior {
     private mutating func end(_ pending: PendingCall, _ outcome: CallOutcome) {
         side.remove(pending)
         pending.finish(outcome, parts)
+    }
+
+    // MARK: Surprises
+
+    /// Fails an ask that has not left yet, if an exploration wants that.
+    private mutating func isLost(_ pending: PendingCall) -> Bool {
+        guard let surprises = parts.durable.surprises, pending.isAwaitedAsk,
+            surprises(Surprise(.lostCall, pending.call.actor)) != nil
+        else { return false }
+        end(pending, .failed(.outcomeUnknown))
+        return true
+    }
+
+    /// Keeps the answer of a committed ask from its caller, if an exploration wants that.
+    private mutating func isLost(
+        _ number: UInt64,
+        _ outcome: CallOutcome,
+        from sender: ServerProcess,
+        _ context: borrowing Context<Message>
+    ) -> Bool {
+        guard let surprises = parts.durable.surprises, case .done = outcome, let pending = pendingCalls[number],
+            pending.isAwaitedAsk
+        else { return false }
+        if surprises(Surprise(.lostAnswer, pending.call.actor)) != nil {
+            noteOutcome(number, .failed(.outcomeUnknown), from: sender)
+            return true
+        }
+        let wait = pending.replies.reduce(Duration.zero) { max($0, $1.remainingTime) } + .milliseconds(1)
+        guard surprises(Surprise(.lateAnswer, pending.call.actor, aftermath: wait)) != nil else { return false }
+        context.after(wait, send: .outcomes([(number, outcome)], from: sender))
+        return true
     }
 
     // MARK: Stopping

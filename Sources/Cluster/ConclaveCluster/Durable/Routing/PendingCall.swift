@@ -26,6 +26,9 @@ struct PendingCall: Sendable {
     var route: RouteID { RouteID(shard: call.actor.shard, key: hasKeyRoute ? call.actor.key : nil) }
     var keyRoute: RouteID { RouteID(shard: call.actor.shard, key: call.actor.key) }
 
+    /// Whether a caller waits for its answer, and has no promise that it gets a turn.
+    var isAwaitedAsk: Bool { sender == .unconfirmed && replies.contains { $0.isAwaited } }
+
     /// Whether the caller has stopped waiting. After a pause of the process, its timer may not have fired yet.
     func isAbandoned(at now: UInt64) -> Bool {
         now >= call.expiresAt || !replies.isEmpty && !replies.contains { $0.isAwaited }

@@ -104,7 +104,13 @@ public struct DurableStates<Actor: DurableBehavior & Sendable>: AsyncSequence, S
                 iterator = open
             case .failed: return nil
             }
-            guard let watched = try await iterator.next() else { throw CancellationError() }
+            var next = try await iterator.next()
+            let parts = states.cluster.parts
+            if let first = next, let delay = parts.durable.surprises?(Surprise(.lateWatch, actor)) {
+                try? await parts.system.clock.sleep(for: delay)
+                if parts.replicaView.watches.hasState(after: first, of: actor) { next = try await iterator.next() }
+            }
+            guard let watched = next else { throw CancellationError() }
             let state = try watched.value { try states.decode($0, of: actor) }
             phase = .open(actor, iterator)
             return state

@@ -69,6 +69,11 @@ final class StateWatches: Sendable {
         return (number, stream)
     }
 
+    /// Whether a reader that has got `known` will get another state.
+    func hasState(after known: WatchedState, of actor: ActorKey) -> Bool {
+        state.withLock { $0.actors[actor].map { $0.state.stored != known.stored } ?? false }
+    }
+
     private func remove(_ number: Number, of actor: ActorKey) {
         // The continuation and the state are released after the lock.
         _ = state.withLock { state -> (Stream.Continuation?, Watched?) in

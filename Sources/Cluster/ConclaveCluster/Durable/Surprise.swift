@@ -1,0 +1,57 @@
+/// Something that the contract allows, but that a real fault causes only if it hits the right moment.
+///
+/// The code offers one to `DurableOptions.surprises` at each such moment. Only an exploration sets that.
+package struct Surprise: Sendable {
+    /// Returns nil unless the surprise happens, and otherwise its delay. That is zero for a kind without one.
+    package typealias Source = @Sendable (Surprise) -> Duration?
+
+    package enum Kind: String, CaseIterable, Sendable {
+        /// A turn is discarded before its commit, and runs again.
+        case repeatedTurn = "repeated-turn"
+        /// An actor's next turns wait for the delay.
+        case lateTurn = "late-turn"
+        /// An ask throws `outcomeUnknown`, and has no effect.
+        case lostCall = "lost-call"
+        /// An ask throws `outcomeUnknown` after its commit.
+        case lostAnswer = "lost-answer"
+        /// The answer to a committed ask arrives after its timeout.
+        case lateAnswer = "late-answer"
+        /// An attempt waits for the delay before its work, even if it is cancelled meanwhile.
+        case lateAttempt = "late-attempt"
+        /// The value of an attempt is lost, as in a crash.
+        case repeatedAttempt = "repeated-attempt"
+        /// An attempt has returned its value, but fails as at its timeout.
+        case timedOutAttempt = "timed-out-attempt"
+        /// The value of an attempt is reported after the delay. It beats a cancellation of that time.
+        case lateResult = "late-result"
+        /// A running attempt is cancelled only after the delay.
+        case lateCancellation = "late-cancellation"
+        /// A watch waits for the delay, and then skips to the latest state.
+        case lateWatch = "late-watch"
+    }
+
+    package let kind: Kind
+    /// Names the actor or the job in the same way in each run: "order/17", or "charge of order/17".
+    package let subject: String
+    /// How long it may hold up the program, beyond its delay.
+    package var aftermath = Duration.zero
+    /// Whether it is one of a few in a row that lead to another outcome.
+    package var continuesSeries = false
+
+    package init(_ kind: Kind, actor: (kind: String, key: String)) {
+        self.kind = kind
+        subject = "\(actor.kind)/\(actor.key)"
+    }
+
+    init(_ kind: Kind, _ actor: ActorKey, aftermath: Duration = .zero) {
+        self.init(kind, actor: (actor.kind.text, actor.key.text))
+        self.aftermath = aftermath
+    }
+
+    /// The job's key is left out, because it depends on the server that has started the job.
+    init(_ kind: Kind, _ job: StartedJob, aftermath: Duration = .zero) {
+        self.kind = kind
+        subject = "\(KindName(job.id.kind).name) of \(job.starter.kind.text)/\(job.starter.key.text)"
+        self.aftermath = aftermath
+    }
+}

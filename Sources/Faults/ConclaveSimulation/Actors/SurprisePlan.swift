@@ -1,0 +1,81 @@
+internal import ConclaveActorSimulation
+internal import ConclaveBytes
+internal import ConclaveCluster
+
+/// Decides which surprises a seed wants, and how long their delays are. A pure value.
+struct SurprisePlan {
+    struct Candidate {
+        /// The same in each run that offers this kind of surprise to this subject for the Nth time. So a surprise keeps
+        /// its meaning, and its delay, when `explore` leaves out other faults.
+        let number: Int
+        let delay: Duration
+        let isDrawn: Bool
+    }
+
+    private let seed: UInt64
+    private let lease: Duration
+    private var random: SimulationRandom
+    /// Each seed leaves out some kinds, so that they do not always hide each other.
+    private var ratesPerMille: [Surprise.Kind: Int] = [:]
+    private var drawnCounts: [Surprise.Kind: Int] = [:]
+    private var offerCounts: [UInt64: UInt64] = [:]
+
+    /// Draws no numbers from the simulation, so a seed has the same faults with and without surprises.
+    init(seed: UInt64, lease: Duration) {
+        self.seed = seed
+        self.lease = lease
+        random = SimulationRandom(seed: Self.hash(of: "surprises", salt: seed))
+        for kind in Surprise.Kind.allCases {
+            // Delays use up the time of the faults.
+            let rates = kind.hasDelay || kind == .lateAnswer ? [0, 0, 60, 500] : [0, 125, 500, 500]
+            ratesPerMille[kind] = rates[Int(random.next() % 4)]
+        }
+    }
+
+    /// Returns nil if the surprise would not have healed in time.
+    ///
+    /// - Parameter time: how long the faults last in all, and how much of that is left.
+    mutating func consider(_ surprise: Surprise, time: (all: Duration, left: Duration)) -> Candidate? {
+        let kind = surprise.kind
+        let place = Self.hash(of: "\(kind.rawValue) \(surprise.subject)", salt: seed)
+        let count = offerCounts[place, default: 0]
+        offerCounts[place] = count + 1
+        let room = time.left - surprise.aftermath
+        guard room >= .milliseconds(1) else { return nil }
+
+        var dice = SimulationRandom(seed: place ^ count)
+        let number = Int(dice.next() >> 16)
+        var delay = Duration.zero
+        if kind.hasDelay {
+            // Callers wait for turns and watches, and most of them should still get an answer.
+            let longest = kind == .lateTurn || kind == .lateWatch ? min(lease, time.all) : time.all
+            let scale = max(1, Int(longest / .milliseconds(1)) / [16, 4, 1, 1][Int(dice.next() % 4)])
+            delay = min(room, .milliseconds(Int.random(in: (scale + 1) / 2...scale, using: &dice)))
+        }
+        return Candidate(number: number, delay: delay, isDrawn: draws(surprise))
+    }
+
+    /// Each surprise makes the next one of its kind rarer. So a short test gets some, and a long one still progresses.
+    private mutating func draws(_ surprise: Surprise) -> Bool {
+        guard let rate = ratesPerMille[surprise.kind], rate > 0 else { return false }
+        if surprise.continuesSeries { return random.happens(perMille: 800) }
+        guard random.happens(perMille: 2 * rate / (2 + drawnCounts[surprise.kind, default: 0])) else { return false }
+        drawnCounts[surprise.kind, default: 0] += 1
+        return true
+    }
+
+    private static func hash(of text: String, salt: UInt64) -> UInt64 {
+        var hash = FNV1a(salt: salt)
+        hash.add(text.utf8)
+        return hash.value
+    }
+}
+
+extension Surprise.Kind {
+    fileprivate var hasDelay: Bool {
+        switch self {
+        case .lateTurn, .lateAttempt, .lateResult, .lateCancellation, .lateWatch: true
+        case .repeatedTurn, .lostCall, .lostAnswer, .lateAnswer, .repeatedAttempt, .timedOutAttempt: false
+        }
+    }
+}
