@@ -40,8 +40,9 @@ struct SimulatedBankDemo {
             demo.expect(false, "a seed finds the bug")
         } catch let found {
             print(found)
-            demo.part("The same seed again")
-            let again = Result { try Simulation.explore(repeating: found.seed) { try day($0, isCareful: false) } }
+            demo.part("The same run again")
+            let code = found.replayCode ?? ""
+            let again = Result { try Simulation.explore(replaying: code) { try day($0, isCareful: false) } }
             demo.expect((try? again.get()) == nil, "seed \(found.seed) fails again")
         }
 

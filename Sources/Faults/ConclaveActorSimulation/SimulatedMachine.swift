@@ -48,7 +48,9 @@ public final class SimulatedMachine: Sendable {
 
     func start() throws {
         let time = MachineTime(machine: number, world)
-        let system = ActorSystem(name, scheduler: MachineScheduler(machine: number, world), time: time)
+        let scheduler = MachineScheduler(machine: number, world)
+        let watch = world.isExplored ? HandlerWatch(world) : nil
+        let system = ActorSystem(name, scheduler: scheduler, time: time, instrument: watch)
         if world.isExplored {
             // The failures that a crash causes are not the program's.
             system.onEvent { [weak self] in if let self, isUp { world.observe($0, on: name) } }

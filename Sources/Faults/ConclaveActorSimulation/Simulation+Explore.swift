@@ -9,8 +9,8 @@ extension Simulation {
     ///
     /// The runs vary the order of actors and tasks, the size of batches, and how late actors are for their timers. They
     /// also let other steps run between the sends of one handler or task. A run fails if `body` throws, if a property
-    /// does not hold, if an actor fails, or if a durable message is set aside. <doc:SimulatingYourActors> has an
-    /// example and the limits.
+    /// does not hold, if an actor fails, if a durable message is set aside, or if a handler or a job waits for real
+    /// time. <doc:SimulatingYourActors> has an example and the limits.
     ///
     /// Without a limit, the search ends after 10,000 seeds or 10 s. Progress goes to standard error every 15 s, and
     /// so does a line with what was tested.
@@ -47,11 +47,12 @@ extension Simulation {
         return coverage.runs
     }
 
-    /// Like `explore`, but returns what it has tested.
+    /// Like `explore`, but returns what it has tested. `realWait` is `Exploration.realWait`.
     package static func cover(
         seeds: Int?,
         for time: Duration? = nil,
         startingAt first: UInt64 = 0,
+        realWait: Duration = .seconds(30),
         _ body: (Simulation) throws -> Void
     ) throws(ExplorationFailure) -> Coverage {
         precondition(seeds ?? 1 > 0, "an exploration needs at least 1 seed, not \(seeds ?? 0)")
@@ -59,6 +60,7 @@ extension Simulation {
         let limit = (seeds: hasNoLimit ? 10_000 : seeds ?? .max, time: hasNoLimit ? .seconds(10) : time)
         var seed = first
         var coverage = try explore(body) { (exploration) throws(ExplorationFailure) -> Coverage in
+            exploration.realWait = realWait
             if first != 0 { exploration.measure() }
             let start = ContinuousClock.now
             var runs = 0
@@ -78,9 +80,23 @@ extension Simulation {
         return coverage
     }
 
-    /// Repeats one run of an exploration.
+    /// Runs `body` exactly once, as in the run that a report tells. A breakpoint or a `print` sees only that run.
     ///
-    /// It first runs `body` with seed 0, because the length of that run determines the others.
+    /// The code holds for the same program and the same release of this library. After a change of either, it may
+    /// stand for another run, so check a correction with ``explore(seeds:for:_:)``.
+    ///
+    /// - Parameters:
+    ///   - code: the `replayCode` of an `ExplorationFailure`, which is in the last line of its report.
+    ///   - body: the same as in the exploration.
+    /// - Throws: `ExplorationFailure` if the run fails, or if the code is invalid.
+    public static func explore(replaying code: String, _ body: (Simulation) throws -> Void) throws(ExplorationFailure) {
+        guard let replay = Replay(code) else { throw ExplorationFailure(invalidCode: code) }
+        try explore(body) { (exploration) throws(ExplorationFailure) in try exploration.run(replay) }
+    }
+
+    /// Repeats the search with one seed of an exploration, and shrinks its failure again.
+    ///
+    /// It runs `body` many times, first with seed 0. For a single run, call ``explore(replaying:_:)``.
     ///
     /// - Parameters:
     ///   - seed: the seed of an `ExplorationFailure`.

@@ -63,10 +63,14 @@ public final class Simulation: Sendable {
 
     /// Crashes all machines, and releases everything that may hold the simulation.
     func dismantle() {
+        crashAll()
+        world.forgetEvents()
+    }
+
+    func crashAll() {
         let machines = machines.withLock { exchange(&$0, with: []) }
         for machine in machines { machine.crash() }
         world.finishSleepers(on: machines.map(\.number))
-        world.forgetEvents()
     }
 
     /// Adds a machine and starts it.
@@ -159,6 +163,8 @@ public final class Simulation: Sendable {
     /// It returns as soon as the task is cancelled, and throws nothing, so follow it with `Task.checkCancellation()`.
     /// In a task that is already cancelled, it waits for at most 1 ms, so that a loop around it still lets time pass.
     public func sleep(for duration: Duration) async {
+        let caller = world.isExplored ? world.source() : nil
+        defer { if Task.isCancelled { world.noteCancelledWait(of: caller) } }
         if Task.isCancelled { return await sleepIgnoringCancellation(for: min(duration, .milliseconds(1))) }
         let sleeper = SleepingTask()
         await withTaskCancellationHandler {

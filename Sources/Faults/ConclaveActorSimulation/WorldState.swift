@@ -101,7 +101,7 @@ struct WorldState {
     private var nextOrder = 0
     private(set) var clock: UInt64
     private(set) var stepCount = 0
-    private var stepsAtThisMoment = 0
+    private(set) var stepsAtThisMoment = 0
     private var machines: [Machine] = []
     /// Caches the earliest `Due` of all machines. Nil if it must be recomputed.
     private var due: Due?

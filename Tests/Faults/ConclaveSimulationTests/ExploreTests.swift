@@ -424,7 +424,6 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
             first.description.split(separator: "\n").dropFirst()
                 == second.description.split(separator: "\n").dropFirst()
         )
-        #expect(first.description.hasSuffix("Simulation.explore(repeating: \(first.seed)) with the same body."))
         #expect(first.description.tells("add(\"a\")", "one is interrupted", "add(\"1\")", "add(\"b\")"))
     }
 

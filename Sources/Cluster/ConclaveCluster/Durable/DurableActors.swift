@@ -25,6 +25,7 @@ package struct DurableOptions: Sendable {
     /// Decides which surprises happen. Nil outside of an exploration.
     package var surprises: Surprise.Source?
     var instrument: (any DurableInstrument)?
+    package var witness: (any DurableWitness)?
     /// Of a caller's message, and of its answers.
     var messageLimitBytes = DurableLimit.messageBytes
 

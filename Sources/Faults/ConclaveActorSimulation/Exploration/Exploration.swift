@@ -20,6 +20,10 @@ struct Exploration {
         var unmetCondition: ExploredRun.UnmetCondition?
         var story: Story?
         var coverage: Coverage
+        var choices: [Int: Int]
+        /// This run if it had a strategy. In shrinking, otherwise the latest run with one that has failed alike.
+        var strategyRun: Replay?
+        var suspects: [UnknownWaits.Suspect] = []
 
         var faults: [Decision] { decisions.filter(\.isFault) }
     }
@@ -43,6 +47,8 @@ struct Exploration {
     private static let shrinkingLimit = (runs: 1_500, steps: 500_000, clusterSteps: 300_000)
     /// Of these, a cluster gets at most this many after its faults and interruptions have been removed.
     private static let clusterReorderingRuns = 4
+    /// While several faults remain, their removal gets this many times those steps in addition.
+    private static let faultStepsFactor = 3
     /// A fault is tried alone at no more than this many other times.
     private static let moveLimit = 200
     /// Such a run is given up if it does not fail soon, but it gets at least this many steps for that.
@@ -53,7 +59,13 @@ struct Exploration {
     private static let stuckLimit = 4
     /// A busy machine can stall a thread too, so a run counts as stuck only if it stops twice at the same step.
     private static let stepTimeoutsMilliseconds = [50, 400, 3_000]
+    /// A replay may stand at a breakpoint for this long.
+    private static let replayTimeoutMilliseconds = 86_400_000
 
+    /// How long a suspect of `UnknownWaits` gets to continue, in real time. It is the default timeout of an attempt.
+    var realWait = Duration.seconds(30)
+    /// The `code` of the suspects that were examined.
+    private var examined: Set<String> = []
     private let body: (Simulation) throws -> Void
     /// The counts of the run with seed 0.
     private var length = (steps: 0, sendPoints: 0)
@@ -83,6 +95,9 @@ struct Exploration {
         if outcome.stuckStep != nil { noteStuckRun(outcome.lockHolder) }
         if outcome.stuckStep != nil || outcome.hasSkippedInterruption { return false }
         guard let failure = outcome.failure else {
+            for suspect in outcome.suspects where examined.insert(suspect.code).inserted {
+                try examine(suspect, of: outcome, seed: seed, runs: earlierRuns + 1)
+            }
             coverage.add(run: outcome.coverage)
             return true
         }
@@ -91,14 +106,20 @@ struct Exploration {
             run(seed: seed, batch: outcome.batch, ExploredSchedule(replaying: outcome.decisions), story)
         }
         func tell(_ shrunk: Outcome) -> Outcome {
-            replay(shrunk, Story(focusStep: shrunk.lastFaultStep ?? shrunk.steps, hasCluster: shrunk.hasCluster))
+            replay(shrunk, Story(focusStep: shrunk.lastFaultStep ?? shrunk.steps))
         }
         func report(_ told: Outcome, of shrunk: Outcome, isSame: Bool) -> ExplorationFailure {
-            ExplorationFailure(
+            var replay = Replay(seed: seed, batch: told.batch, faults: told.faults)
+            replay.choices = told.choices
+            if told.choices.count > Replay.choiceLimit { replay = shrunk.strategyRun ?? replay }
+            replay.firstStoryStep = told.story?.firstStep ?? 0
+            replay.livelockStep = told.story?.livelockStep
+            return ExplorationFailure(
                 seed: seed,
                 cause: told.failure ?? shrunk.failure ?? failure,
                 runs: earlierRuns + 1,
                 story: told.failure == nil ? nil : told.story,
+                replay: replay,
                 isRepeatable: told.failure != nil && isSame
             )
         }
@@ -117,6 +138,40 @@ struct Exploration {
         throw report(told, of: shrunk, isSame: told.steps == shrunk.steps)
     }
 
+    /// Runs the body once.
+    func run(_ replay: Replay) throws(ExplorationFailure) {
+        let story = Story(firstStep: replay.firstStoryStep, livelockStep: replay.livelockStep)
+        let run = ExploredRun(replay.schedule, story: story, stepTimeoutMilliseconds: Self.replayTimeoutMilliseconds)
+        let outcome = runOnce(seed: replay.seed, batch: replay.batch, run)
+        guard let failure = outcome.failure else { return }
+        throw ExplorationFailure(seed: replay.seed, cause: failure, runs: 1, story: outcome.story, replay: replay)
+    }
+
+    /// Repeats a run up to the suspect's cancellation, and fails if the suspect then continues by itself.
+    private func examine(_ suspect: UnknownWaits.Suspect, of outcome: Outcome, seed: UInt64, runs: Int)
+        throws(ExplorationFailure)
+    {
+        var schedule = ExploredSchedule(replaying: outcome.decisions)
+        schedule.stepLimit = suspect.lastStep.map { $0 - 1 } ?? .max
+        let story = Story(focusStep: suspect.lastStep ?? outcome.steps)
+        let run = ExploredRun(schedule, story: story, stepTimeoutMilliseconds: Self.stepTimeoutsMilliseconds.last ?? 0)
+        run.waits.examined = suspect.participant
+        let (simulation, _) = play(seed: seed, batch: outcome.batch, run)
+        defer { simulation.dismantle() }
+        let told = simulation.world.locked { $0.finishedStory }
+        guard run.stuckStep == nil, simulation.world.examinedStillWaits(on: simulation.allMachines) else { return }
+        printNotice(
+            "\(suspect.name.printable(limitBytes: 200)) waits for something that the simulation does not know. "
+                + "Waiting up to \(realWait.secondsText) s to see whether that is real time; allowFailures skips this"
+        )
+        guard simulation.world.examinedContinues(within: realWait) else { return }
+        let complaint =
+            "\(suspect.name) waits for real time or another thread, as in Task.sleep, so the rest of it is not tested. "
+            + "Use Simulation.sleep or the system's clock"
+        let cause = SimulationError.violation(complaint)
+        throw ExplorationFailure(seed: seed, cause: cause, runs: runs, story: told, replay: nil)
+    }
+
     private mutating func noteStuckRun(_ holder: Participant?) {
         stuckCount += 1
         if let holder {
@@ -133,7 +188,7 @@ struct Exploration {
         -> Bool
     {
         guard state.canRun else { return false }
-        let outcome = run(
+        var outcome = run(
             seed: state.seed,
             batch: batch ?? state.best.batch,
             schedule,
@@ -146,6 +201,7 @@ struct Exploration {
         state.runsLeft -= cost.runs
         state.stepsLeft -= cost.steps
         guard Self.failAlike(outcome, state.found), outcome.decisions.count <= limit else { return false }
+        outcome.strategyRun = outcome.strategyRun ?? state.best.strategyRun
         state.best = outcome
         return true
     }
@@ -164,11 +220,22 @@ struct Exploration {
         }
         let earlier = Array(best.faults.dropLast())
         guard let cause = best.faults.last, !earlier.isEmpty, !fails(with: [cause]) else { return }
-        // The reserve is for removing the earlier faults one by one.
-        if failsSooner(with: cause, strategy, reserve: earlier.count * best.steps, &state) { return }
+        let stepsLeft = max(0, state.stepsLeft)
+        let share = Self.stepLimit(for: best)
+        state.stepsLeft = Self.faultStepsFactor * share + stepsLeft
+        defer { state.stepsLeft = min(state.stepsLeft, stepsLeft) }
+        if failsSooner(with: cause, strategy, steps: share, &state) { return }
+        // The reserve is for trying the other faults alone.
+        state.stepsLeft -= share
         withoutActuallyEscaping({ (faults: [Decision]) in fails(with: faults + [cause]) }) { fails in
             var shrinker = StepShrinker(budget: Self.shrinkingLimit.runs, fails: fails)
             _ = shrinker.shrink(earlier)
+        }
+        state.stepsLeft += share
+        // The last fault may only reveal what an earlier one has caused.
+        let others = best.faults.dropLast()
+        for (index, fault) in others.reversed().enumerated() where best.faults.count > 1 && !fails(with: [fault]) {
+            _ = failsSooner(with: fault, strategy, steps: state.stepsLeft / (others.count - index), &state)
         }
     }
 
@@ -176,16 +243,18 @@ struct Exploration {
     ///
     /// The latest run must have had no other fault, so that its moments are those of these runs.
     ///
-    /// - Parameter reserve: the steps that must remain.
-    private func failsSooner(with fault: Decision, _ strategy: Strategy, reserve: Int, _ state: inout Shrinking) -> Bool
-    {
+    /// - Parameter steps: how many it may spend.
+    private func failsSooner(with fault: Decision, _ strategy: Strategy, steps: Int, _ state: inout Shrinking) -> Bool {
+        let reserve = state.stepsLeft - steps
         guard case .fault(let lane, let number, _) = fault, lane != Decision.surpriseLane else { return false }
         let gaps = Array(zip(state.userMoments, state.userMoments.dropFirst()))
+        let commits = gaps.filter(\.0.isTurn)
         let stepsToFail = max(Self.leastStepsToFail, 2 * (state.best.steps - (state.best.lastFaultStep ?? 0)))
         var random = SimulationRandom(seed: state.seed)
         for attempt in 0..<Self.moveLimit where !gaps.isEmpty && state.stepsLeft > reserve {
             // Early gaps make short runs. In a short gap, a message is probably on its way.
-            let drawn = (0..<2).map { _ in gaps[Int.random(in: 0..<min(gaps.count, 12 + attempt), using: &random)] }
+            let pool = commits.isEmpty || attempt % 3 == 2 ? gaps : commits
+            let drawn = (0..<2).map { _ in pool[Int.random(in: 0..<min(pool.count, 12 + attempt), using: &random)] }
             guard let (start, end) = drawn.min(by: { $0.1.time - $0.0.time < $1.1.time - $1.0.time }) else { break }
             let time = UInt64.random(in: start.time + 1...end.time, using: &random)
             var schedule = ExploredSchedule(strategy, faults: [.fault(lane: lane, number: number, movedTo: time)])
@@ -195,8 +264,12 @@ struct Exploration {
         return false
     }
 
+    private static func stepLimit(for found: Outcome) -> Int {
+        found.hasCluster ? shrinkingLimit.clusterSteps : shrinkingLimit.steps
+    }
+
     private func shrink(_ found: Outcome, seed: UInt64, _ strategy: Strategy, hurrying condition: String?) -> Outcome {
-        let steps = found.hasCluster ? Self.shrinkingLimit.clusterSteps : Self.shrinkingLimit.steps
+        let steps = Self.stepLimit(for: found)
         var state = Shrinking(seed: seed, found: found, hurriedCondition: condition, best: found, stepsLeft: steps)
         var attempts = 1..<UInt64(1 + min(200, steps / max(1, found.steps) / 3))
         var best: Outcome { state.best }
@@ -267,11 +340,11 @@ struct Exploration {
         }
     }
 
-    private func runOnce(seed: UInt64, batch: Int, _ run: ExploredRun) -> Outcome {
+    /// Runs the body. The caller dismantles the simulation.
+    private func play(seed: UInt64, batch: Int, _ run: ExploredRun) -> (Simulation, thrown: (any Error)?) {
         var configuration = Simulation.Configuration()
         configuration.messagesPerBatch = batch
         let simulation = Simulation(seed: seed, configuration, run)
-        defer { simulation.dismantle() }
         var thrown: (any Error)?
         do {
             try simulation.world.observing { try body(simulation) }
@@ -281,6 +354,13 @@ struct Exploration {
         }
         // After a stuck step, helper threads may still run the user's code.
         simulation.world.helpers.wait()
+        return (simulation, thrown)
+    }
+
+    private func runOnce(seed: UInt64, batch: Int, _ run: ExploredRun) -> Outcome {
+        let (simulation, error) = play(seed: seed, batch: batch, run)
+        var thrown = error
+        defer { simulation.dismantle() }
         if thrown == nil, run.stuckStep == nil { simulation.checkSetAsideMessages() }
         let recorded = simulation.world.currentFailure
         var isFromLateness = recorded == nil && run.hasTimeoutFromLateness && thrown?.isAskTimeout == true
@@ -292,9 +372,8 @@ struct Exploration {
         }
         for server in simulation.allMachines.compactMap(\.server) { run.coverage.add(server.work) }
         run.coverage.reached = simulation.world.properties.reached.mapValues { $0 ? 1 : 0 }
-        return simulation.world.locked { state in
-            run.story?.participants = run.schedule.participants.all
-            return Outcome(
+        var outcome = simulation.world.locked { state in
+            Outcome(
                 failure: run.isFailureIgnored || isFromLateness || run.stuckStep != nil ? nil : recorded ?? thrown,
                 decisions: run.schedule.decisions,
                 batch: batch,
@@ -308,9 +387,19 @@ struct Exploration {
                 lastFaultStep: run.lastFaultStep,
                 userMoments: run.userMoments,
                 unmetCondition: run.unmetCondition,
-                story: run.story,
-                coverage: run.coverage
+                story: state.finishedStory,
+                coverage: run.coverage,
+                choices: run.schedule.choices
             )
         }
+        if let source = run.schedule.strategy?.source {
+            outcome.strategyRun = Replay(seed: seed, batch: batch, faults: outcome.faults)
+            outcome.strategyRun?.strategy = source
+        }
+        // The crashes cancel the handlers and attempts that still wait.
+        simulation.world.locked { $0.explored?.waits.hasRunEnded = true }
+        simulation.crashAll()
+        outcome.suspects = simulation.world.locked { $0.explored?.waits.suspects ?? [] }
+        return outcome
     }
 }

@@ -8,14 +8,18 @@ final class ExploredRun {
         let asker: Int
         let start: UInt64
         let latenessAtStart: UInt64
-        /// The actor that got the request. Only a story needs it.
+        /// The actor that got the request.
         var asked: Int?
+        /// For a story: the key that was asked, and whether the request is one of a cluster's own.
+        var key: String?
+        var isOfCluster = false
     }
 
     /// An ask of the test that has timed out.
     struct UnansweredAsk {
         let id: ObjectIdentifier
         let asked: Int
+        let start: UInt64
         /// Nil once the reply is destroyed.
         weak var promise: AnyObject?
     }
@@ -23,6 +27,8 @@ final class ExploredRun {
     struct Moment {
         let time: UInt64
         let step: Int
+        /// Whether a durable actor's turn ran, so that its commit follows.
+        let isTurn: Bool
     }
 
     /// A condition of `eventually` that has failed the run.
@@ -64,6 +70,9 @@ final class ExploredRun {
     /// The actors and their tasks that wait in `Simulation.sleep`, by the number of the call.
     var sleepers: [Int: SleepingTask] = [:]
     var sleepCount = 0
+    var waits = UnknownWaits()
+    /// The latest step of one of the user's participants.
+    var lastUserStep = 0
 
     /// The number of steps since no participant was ready. A full batch counts once for each of its messages.
     var busySteps = 0
@@ -80,11 +89,13 @@ final class ExploredRun {
     var hasTimeoutFromLateness = false
     /// The latest one, until an actor uses its reply.
     var unansweredAsk: UnansweredAsk?
+    /// When the latest ask has ended that may have left its server, apart from those of the test.
+    var forwardedAskEnd: UInt64 = 0
     var coverage = Coverage()
     /// Whether the run ends without a verdict: an actor has failed with such a timeout, or the step limit is reached.
     var isFailureIgnored = false
     var lastFaultStep: Int?
-    /// The first times at which the user's participants sent or were sent something, before any injected fault.
+    /// The first times at which the user's participants sent, were sent something or had a turn, before any fault.
     private(set) var userMoments: [Moment] = []
     /// The condition of `eventually` that fails as soon as the wait for it is slow. Only shrinking sets it.
     var hurriedCondition: String?
@@ -108,11 +119,19 @@ final class ExploredRun {
     }
 
     func noteMessage(from sender: Int?, to receiver: Int?, at time: UInt64, step: Int) {
-        guard lastFaultStep == nil, userMoments.count < Self.userMomentLimit, time > userMoments.last?.time ?? 0
-        else { return }
-        func isUser(_ number: Int?) -> Bool { number.map { schedule.participants.all[$0].role } == .user }
-        if isUser(sender) || isUser(receiver) { userMoments.append(Moment(time: time, step: step)) }
+        if isUser(sender) || isUser(receiver) { noteMoment(at: time, step: step, isTurn: false) }
     }
+
+    func noteMoment(at time: UInt64, step: Int, isTurn: Bool) {
+        guard lastFaultStep == nil, userMoments.count < Self.userMomentLimit else { return }
+        if isTurn, time == userMoments.last?.time { userMoments.removeLast() }
+        if time > userMoments.last?.time ?? 0 { userMoments.append(Moment(time: time, step: step, isTurn: isTurn)) }
+    }
+
+    func isUser(_ participant: Int?) -> Bool { participant.map { schedule.participants.all[$0].role } == .user }
+
+    /// Whether one of the user's actors or tasks has asked an actor that may pass the request to another server.
+    func isForwarded(_ ask: Ask) -> Bool { ask.asker != Participants.test && isUser(ask.asker) && !isUser(ask.asked) }
 
     /// Returns whether `eventually` gives up on a condition that is still false.
     ///
@@ -127,6 +146,7 @@ final class ExploredRun {
 
     func endAsk(_ id: ObjectIdentifier, isTimeout: Bool, at now: UInt64) -> Ask? {
         guard let ask = asks.removeValue(forKey: id) else { return nil }
+        if isForwarded(ask) { forwardedAskEnd = now }
         let late = lateness - ask.latenessAtStart
         // Lateness does not explain the timeout if the ask has also waited for three seconds with nothing ready.
         if isTimeout, late > 0, now - ask.start < late + 3 * Self.latenessLimit, busySteps < Self.slowAskSteps {

@@ -68,7 +68,11 @@ struct ExploredSchedule {
     /// The run ends without a verdict after this many steps.
     var stepLimit = Int.max
     /// Nil in a replay.
-    private var strategy: Strategy?
+    private(set) var strategy: Strategy?
+    /// The decisions of a replay apart from its faults, in a short form that holds only for exactly this run. The key
+    /// counts the points at which a decision was possible. The value is 0, or the index of the participant that ran.
+    private(set) var choices: [Int: Int] = [:]
+    private var choicePoint = 0
     private var script: Set<Decision> = []
     private(set) var admitsAllFaults = false
     private var replacements: [Decision.Moment: UInt64] = [:]
@@ -86,6 +90,12 @@ struct ExploredSchedule {
     init(replaying decisions: [Decision]) {
         script = Set(decisions)
         for case .runInstead(let participant, let moment) in decisions { replacements[moment] = participant }
+    }
+
+    /// Replays the run that had these `choices`.
+    init(_ choices: [Int: Int], faults: [Decision]) {
+        self.choices = choices
+        script = Set(faults)
     }
 
     /// - Parameter busySteps: the steps since nothing was ready.
@@ -161,7 +171,9 @@ struct ExploredSchedule {
     }
 
     private mutating func decide(_ decision: Decision, rate: Double?) -> Bool {
-        let isMade = strategy?.happens(rate ?? 0) ?? script.contains(decision)
+        choicePoint += 1
+        if strategy == nil, script.contains(decision) { choices[choicePoint] = 0 }
+        let isMade = strategy?.happens(rate ?? 0) ?? (choices[choicePoint] != nil)
         if isMade { decisions.append(decision) }
         return isMade
     }
@@ -169,7 +181,12 @@ struct ExploredSchedule {
     private mutating func pick(among ready: [Ready], step: Int, at moment: Decision.Moment) -> Int? {
         switch strategy?.order {
         case nil:
-            return replacements[moment].flatMap { wanted in ready.lastIndex { key($0.participant) == wanted } }
+            choicePoint += 1
+            if let wanted = replacements[moment], let index = ready.lastIndex(where: { key($0.participant) == wanted })
+            {
+                choices[choicePoint] = index
+            }
+            return choices[choicePoint].flatMap { $0 < ready.count ? $0 : nil }
         case .random: return draw(below: ready.count)
         case .switching(let points):
             guard let point = points.last, step >= point, ready.count > 1 else { return nil }

@@ -56,6 +56,12 @@ struct Participants {
         "ConclaveNet", "ConclaveRaft", "ConclaveRemote", "ConclaveCluster", "ConclaveDistributed", "ConclaveSimulation",
     ]
 
+    /// Whether a message of this type is one of a cluster's own. A generic one may carry a message of the user.
+    static func isOfCluster(_ message: Any.Type) -> Bool {
+        let name = String(reflecting: message)
+        return clusterModules.contains(name.prefix { $0 != "." }) && !name.contains("<")
+    }
+
     mutating func number(of actor: ActorInfo) -> Int {
         if let known = actors[actor] { return known }
         let path = actor.path

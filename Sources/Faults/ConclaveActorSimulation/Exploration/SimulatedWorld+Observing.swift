@@ -7,32 +7,22 @@ extension SimulatedWorld {
         switch effect {
         case .willSend(let message, let target):
             offerInterruption()
-            // Every run numbers the same actors here, so that their keys do not depend on the story.
-            let sender = source()
-            let (receiver, isNeeded) = locked {
-                ($0.explored?.schedule.participants.number(of: target), $0.recordsStory)
-            }
-            noteMessage(from: sender, to: receiver)
-            guard isNeeded, let sender else { return }
-            locked { state in
-                guard let run = state.explored, let id = run.unsentAsks.removeValue(forKey: sender) else { return }
-                run.asks[id]?.asked = receiver
-            }
-            addToStory(from: sender, to: receiver) { messageText(message) }
+            noteSend(of: message, to: target)
         case .willSendToChannel(let value):
             offerInterruption()
+            locked { $0.explored?.waits.usesChannels = true }
             addEvent { "sends to a channel: " + messageText(value) }
         case .shares: offerInterruption()
         case .receivesTimer(let message):
             noteMessage(from: nil, to: source())
-            addEvent { "gets from its timer: " + messageText(message) }
+            addEvent(isRoutine: true) { "gets from its timer: " + messageText(message) }
         case .asks(let id):
             let asker = source()
             locked { state in
                 let now = state.clock
                 let lateness = state.explored?.lateness ?? 0
                 state.explored?.asks[id] = asker.map { .init(asker: $0, start: now, latenessAtStart: lateness) }
-                if state.recordsStory, let asker { state.explored?.unsentAsks[asker] = id }
+                if let asker { state.explored?.unsentAsks[asker] = id }
             }
         case .willReply(let value, let id):
             offerInterruption()
@@ -42,21 +32,51 @@ extension SimulatedWorld {
             // A cluster only passes the reply on, so the story has it from the actor that was asked.
             let role = locked { state in sender.flatMap { state.explored?.schedule.participants.all[$0].role } }
             let replier = role == .cluster ? ask?.asked ?? sender : sender
-            addToStory(from: replier, to: ask?.asker) { "reply " + messageText(value) }
+            guard ask?.isOfCluster != true else { return }
+            addToStory(from: replier, to: ask?.asker, key: ask?.key) { "reply " + messageText(value) }
         case .askFailed(let error, let promise, let asked): noteFailure(of: promise, error, asked: asked)
         case .findsAskOver(let id):
-            locked { if $0.explored?.unansweredAsk?.id == id { $0.explored?.unansweredAsk = nil } }
+            locked { state in
+                if state.explored?.unansweredAsk?.id == id { state.explored?.unansweredAsk = nil }
+                state.explored?.asks[id] = nil
+            }
         }
+    }
+
+    private func noteSend(of message: Any, to target: ActorInfo) {
+        // Every run numbers the same actors here, so that their keys do not depend on the story.
+        let sender = source()
+        let (receiver, ask, isNeeded) = locked { state -> (Int?, ObjectIdentifier?, Bool) in
+            guard let run = state.explored else { return (nil, nil, false) }
+            let receiver = run.schedule.participants.number(of: target)
+            let ask = sender.flatMap { run.unsentAsks.removeValue(forKey: $0) }
+            if let ask { run.asks[ask]?.asked = receiver }
+            return (receiver, ask, state.recordsStory && (state.belongsToUser(sender) || state.belongsToUser(receiver)))
+        }
+        noteMessage(from: sender, to: receiver)
+        guard isNeeded else { return }
+        let isOfCluster = !locked { $0.belongsToUser(receiver) } && Participants.isOfCluster(target.messageType)
+        let key = messageKey(message)
+        if let ask {
+            locked { state in
+                state.explored?.asks[ask]?.key = key
+                state.explored?.asks[ask]?.isOfCluster = isOfCluster
+            }
+        }
+        if !isOfCluster { addToStory(from: sender, to: receiver, key: key) { messageText(message) } }
     }
 
     private func noteFailure(of promise: AnyObject, _ error: any Error, asked: ActorInfo) {
         let id = ObjectIdentifier(promise)
-        let asker = endAsk(id, isTimeout: error.isAskTimeout)?.asker
+        let ask = endAsk(id, isTimeout: error.isAskTimeout)
+        let asker = ask?.asker
+        if error is CancellationError { noteCancelledWait(of: asker) }
         let target = locked { $0.explored?.schedule.participants.number(of: asked) }
-        addToStory(from: target, to: asker) { "the ask fails: \(error)" }
-        guard asker == Participants.test, let target else { return }
+        addToStory(from: target, to: asker, key: ask?.key) { "the ask fails: \(error)" }
+        guard asker == Participants.test, let target, let start = ask?.start else { return }
         let isOwnTimeout = if case .timeout? = error as? AskError { true } else { false }
-        locked { $0.explored?.unansweredAsk = isOwnTimeout ? .init(id: id, asked: target, promise: promise) : nil }
+        let unanswered = ExploredRun.UnansweredAsk(id: id, asked: target, start: start, promise: promise)
+        locked { $0.explored?.unansweredAsk = isOwnTimeout ? unanswered : nil }
     }
 
     /// Fails the run if an actor has failed that should not.
@@ -102,6 +122,8 @@ extension SimulatedWorld {
                 state.addToStory(.event(of: participant), "has run, and the condition is now false")
                 let inspected = state.explored?.story?.inspected ?? []
                 if !inspected.isEmpty { state.explored?.story?.failedActors = inspected.union([participant]) }
+            } else if state.recordsStory, let participant {
+                state.explored?.story?.blameWork(of: participant, at: state.storyTime)
             }
             state.fail(.violation(complaint))
         }
@@ -122,7 +144,7 @@ extension SimulatedWorld {
     }
 
     /// The participant whose code runs; nil while a timer or an event fires.
-    private func source() -> Int? {
+    func source() -> Int? {
         let actor = SimulatedEffect.source
         return locked { state in
             if let actor { return state.explored?.schedule.participants.number(of: actor) }
@@ -142,20 +164,20 @@ extension SimulatedWorld {
     }
 
     /// Adds a line about the running participant.
-    private func addEvent(_ text: () -> String) {
+    private func addEvent(isRoutine: Bool = false, _ text: () -> String) {
         guard let participant = source(), locked({ $0.recordsStory && $0.belongsToUser(participant) }) else { return }
         let text = text()
-        locked { $0.addToStory(.event(of: participant), text) }
+        locked { $0.addToStory(.event(of: participant), text, isRoutine: isRoutine) }
     }
 
     /// `text` may run the user's code, so it is called outside of the lock.
-    private func addToStory(from sender: Int?, to receiver: Int?, _ text: () -> String) {
+    private func addToStory(from sender: Int?, to receiver: Int?, key: String?, _ text: () -> String) {
         guard let sender, let receiver,
             locked({ $0.recordsStory && ($0.belongsToUser(sender) || $0.belongsToUser(receiver)) })
         else {
             return
         }
         let text = text()
-        locked { $0.addToStory(.message(from: sender, to: receiver), text) }
+        locked { $0.addToStory(.message(from: sender, to: receiver), text, key: key) }
     }
 }

@@ -9,6 +9,20 @@ struct Strategy {
         case priorities(changePoints: [Int])
     }
 
+    /// The arguments from which a strategy was made.
+    struct Source {
+        let seed: UInt64
+        let steps: Int
+        let sends: Int
+        var isSparse = false
+
+        var strategy: Strategy {
+            isSparse
+                ? .sparse(seed: seed, steps: steps, sends: sends) : Strategy(seed: seed, steps: steps, sends: sends)
+        }
+    }
+
+    private(set) var source: Source
     var order = Order.switching(at: [])
     var messagesPerBatch = 1
     /// The probability that a timer fires before the ready participants run.
@@ -28,6 +42,7 @@ struct Strategy {
     init(seed: UInt64, steps: Int, sends: Int) {
         // Not the simulation's own numbers, which must stay the same when a replay draws none of these.
         random = SimulationRandom(seed: ~seed)
+        source = Source(seed: seed, steps: steps, sends: sends)
         guard seed != 0 else { return }
         let steps = max(steps, 4)
         let sends = max(sends, 4)
@@ -47,6 +62,7 @@ struct Strategy {
     /// A strategy that makes only a few decisions, so that a failure under it is easy to shrink.
     static func sparse(seed: UInt64, steps: Int, sends: Int) -> Strategy {
         var strategy = Strategy(seed: seed, steps: steps, sends: sends)
+        strategy.source.isSparse = true
         if case .random = strategy.order {
             strategy.order = .switching(at: strategy.drawSteps(1, below: max(steps, 4)))
         }

@@ -107,6 +107,7 @@ extension WorldState {
 
     private mutating func begin(_ entry: Ready, in run: ExploredRun) -> Next {
         run.running = entry.participant
+        if belongsToUser(entry.participant) { run.lastUserStep = stepCount }
         if entry.isInterrupted {
             run.interruptedCount -= 1
         } else if hasInterruptedSteps, belongsToUser(entry.participant) {
@@ -173,8 +174,19 @@ extension WorldState {
     /// Whether the story needs lines about the current step.
     var recordsStory: Bool { failure == nil && stepCount >= explored?.story?.firstStep ?? .max }
 
-    func addToStory(_ kind: Story.Line.Kind, _ text: String) {
+    /// The story, with all that its text needs.
+    var finishedStory: Story? {
+        guard let run = explored, var story = run.story else { return nil }
+        story.participants = run.schedule.participants.all
+        story.endTime = storyTime
+        return story
+    }
+
+    var storyTime: Duration { .nanoseconds(clock - Self.start) }
+
+    func addToStory(_ kind: Story.Line.Kind, _ text: String, key: String? = nil, isRoutine: Bool = false) {
         guard failure == nil, kind == .fault || recordsStory else { return }
-        explored?.story?.add(Story.Line(time: .nanoseconds(clock - Self.start), kind: kind, text: text))
+        let keys = key.map { [$0] } ?? []
+        explored?.story?.add(Story.Line(time: storyTime, kind: kind, text: text, keys: keys, isRoutine: isRoutine))
     }
 }

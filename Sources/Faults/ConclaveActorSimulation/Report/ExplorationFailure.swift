@@ -6,19 +6,23 @@ public struct ExplorationFailure: Error, CustomStringConvertible {
     public let seed: UInt64
     /// What the body threw, or the `SimulationError` that ended the run.
     public let cause: any Error
+    /// The code to pass to ``Simulation/explore(replaying:_:)``. Nil if no single run shows the failure.
+    public let replayCode: String?
     private let headline: String
     private let story: Story?
     private let advice: String
 
-    init(seed: UInt64, cause: any Error, runs: Int, story: Story?, isRepeatable: Bool) {
+    init(seed: UInt64, cause: any Error, runs: Int, story: Story?, replay: Replay?, isRepeatable: Bool = true) {
         self.seed = seed
         self.cause = cause
         self.story = story
         let text = if case .violation(let complaint) = cause as? SimulationError { complaint } else { "\(cause)" }
         headline = "Run \(runs) failed: " + text.printable(limitBytes: 1_000)
+        replayCode = isRepeatable ? replay?.description : nil
+        let call = replayCode.map { "replaying: \"\($0)\"" } ?? "repeating: \(seed)"
         advice =
             isRepeatable
-            ? "To repeat it, call Simulation.explore(repeating: \(seed)) with the same body."
+            ? "To repeat it, call Simulation.explore(\(call)) with the same body."
             : "Seed \(seed) does not repeat this run. Look for real clocks, random numbers, the order of a Set or a "
                 + "Dictionary, and state that outlives a run."
     }
@@ -29,13 +33,24 @@ public struct ExplorationFailure: Error, CustomStringConvertible {
         seed = coverage.seeds.first
         cause = SimulationError.violation(complaint)
         story = nil
+        replayCode = nil
         headline = "The exploration failed: " + complaint.printable(limitBytes: 1_000)
         advice =
             "Run more seeds, or change the test so that it happens. It had "
             + "\(coverage)".printable(limitBytes: 2_000)
     }
 
-    /// The report, in at most 30 lines: the cause, who sent what to whom, the faults, and how to repeat the run.
+    init(invalidCode code: String) {
+        let complaint = "\"\(code.excerpt)\" is not the code of a run"
+        seed = 0
+        cause = SimulationError.violation(complaint)
+        story = nil
+        replayCode = nil
+        headline = "The replay failed: " + complaint
+        advice = "Copy the code from the last line of a failure's report."
+    }
+
+    /// The report, in at most 30 lines: the cause, the messages, turns, attempts and faults, and how to repeat the run.
     ///
     /// It is for people, and its form may change. Control characters in names and messages are escaped.
     public var description: String {

@@ -1,13 +1,44 @@
 internal import Conclave
 
 /// A message as it would be written in code, shortened: `withdraw(50)`. Reply tokens are left out.
-func messageText(_ message: Any) -> String { text(of: message, depth: 0) ?? "a request" }
+package func messageText(_ message: Any) -> String { text(of: message, depth: 0) ?? "a request" }
 
 private protocol ReplyToken {}
 
 extension Reply: ReplyToken {}
 
-private protocol AddressedMessage { var text: String? { get } }
+/// The key of a message for keyed or durable actors, if that is a string.
+func messageKey(_ message: Any) -> String? { (message as? any AddressedMessage)?.stringKey }
+
+/// An actor's state as text, by property.
+package struct StateText {
+    private let properties: [(name: String, text: String)]
+
+    package init(_ state: Any) {
+        let mirror = Mirror(reflecting: state)
+        properties =
+            mirror.displayStyle == .struct || mirror.displayStyle == .class
+            ? mirror.children.map { ($0.label ?? "", Self.text(of: $0.value)) } : [("state", messageText(state))]
+    }
+
+    /// `coins: 3 -> 4`, for each property whose shortened text differs.
+    package func change(from old: StateText) -> String {
+        let changes = zip(old.properties, properties).filter { !$0.text.utf8.elementsEqual($1.text.utf8) }
+        if changes.isEmpty { return "changes its state" }
+        return changes.map { "\($0.name): \($0.text) -> \($1.text)" }.joined(separator: ", ")
+    }
+
+    /// The start of a long collection rarely shows its change.
+    private static func text(of value: Any) -> String {
+        if !(value is String), let count = (value as? any Collection)?.count, count > 3 { return "\(count) elements" }
+        return messageText(value)
+    }
+}
+
+private protocol AddressedMessage {
+    var text: String? { get }
+    var stringKey: String? { get }
+}
 
 extension KeyedMessage: AddressedMessage {
     /// Nil unless this is a user's message: `deposit(1) to "ann", request id "7"`.
@@ -21,6 +52,12 @@ extension KeyedMessage: AddressedMessage {
             keys: { _ in }
         )
         return text
+    }
+
+    fileprivate var stringKey: String? {
+        var found: String?
+        open(message: { key, _, _, _ in found = key as? String }, keys: { _ in })
+        return found
     }
 }
 

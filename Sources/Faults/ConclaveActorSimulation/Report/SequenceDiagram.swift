@@ -45,10 +45,11 @@ extension Story {
                 let to = x(receiver)
                 let path = from == to ? "M\(from),\(y - 8) h-20 v8 h20" : "M\(from),\(y) H\(to)"
                 image += "<path class=\"arrow\" d=\"\(path)\"/>\n"
-                image += label(line.text, x: min(from, to) + 10, y: y - 5, "message")
+                image += label(line.fullText, x: min(from, to) + 10, y: y - 5, "message")
             case .event(let participant), .turn(let participant):
-                image += label(line.text, x: x(participant) + 10, y: y, "event")
+                image += label(line.fullText, x: x(participant) + 10, y: y, "event")
             case .fault: image += label(sentence(line, names), x: Self.margin, y: y, "fault")
+            case .work: image += label(sentence(line, names), x: Self.margin, y: y, "work")
             case .delay, .note, .gap: image += label(sentence(line, names), x: Self.margin, y: y, "event")
             }
         }

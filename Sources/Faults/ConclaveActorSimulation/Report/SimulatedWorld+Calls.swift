@@ -1,4 +1,4 @@
-// Lets a cluster tell a user's call in the user's terms, instead of the messages that carry it.
+// Lets a cluster tell calls, turns and attempts in the user's terms, instead of the messages that carry them.
 
 internal import Conclave
 
@@ -17,5 +17,49 @@ extension SimulatedWorld {
         SimulatedEffect.observer = nil
         defer { SimulatedEffect.observer = observer }
         body()
+    }
+
+    /// Called before the handler of a durable actor. Returns whether the story needs its turn.
+    package func noteTurn() -> Bool {
+        locked { state in
+            state.explored?.noteMoment(at: state.clock, step: state.stepCount, isTurn: true)
+            return state.recordsStory
+        }
+    }
+
+    /// Adds a turn that `noteTurn` has asked for, even if its handler has failed the run.
+    package func tell(_ turn: ToldTurn) {
+        locked { $0.explored?.story?.add(turn, on: $0.runningMachine, at: $0.storyTime) }
+    }
+
+    /// The running server has learned that its turn with this input is committed.
+    package func confirmTurn(input: String) {
+        locked { state in
+            if state.recordsStory { state.explored?.story?.work.confirm(input, on: state.runningMachine) }
+        }
+    }
+
+    /// The job's name in the story, such as `charge#2`.
+    ///
+    /// - Parameter starter: the key of the actor that starts the job now.
+    package func name(ofJob kind: String, key: String, starter: String?) -> String {
+        locked { $0.explored?.story?.work.job(kind, key: key, starter: starter).name } ?? kind
+    }
+
+    /// Adds a line about the attempt whose code runs. `text` may run the user's code.
+    package func tellAttempt(of kind: String, key: String, _ text: () -> String) {
+        guard locked({ $0.recordsStory }), let worker = source() else { return }
+        let text = text()
+        locked { state in
+            guard let run = state.explored else { return }
+            let machine = run.schedule.participants.all[worker].machine
+            run.story?.addAttempt(text, of: (kind, key), by: worker, on: machine, at: state.storyTime)
+        }
+    }
+}
+
+extension WorldState {
+    fileprivate var runningMachine: String {
+        explored.flatMap { run in run.running.map { run.schedule.participants.all[$0].machine } } ?? ""
     }
 }

@@ -3,13 +3,15 @@ import ConclaveText
 /// What the user's actors did before a failure, and the faults.
 struct Story: Sendable {
     struct Line: Equatable {
-        enum Kind: Equatable {
+        enum Kind: Hashable {
             case message(from: Int, to: Int)
             case event(of: Int)
             /// The participant runs while another one is interrupted. Its next line replaces this one.
             case turn(of: Int)
             /// Time passes although these participants are ready.
             case delay(of: [Int])
+            /// A turn of the durable actor with this name, or an attempt of the job.
+            case work(of: String)
             case fault
             case note
             /// Stands for lines that are left out.
@@ -18,7 +20,7 @@ struct Story: Sendable {
             var subject: Int? {
                 switch self {
                 case .message(let participant, _), .event(let participant), .turn(let participant): participant
-                case .delay, .fault, .note, .gap: nil
+                case .delay, .work, .fault, .note, .gap: nil
                 }
             }
         }
@@ -28,12 +30,25 @@ struct Story: Sendable {
         var text: String
         /// For a gap that folds repetitions: the number of lines above it that repeat.
         var period = 0
+        /// The keys of the durable or keyed actors that the line is about.
+        var keys: [String] = []
+        /// For work: the server.
+        var machine = ""
+        /// For a durable actor's turn: its number in `StoryWork`.
+        var turn: Int?
+        /// Whether a timer has led to it.
+        var isRoutine = false
+        /// The later lines like this one that `thinned` has counted.
+        var repeats = 0
+        var hasOtherNumbers = false
+        /// Whether it is among the `repeats` of an earlier line.
+        var isCounted = false
     }
 
     /// The story keeps between this many lines and twice as many.
     private static let capacity = 1_000
-    /// Describing steps is slow, so it begins this many before the focus. Few of a cluster's steps are the user's.
-    private static let describedSteps = (plain: 5_000, cluster: 100_000)
+    /// Describing steps is slow, so it begins this many before the focus, or before a livelock.
+    private static let describedSteps = (failure: 100_000, livelock: 5_000)
     /// The replay of a livelock ends this many steps after participants were last idle.
     private static let livelockSteps = 1_000
     /// The longest sequence of lines whose repetitions are folded.
@@ -41,7 +56,7 @@ struct Story: Sendable {
 
     let firstStep: Int
     /// The step at which the replay of a livelock ends.
-    private(set) var livelockStep: Int?
+    let livelockStep: Int?
     var participants: [Participant] = []
     /// The actors that the failure is about. Empty if they are not known.
     var failedActors: Set<Int> = []
@@ -51,28 +66,42 @@ struct Story: Sendable {
     var faultTimes: Set<Duration> = []
     /// Whether the run ends with a time limit, so that its last lines say little about the cause.
     var isNoticedLate = false
-    private var lines: [Line] = []
+    /// The key of the durable actor that the failure is about, if that is known.
+    var failedKey: String?
+    var endTime = Duration.zero
+    var work = StoryWork()
+    private(set) var lines: [Line] = []
+    /// The participants whose latest message comes from a timer, directly or through others.
+    private var ticking: Set<Int> = []
     /// Where the line of the current fault belongs. Its text is known only after its first effects have been added.
     private var faultIndex: Int?
 
-    /// - Parameter focusStep: the step of the last injected fault, or else the last step of the run.
-    init(focusStep: Int, hasCluster: Bool) {
-        firstStep = focusStep - (hasCluster ? Self.describedSteps.cluster : Self.describedSteps.plain)
+    init(firstStep: Int, livelockStep: Int? = nil) {
+        self.firstStep = max(0, firstStep)
+        self.livelockStep = livelockStep
     }
+
+    /// - Parameter focusStep: the step of the last injected fault, or else the last step of the run.
+    init(focusStep: Int) { self.init(firstStep: focusStep - Self.describedSteps.failure) }
 
     /// - Parameter step: the last step before which no participant was ready.
     init(livelockFrom step: Int) {
-        firstStep = step - Self.describedSteps.plain
-        livelockStep = step + Self.livelockSteps
+        self.init(firstStep: step - Self.describedSteps.livelock, livelockStep: step + Self.livelockSteps)
     }
 
     mutating func add(_ line: Line) {
         var line = line
-        line.text = line.text.printable(limitBytes: 160)
+        line.text = line.text.printable(limitBytes: line.turn == nil ? 160 : 240)
+        if case .event(let participant) = line.kind, line.isRoutine { ticking.insert(participant) }
+        if case .message(let sender, let receiver) = line.kind {
+            line.isRoutine = sender != Participants.test && ticking.contains(sender)
+            if line.isRoutine { ticking.insert(receiver) } else { ticking.remove(receiver) }
+        }
         if case .turn(let participant) = lines.last?.kind, line.kind.subject == participant { lines.removeLast() }
         if case .turn(let participant) = line.kind, lines.last?.kind.subject == participant { return }
         lines.insert(line, at: line.kind == .fault ? min(faultIndex ?? .max, lines.count) : lines.count)
-        if lines.count > 2 * Self.capacity, faultIndex == nil { lines = cut(lines, to: Self.capacity) }
+        guard lines.count > 2 * Self.capacity, faultIndex == nil else { return }
+        lines = cut(Self.thinned(lines, keepingLast: 2, ignoringNumbers: true), to: Self.capacity)
     }
 
     mutating func beginFault() { faultIndex = lines.count }
@@ -83,11 +112,19 @@ struct Story: Sendable {
 
     /// At most `limit` lines.
     ///
-    /// Folds repetitions. As far as needed, it then drops unrelated lines, folds lines that differ only in numbers, and
-    /// drops those that are far from the faults and the end.
+    /// Thins out ticks and folds repetitions. As far as needed, it then drops unrelated lines, does the same to lines
+    /// that differ only in numbers, and drops those that are far from the faults and the end.
     func abridged(to limit: Int) -> [Line] {
-        var lines = Self.fold(lines, keepingLast: 0, "") { $0.text }
-        if lines.count > limit, let related { lines = Self.fold(related, keepingLast: 0, "") { $0.text } }
+        func folded(_ lines: [Line]) -> [Line] { Self.fold(lines, keepingLast: 0, "") { $0.fullText } }
+        var lines = remarkedLines
+        func isTooLong() -> Bool { folded(Self.thinned(lines, keepingLast: 2, ignoringNumbers: false)).count > limit }
+        if isTooLong() { lines = focused(related(lines) ?? lines) }
+        let isCrowded = isTooLong()
+        lines = Self.thinned(lines, keepingLast: 2, ignoringNumbers: isCrowded)
+        // The last ticks may be the cause, so they go only if that makes room for all other lines.
+        let bare = Self.thinned(lines, keepingLast: 0, ignoringNumbers: true)
+        if isTooLong(), folded(bare).count <= limit { lines = bare }
+        lines = folded(lines)
         if lines.count > limit {
             lines = Self.fold(lines, keepingLast: 2, ", with other numbers") { $0.text.filter { !$0.isNumber } }
         }
@@ -97,7 +134,7 @@ struct Story: Sendable {
     /// The lines of the participants from which a chain of messages leads to `failedActors`, with faults and notes.
     ///
     /// Nil if that is all of them, or if the chains are unknown, because they pass through actors of the library.
-    private var related: [Line]? {
+    private func related(_ lines: [Line]) -> [Line]? {
         guard !failedActors.isEmpty else { return nil }
         var known = failedActors
         var isKept = [Bool]()
@@ -225,20 +262,24 @@ struct Story: Sendable {
         )
     }
 
+    /// Only then does it matter on which server a turn or an attempt has run.
+    private var hasFaults: Bool { lines.contains { $0.kind == .fault } }
+
     func involved(in line: Line) -> [Int] {
         switch line.kind {
         case .message(let sender, let receiver): [sender, receiver]
         case .event(let participant), .turn(let participant): [participant]
         case .delay(let ready): Array(ready.filter { participants[$0].role == .user }.prefix(3))
-        case .fault, .note, .gap: []
+        case .work, .fault, .note, .gap: []
         }
     }
 
     func sentence(_ line: Line, _ names: [Int: String]) -> String {
         let who = involved(in: line).compactMap { names[$0] }
         return switch line.kind {
-        case .message: "\(who.joined(separator: " -> ")): \(line.text)"
-        case .event, .turn: "\(who.joined()) \(line.text)"
+        case .message: "\(who.joined(separator: " -> ")): \(line.fullText)"
+        case .event, .turn: "\(who.joined()) \(line.fullText)"
+        case .work(let name): "\(name)\(hasFaults ? "@" + line.machine : "") \(line.fullText)"
         case .delay:
             "the machine is busy: time passes before \(who.isEmpty ? "actors" : who.joined(separator: ", ")) can run"
         case .fault: "FAULT: \(line.text)"

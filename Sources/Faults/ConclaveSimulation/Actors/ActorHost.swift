@@ -39,6 +39,7 @@ struct ActorWorld<Program: Sendable>: Sendable {
         }
         surprises = Surprises(simulation, lease: options.lease)
         surprises?.install(in: &options.durable)
+        if simulation.world.isExplored { options.durable.witness = StoryWitness(world: simulation.world) }
         self.options = options
         self.setUp = setUp
     }

@@ -57,7 +57,7 @@ extension ActorCluster {
         let name = try ClusterName(ofJob: kind.name)
         try options.check()
         guard !parts.isStopped else { throw ClusterError.stopped }
-        let code = JobCode(kind, work, limitBytes: parts.jobLimitBytes)
+        let code = JobCode(kind, parts.durable.witnessed(work, kind: kind.name), limitBytes: parts.jobLimitBytes)
         try parts.jobKinds.withLock { kinds in
             guard !kinds.contains(where: { $0.name == name }) else {
                 throw ClusterError(.nameTaken, "this server already runs the jobs \(name)")

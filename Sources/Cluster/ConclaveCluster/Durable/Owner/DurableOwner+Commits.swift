@@ -64,6 +64,7 @@ extension DurableOwner {
             let counter = kinds[actor.kind]?.turns
             for turn in turns {
                 if let counter { count(turn, of: actor, in: counter) }
+                parts.durable.witness?.turnIsCommitted(input: turn.input(of: actor))
                 release(turn, in: slot)
                 guard turn.steps.contains(where: \.changesOwnInbox) else { continue }
                 mayHaveMail = true

@@ -19,6 +19,8 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
     @exclusivity(unchecked) private var time: Microseconds = 0
     /// Nil before the first turn, during a turn, and after a failure or a deletion.
     @exclusivity(unchecked) private var opened: OpenedState<Actor>?
+    /// Set by the handler's run, if a `DurableWitness` wants its result.
+    @exclusivity(unchecked) private var tellWitness: ((WitnessedTurn) -> Void)?
 
     init(_ key: ActorKey, stored: StoredState?, fieldsOfVersion: Set<UInt64>, in cluster: ActorCluster) {
         self.cluster = cluster
@@ -81,6 +83,12 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
     }
 
     private func run(_ input: TurnInput, _ replies: TurnReplies) -> HeldTurn {
+        let turn = makeTurn(input, replies)
+        tellWitness.take()?(WitnessedTurn(turn, of: key, from: input, state: opened?.value))
+        return turn
+    }
+
+    private func makeTurn(_ input: TurnInput, _ replies: TurnReplies) -> HeldTurn {
         var turn: HeldTurn
         let message: [UInt8]
         let (logTime, timeOfDay) = cluster.parts.replicaView.steadyClock.now
@@ -121,6 +129,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         let state = try opened.take() ?? OpenedState<Actor>(stored, of: key, fieldsOfVersion: fieldsOfVersion)
         defer { replies.discard() }
         let message = try decode(bytes, replies, &isUnreadable)
+        if let witness = cluster.parts.durable.witness { tellWitness = witness.turnBegins(message, state: state.value) }
         var turn = Turn<Actor>(key: keyText, at: time, in: cluster)
         let sends = SimulatedThread.sendCount
         defer { if SimulatedThread.sendCount != sends { cluster.parts.durable.onDirectSend?(key.description) } }

@@ -1,0 +1,102 @@
+import Conclave
+
+/// Sees the messages, states and results of turns and attempts, for the story of a simulated run.
+///
+/// Unlike a `DurableInstrument`, it adds nothing to calls and commits, so a run is the same with and without it.
+package protocol DurableWitness: Sendable {
+    /// Called before the handler. Returns what to call after it, if anything.
+    func turnBegins(_ message: Any, state: Any) -> ((WitnessedTurn) -> Void)?
+
+    /// The owner has learned that the latest turn with this `WitnessedTurn.input` is committed.
+    func turnIsCommitted(input: String)
+
+    /// Called in the attempt's task. Returns what to call there with its result.
+    func attemptBegins(_ attempt: JobAttempt, kind: String, input: Any) -> (Result<Any, any Error>) -> Void
+}
+
+/// One run of a handler, before its commit.
+package struct WitnessedTurn {
+    package enum Origin { case caller, send, timer, job }
+
+    package enum Effect {
+        case send(kind: String, key: String)
+        case notice(recipient: String)
+        case startTimer(String)
+        case cancelTimer(String)
+        case startJob(kind: String, key: String)
+        case cancelJob(kind: String, key: String)
+        case delete
+        case setAside
+    }
+
+    package let kind: String
+    package let key: String
+    /// Identifies the call or the inbox item. It is the same if the turn runs again.
+    package let input: String
+    package let origin: Origin
+    package let effects: [Effect]
+    /// Nil unless the turn stores a state.
+    package let newState: Any?
+    package let failure: String?
+
+    init(_ turn: HeldTurn, of actor: ActorKey, from source: TurnInput, state: Any?) {
+        kind = actor.kind.text
+        key = actor.key.text
+        input = turn.input(of: actor)
+        if case .item(let item) = source {
+            origin = item.timer != nil ? .timer : item.job != nil ? .job : .send
+        } else {
+            origin = .caller
+        }
+        effects = turn.steps.compactMap(\.witnessed) + turn.notices.map { .notice(recipient: $0.recipient) }
+        newState = turn.steps.contains(where: \.changesState) ? state : nil
+        switch turn.outcome {
+        case .thrown(let error)?: failure = error.description
+        case .failed(let error)?: failure = error.description
+        case .done?, .moved?, nil: failure = nil
+        }
+    }
+}
+
+extension HeldTurn {
+    /// See `WitnessedTurn.input`.
+    func input(of actor: ActorKey) -> String {
+        call.map { "\($0.origin.process) \($0.number)" } ?? "\(actor) \(item?.id ?? 0)"
+    }
+}
+
+extension CommitStep {
+    fileprivate var witnessed: WitnessedTurn.Effect? {
+        switch self {
+        case .send(let receiver, _): .send(kind: receiver.kind.text, key: receiver.key.text)
+        case .startTimer(let name, _, _, _): .startTimer(name.text)
+        case .cancelTimer(let name): .cancelTimer(name.text)
+        case .startJob(let job): .startJob(kind: KindName(job.id.kind).name, key: job.id.key.text)
+        case .cancelJob(let id): .cancelJob(kind: KindName(id.kind).name, key: id.key.text)
+        case .delete: .delete
+        case .setAside: .setAside
+        case .save, .consume, .moveTimer, .remember, .postpone, .attempt, .mayWait, .cancelOwnJobs, .trace: nil
+        }
+    }
+}
+
+extension DurableOptions {
+    /// The same work, which the witness sees.
+    func witnessed<Input: Sendable, Value: Sendable>(
+        _ work: @escaping @Sendable (Input, JobAttempt) async throws -> Value,
+        kind: String
+    ) -> @Sendable (Input, JobAttempt) async throws -> Value {
+        guard let witness else { return work }
+        return { input, attempt in
+            let end = witness.attemptBegins(attempt, kind: kind, input: input)
+            do {
+                let value = try await work(input, attempt)
+                end(.success(value))
+                return value
+            } catch {
+                end(.failure(error))
+                throw error
+            }
+        }
+    }
+}

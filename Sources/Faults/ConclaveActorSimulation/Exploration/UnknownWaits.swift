@@ -1,0 +1,130 @@
+// Finds handlers and attempts that wait for real time.
+//
+// The runtime does not show what a task waits for. `Task.sleep` throws `CancellationError` when a timeout, a stop or
+// the end of the run cancels it, but so may a continuation of the user. So that error only makes a suspect. The proof
+// is that the task continues while the simulation stands still.
+
+internal import Conclave
+
+#if canImport(Glibc)
+    internal import Glibc
+#elseif canImport(Darwin)
+    internal import Darwin
+#endif
+
+/// The waits of a run that a cancellation has ended.
+struct UnknownWaits {
+    struct Suspect {
+        let participant: Int
+        /// For the report: "the handler of /mailer".
+        let name: String
+        /// The behaviour, or the kind of job. An exploration examines each once.
+        let code: String
+        /// The last step before the moment of the cancellation. Nil if the end of the run has caused it.
+        let lastStep: Int?
+    }
+
+    /// The first for each `code`.
+    fileprivate(set) var suspects: [Suspect] = []
+    /// A wait for a channel cannot be told from one for real time, so such a run has no suspects.
+    var usesChannels = false
+    var hasRunEnded = false
+    /// The suspect's participant, in a run that examines it.
+    var examined: Int?
+    fileprivate var isExaminedInHandler = false
+    /// The participants that were cancelled in an ask or in `Simulation.sleep`.
+    fileprivate var cleared: Set<Int> = []
+}
+
+/// What `Simulation.allowFailures` gets for a suspect.
+private struct RealTimeWait: Error, CustomStringConvertible {
+    var description: String { "may wait for real time" }
+}
+
+/// The instrument of an explored run's machines.
+struct HandlerWatch: Instrument {
+    private let world: SimulatedWorld
+    private let examined: Int?
+
+    init(_ world: SimulatedWorld) {
+        self.world = world
+        examined = world.locked { $0.explored?.waits.examined }
+    }
+
+    func handlerBegins(in actor: ActorInfo, mark: UInt64?) { note(actor, isInHandler: true) }
+
+    func handlerEnded(in actor: ActorInfo, error: (any Error)?) {
+        note(actor, isInHandler: false)
+        guard error is CancellationError, Task.isCancelled,
+            let participant = world.locked({ $0.explored?.schedule.participants.number(of: actor) }),
+            world.locked({ $0.belongsToUser(participant) })
+        else { return }
+        world.suspect(participant, "the handler of \(actor.path)", code: actor.behaviorName, path: actor.path)
+    }
+
+    private func note(_ actor: ActorInfo, isInHandler: Bool) {
+        guard let examined else { return }
+        world.locked { state in
+            guard let run = state.explored, run.schedule.participants.number(of: actor) == examined else { return }
+            run.waits.isExaminedInHandler = isInHandler
+        }
+    }
+}
+
+extension SimulatedWorld {
+    /// The suspect takes at most this many steps after all waits of the simulation have ended.
+    private static let stepsToEnd = 100
+
+    /// Called in the task of an attempt that has thrown.
+    package func noteEnd(ofAttempt key: String, kind: String, _ error: any Error) {
+        guard error is CancellationError, Task.isCancelled, let worker = source() else { return }
+        suspect(worker, "an attempt of the job \(kind)", code: "job " + kind, path: "\(kind)/\(key)")
+    }
+
+    /// A cancellation has ended a wait of the simulation.
+    func noteCancelledWait(of participant: Int?) {
+        if let participant { locked { _ = $0.explored?.waits.cleared.insert(participant) } }
+    }
+
+    fileprivate func suspect(_ participant: Int, _ name: String, code: String, path: String) {
+        let isNew = locked { state in
+            guard let waits = state.explored?.waits, !waits.usesChannels else { return false }
+            return !waits.cleared.contains(participant) && !waits.suspects.contains { $0.code == code }
+        }
+        guard isNew, !properties.allows(RealTimeWait(), at: path) else { return }
+        locked { state in
+            guard let run = state.explored else { return }
+            let step = run.waits.hasRunEnded ? nil : state.stepCount - state.stepsAtThisMoment
+            run.waits.suspects.append(.init(participant: participant, name: name, code: code, lastStep: step))
+        }
+    }
+
+    /// Ends all timers and sleeps, but runs only the examined participant. Returns whether its handler still waits.
+    func examinedStillWaits(on machines: [SimulatedMachine]) -> Bool {
+        guard let participant = locked({ $0.explored?.waits.examined }) else { return false }
+        var isInHandler: Bool { locked { $0.explored?.waits.isExaminedInHandler == true } }
+        return onHomeThread {
+            for machine in machines where machine.isUp { machine.system.releaseTimers() }
+            for sleeper in locked({ $0.explored?.sleepers ?? [:] }).values { sleeper.wake() }
+            for _ in 0..<Self.stepsToEnd where isInHandler {
+                let next = locked { state in
+                    for machine in machines { state.beginEnd(of: machine.number) }
+                    return state.ready.firstIndex { $0.participant == participant }.map { state.ready.remove(at: $0) }
+                }
+                guard let next else { return true }
+                run(next.runnable)
+            }
+            return false
+        }
+    }
+
+    /// Runs nothing, and waits in real time. Returns whether another thread has made the examined participant ready.
+    func examinedContinues(within limit: Duration) -> Bool {
+        let end = ContinuousClock.now + limit
+        while !locked({ state in state.ready.contains { $0.participant == state.explored?.waits.examined } }) {
+            guard ContinuousClock.now < end else { return false }
+            usleep(5_000)
+        }
+        return true
+    }
+}

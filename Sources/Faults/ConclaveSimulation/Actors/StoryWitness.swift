@@ -1,0 +1,64 @@
+internal import ConclaveActorSimulation
+internal import ConclaveCluster
+
+/// Tells the turns and attempts of a cluster in the story of an explored run.
+struct StoryWitness: DurableWitness {
+    let world: SimulatedWorld
+
+    func turnBegins(_ message: Any, state: Any) -> ((WitnessedTurn) -> Void)? {
+        guard world.noteTurn() else { return nil }
+        let message = messageText(message)
+        let before = StateText(state)
+        return { tell($0, message: message, before: before) }
+    }
+
+    func turnIsCommitted(input: String) { world.confirmTurn(input: input) }
+
+    func attemptBegins(_ attempt: JobAttempt, kind: String, input: Any) -> (Result<Any, any Error>) -> Void {
+        let name = "attempt \(attempt.number)"
+        world.tellAttempt(of: kind, key: attempt.key) { "begins \(name): " + messageText(input) }
+        return { result in
+            world.tellAttempt(of: kind, key: attempt.key) {
+                let end = "ends \(name)" + (Task.isCancelled ? " after its cancellation" : "")
+                return switch result {
+                case .success(let value): "\(end): returns " + messageText(value)
+                case .failure(let error): "\(end): throws \(error)"
+                }
+            }
+            if case .failure(let error) = result { world.noteEnd(ofAttempt: attempt.key, kind: kind, error) }
+        }
+    }
+
+    private func tell(_ turn: WitnessedTurn, message: String, before: StateText) {
+        var parts = turn.newState.map { [StateText($0).change(from: before)] } ?? []
+        if let failure = turn.failure { parts.append("fails: " + failure) }
+        parts += turn.effects.map { text(of: $0, starter: turn.key) }
+        // The story already has the call and its reply.
+        if parts.isEmpty, turn.origin == .caller { return }
+        var keys = [turn.key]
+        for case .send(_, let key) in turn.effects { keys.append(key) }
+        let origin = turn.origin == .timer ? " from its timer" : turn.origin == .job ? " from its job" : ""
+        let told = ToldTurn(
+            actor: "\(turn.kind)/\(turn.key)",
+            keys: keys,
+            input: turn.input,
+            message: message + origin,
+            result: parts.joined(separator: "; "),
+            isOfTimer: turn.origin == .timer
+        )
+        world.tell(told)
+    }
+
+    private func text(of effect: WitnessedTurn.Effect, starter: String) -> String {
+        switch effect {
+        case .send(let kind, let key): "sends to \(kind)/\(key)"
+        case .notice(let recipient): "sends to " + messageText(recipient)
+        case .startTimer(let name): "starts timer " + messageText(name)
+        case .cancelTimer(let name): "cancels timer " + messageText(name)
+        case .startJob(let kind, let key): "starts " + world.name(ofJob: kind, key: key, starter: starter)
+        case .cancelJob(let kind, let key): "cancels " + world.name(ofJob: kind, key: key, starter: nil)
+        case .delete: "deletes itself"
+        case .setAside: "the message is set aside"
+        }
+    }
+}
