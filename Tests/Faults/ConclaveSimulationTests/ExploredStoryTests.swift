@@ -158,19 +158,22 @@ private struct Waiter: AsyncBehavior {
         #expect(failure.description.contains("Task.sleep"), "\(failure)")
     }
 
+    @Test("a Task.sleep whose error is caught fails the run too")
+    func caught() throws {
+        let failure = try #require(throws: ExplorationFailure.self) {
+            try explore(realWait: .seconds(3600)) { _, _ in try? await Task.sleep(for: .seconds(1)) }
+        }
+        #expect(failure.description.contains("Task.sleep"), "\(failure)")
+    }
+
     // A wait for real time would last an hour here.
-    @Test("waits of the simulation, streams and allowed waits cost no real time")
+    @Test("waits of the simulation and allowed waits cost no real time")
     func knownWaits() throws {
         try explore(realWait: .seconds(3600)) { _, clock in try await clock.sleep(for: .seconds(100)) }
         let waits: [@Sendable (Simulation, ActorClock) async throws -> Void] = [
             { simulation, _ in
                 await simulation.sleep(for: .seconds(100))
                 try Task.checkCancellation()
-            },
-            { _, _ in
-                let (stream, input) = AsyncStream.makeStream(of: Int.self)
-                for await _ in stream {}
-                input.finish()
             },
             { simulation, _ in
                 simulation.allowFailures { path, error in path == "/waiter" && "\(error)".contains("real time") }
@@ -180,13 +183,13 @@ private struct Waiter: AsyncBehavior {
         for wait in waits { #expect(try explore(realWait: .seconds(3600), wait) == 3) }
     }
 
-    @Test("a wait of the user's own that throws when it is cancelled is no failure")
-    func ownWait() throws {
+    @Test("a wait of the user's own that a cancellation ends is no failure", arguments: [false, true])
+    func ownWait(isThrowing: Bool) throws {
         let runs = try explore(realWait: .milliseconds(20)) { _, _ in
             let (stream, input) = AsyncStream.makeStream(of: Int.self)
             for await _ in stream {}
             input.finish()
-            try Task.checkCancellation()
+            if isThrowing { try Task.checkCancellation() }
         }
         #expect(runs == 4)
     }

@@ -62,10 +62,13 @@ struct Exploration {
     /// A replay may stand at a breakpoint for this long.
     private static let replayTimeoutMilliseconds = 86_400_000
 
+    /// An exploration repeats at most this many runs for the suspects with one `UnknownWaits.Code`.
+    private static let examinationLimit = 3
+
     /// How long a suspect of `UnknownWaits` gets to continue, in real time. It is the default timeout of an attempt.
+    /// One that has not thrown gets a tenth of it, because waits for streams are common.
     var realWait = Duration.seconds(30)
-    /// The `code` of the suspects that were examined.
-    private var examined: Set<String> = []
+    private var examinations: [UnknownWaits.Code: Int] = [:]
     private let body: (Simulation) throws -> Void
     /// The counts of the run with seed 0.
     private var length = (steps: 0, sendPoints: 0)
@@ -95,7 +98,7 @@ struct Exploration {
         if outcome.stuckStep != nil { noteStuckRun(outcome.lockHolder) }
         if outcome.stuckStep != nil || outcome.hasSkippedInterruption { return false }
         guard let failure = outcome.failure else {
-            for suspect in outcome.suspects where examined.insert(suspect.code).inserted {
+            for suspect in outcome.suspects where examinations[suspect.code, default: 0] < Self.examinationLimit {
                 try examine(suspect, of: outcome, seed: seed, runs: earlierRuns + 1)
             }
             coverage.add(run: outcome.coverage)
@@ -148,7 +151,7 @@ struct Exploration {
     }
 
     /// Repeats a run up to the suspect's cancellation, and fails if the suspect then continues by itself.
-    private func examine(_ suspect: UnknownWaits.Suspect, of outcome: Outcome, seed: UInt64, runs: Int)
+    private mutating func examine(_ suspect: UnknownWaits.Suspect, of outcome: Outcome, seed: UInt64, runs: Int)
         throws(ExplorationFailure)
     {
         var schedule = ExploredSchedule(replaying: outcome.decisions)
@@ -159,12 +162,15 @@ struct Exploration {
         let (simulation, _) = play(seed: seed, batch: outcome.batch, run)
         defer { simulation.dismantle() }
         let told = simulation.world.locked { $0.finishedStory }
+        examinations[suspect.code, default: 0] += 1
         guard run.stuckStep == nil, simulation.world.examinedStillWaits(on: simulation.allMachines) else { return }
+        examinations[suspect.code] = Self.examinationLimit
+        let wait = suspect.code.hasThrown ? realWait : realWait / 10
         printNotice(
             "\(suspect.name.printable(limitBytes: 200)) waits for something that the simulation does not know. "
-                + "Waiting up to \(realWait.secondsText) s to see whether that is real time; allowFailures skips this"
+                + "Waiting up to \(wait.secondsText) s to see whether that is real time; allowFailures skips this"
         )
-        guard simulation.world.examinedContinues(within: realWait) else { return }
+        guard simulation.world.examinedContinues(within: wait) else { return }
         let complaint =
             "\(suspect.name) waits for real time or another thread, as in Task.sleep, so the rest of it is not tested. "
             + "Use Simulation.sleep or the system's clock"

@@ -1,8 +1,8 @@
 // Finds handlers and attempts that wait for real time.
 //
-// The runtime does not show what a task waits for. `Task.sleep` throws `CancellationError` when a timeout, a stop or
-// the end of the run cancels it, but so may a continuation of the user. So that error only makes a suspect. The proof
-// is that the task continues while the simulation stands still.
+// The runtime does not show what a task waits for. `Task.sleep` ends when a timeout, a stop or the end of the run
+// cancels it, but so may a stream or a continuation of the user. So such an end only makes a suspect. The proof is that
+// the task continues while the simulation stands still.
 
 internal import Conclave
 
@@ -14,12 +14,19 @@ internal import Conclave
 
 /// The waits of a run that a cancellation has ended.
 struct UnknownWaits {
+    /// An exploration waits once for each.
+    struct Code: Hashable {
+        /// The behaviour, or the kind of job.
+        let type: String
+        /// Whether it has thrown `CancellationError`. Otherwise it has caught that, or has waited for a stream.
+        let hasThrown: Bool
+    }
+
     struct Suspect {
         let participant: Int
         /// For the report: "the handler of /mailer".
         let name: String
-        /// The behaviour, or the kind of job. An exploration examines each once.
-        let code: String
+        let code: Code
         /// The last step before the moment of the cancellation. Nil if the end of the run has caused it.
         let lastStep: Int?
     }
@@ -55,11 +62,12 @@ struct HandlerWatch: Instrument {
 
     func handlerEnded(in actor: ActorInfo, error: (any Error)?) {
         note(actor, isInHandler: false)
-        guard error is CancellationError, Task.isCancelled,
+        guard Task.isCancelled,
             let participant = world.locked({ $0.explored?.schedule.participants.number(of: actor) }),
             world.locked({ $0.belongsToUser(participant) })
         else { return }
-        world.suspect(participant, "the handler of \(actor.path)", code: actor.behaviorName, path: actor.path)
+        let code = UnknownWaits.Code(type: actor.behaviorName, hasThrown: error is CancellationError)
+        world.suspect(participant, "the handler of \(actor.path)", code: code, path: actor.path)
     }
 
     private func note(_ actor: ActorInfo, isInHandler: Bool) {
@@ -75,10 +83,11 @@ extension SimulatedWorld {
     /// The suspect takes at most this many steps after all waits of the simulation have ended.
     private static let stepsToEnd = 100
 
-    /// Called in the task of an attempt that has thrown.
-    package func noteEnd(ofAttempt key: String, kind: String, _ error: any Error) {
-        guard error is CancellationError, Task.isCancelled, let worker = source() else { return }
-        suspect(worker, "an attempt of the job \(kind)", code: "job " + kind, path: "\(kind)/\(key)")
+    /// Called in the task of an attempt that has returned or thrown.
+    package func noteEnd(ofAttempt key: String, kind: String, error: (any Error)?) {
+        guard Task.isCancelled, let worker = source() else { return }
+        let code = UnknownWaits.Code(type: "job " + kind, hasThrown: error is CancellationError)
+        suspect(worker, "an attempt of the job \(kind)", code: code, path: "\(kind)/\(key)")
     }
 
     /// A cancellation has ended a wait of the simulation.
@@ -86,7 +95,7 @@ extension SimulatedWorld {
         if let participant { locked { _ = $0.explored?.waits.cleared.insert(participant) } }
     }
 
-    fileprivate func suspect(_ participant: Int, _ name: String, code: String, path: String) {
+    fileprivate func suspect(_ participant: Int, _ name: String, code: UnknownWaits.Code, path: String) {
         let isNew = locked { state in
             guard let waits = state.explored?.waits, !waits.usesChannels else { return false }
             return !waits.cleared.contains(participant) && !waits.suspects.contains { $0.code == code }
@@ -104,9 +113,9 @@ extension SimulatedWorld {
         guard let participant = locked({ $0.explored?.waits.examined }) else { return false }
         var isInHandler: Bool { locked { $0.explored?.waits.isExaminedInHandler == true } }
         return onHomeThread {
-            for machine in machines where machine.isUp { machine.system.releaseTimers() }
-            for sleeper in locked({ $0.explored?.sleepers ?? [:] }).values { sleeper.wake() }
             for _ in 0..<Self.stepsToEnd where isInHandler {
+                for machine in machines where machine.isUp { machine.system.releaseTimers() }
+                for sleeper in locked({ $0.explored?.sleepers ?? [:] }).values { sleeper.wake() }
                 let next = locked { state in
                     for machine in machines { state.beginEnd(of: machine.number) }
                     return state.ready.firstIndex { $0.participant == participant }.map { state.ready.remove(at: $0) }

@@ -25,7 +25,8 @@ struct StoryWitness: DurableWitness {
                 case .failure(let error): "\(end): throws \(error)"
                 }
             }
-            if case .failure(let error) = result { world.noteEnd(ofAttempt: attempt.key, kind: kind, error) }
+            let error: (any Error)? = if case .failure(let error) = result { error } else { nil }
+            world.noteEnd(ofAttempt: attempt.key, kind: kind, error: error)
         }
     }
 
