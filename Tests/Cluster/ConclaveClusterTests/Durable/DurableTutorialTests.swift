@@ -83,7 +83,7 @@ private func serve() async throws {
                 while paid < 8 {
                     await simulation.sleep(for: .seconds(2))
                     let bank = servers.program(on: servers.servers[paid % 3])
-                    if (try? await bank?.pay(10, from: "ann", to: "bob", id: "order-\(paid)")) == true { paid += 1 }
+                    if (try? await bank?.pay(10, from: "ann", to: "bob", id: "order-\(paid)")) != nil { paid += 1 }
                 }
             }
             try simulation.eventually("each order is paid once", within: .seconds(20)) {
