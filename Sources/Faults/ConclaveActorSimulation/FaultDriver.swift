@@ -121,12 +121,15 @@ package struct FaultDriver: Sendable {
     /// Decides about a fault that the running step offers, and tells it if it happens. The caller then causes it.
     ///
     /// - Parameters:
-    ///   - number: names the surprise among those of this driver, in each run.
+    ///   - place: a hash of the surprise's kind and subject.
+    ///   - offer: how often the run has offered a surprise at this place before.
     ///   - isDrawn: whether the seed wants it. A replay follows its list of faults instead.
-    package func causesSurprise(number: Int, isDrawn: Bool, _ describe: () -> InjectedFault) -> Bool {
+    package func causesSurprise(at place: UInt64, offer: Int, isDrawn: Bool, _ describe: () -> InjectedFault) -> Bool {
+        guard offer < Decision.offerLimit else { return false }
         // The steps that another fault runs, as in a crash, belong to that fault.
         let isWanted = world.locked { !$0.isInjecting && (isDrawn || $0.explored?.schedule.admitsAllFaults == false) }
-        let fault = PlannedFault(number: number &+ lane, start: world.now) { nil }
+        let number = (Int(place >> 24) + lane) * Decision.offerLimit + offer
+        let fault = PlannedFault(number: number, start: world.now) { nil }
         guard isWanted, FaultDriver(surprisesIn: world).admits(fault) else { return false }
         let surprise = describe()
         tell { surprise.text }

@@ -51,7 +51,9 @@ struct Exploration {
     private static let faultStepsFactor = 3
     /// A fault is tried alone at no more than this many other times.
     private static let moveLimit = 200
-    /// Such a run is given up if it does not fail soon, but it gets at least this many steps for that.
+    /// A surprise is tried alone at this many of the first occasions for it.
+    private static let earlierOfferLimit = 3
+    /// A run with a moved fault is given up if it does not fail soon, but it gets at least this many steps for that.
     private static let leastStepsToFail = 3_000
     /// With more decisions than this, shrinking first looks for another strategy that fails with fewer.
     private static let manyDecisions = 30
@@ -252,7 +254,14 @@ struct Exploration {
     /// - Parameter steps: how many it may spend.
     private func failsSooner(with fault: Decision, _ strategy: Strategy, steps: Int, _ state: inout Shrinking) -> Bool {
         let reserve = state.stepsLeft - steps
-        guard case .fault(let lane, let number, _) = fault, lane != Decision.surpriseLane else { return false }
+        guard case .fault(let lane, let number, _) = fault else { return false }
+        if lane == Decision.surpriseLane {
+            let offer = number % Decision.offerLimit
+            return (0..<min(offer, Self.earlierOfferLimit)).contains {
+                let earlier = Decision.fault(lane: lane, number: number - offer + $0, movedTo: nil)
+                return fails(ExploredSchedule(strategy, faults: [earlier]), &state)
+            }
+        }
         let gaps = Array(zip(state.userMoments, state.userMoments.dropFirst()))
         let commits = gaps.filter(\.0.isTurn)
         let stepsToFail = max(Self.leastStepsToFail, 2 * (state.best.steps - (state.best.lastFaultStep ?? 0)))

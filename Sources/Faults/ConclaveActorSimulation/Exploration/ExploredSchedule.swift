@@ -19,8 +19,10 @@ enum Decision: Hashable {
     /// `movedTo` is a time in nanoseconds at which the fault begins instead, unless it is due before that.
     case fault(lane: Int, number: Int, movedTo: UInt64?)
 
-    /// The lane of the faults that are bound to a step of the user's work, and so cannot be moved.
+    /// The lane of the faults that are bound to a step of the user's work.
     static let surpriseLane = 0
+    /// The number of a surprise is a multiple of this, for its kind and subject, plus the count of earlier offers.
+    static let offerLimit = 1 << 20
 
     var isFault: Bool { if case .fault = self { true } else { false } }
     var isInterruption: Bool { if case .interrupt = self { true } else { false } }

@@ -80,8 +80,10 @@ struct HandlerWatch: Instrument {
 }
 
 extension SimulatedWorld {
-    /// The suspect takes at most this many steps after all waits of the simulation have ended.
-    private static let stepsToEnd = 100
+    /// A suspect gets past this many waits of the simulation in a row.
+    private static let waitsToEnd = 20
+    /// One that takes more steps than this meanwhile is busy, and does not wait.
+    private static let stepsToEnd = 200
 
     /// Called in the task of an attempt that has returned or thrown.
     package func noteEnd(ofAttempt key: String, kind: String, error: (any Error)?) {
@@ -112,18 +114,25 @@ extension SimulatedWorld {
     func examinedStillWaits(on machines: [SimulatedMachine]) -> Bool {
         guard let participant = locked({ $0.explored?.waits.examined }) else { return false }
         var isInHandler: Bool { locked { $0.explored?.waits.isExaminedInHandler == true } }
+        func takeReady() -> Runnable? {
+            locked { state in
+                for machine in machines { state.beginEnd(of: machine.number) }
+                let index = state.ready.firstIndex { $0.participant == participant }
+                return index.map { state.ready.remove(at: $0).runnable }
+            }
+        }
         return onHomeThread {
-            for _ in 0..<Self.stepsToEnd where isInHandler {
+            var steps = 0
+            for _ in 0..<Self.waitsToEnd where isInHandler {
                 for machine in machines where machine.isUp { machine.system.releaseTimers() }
                 for sleeper in locked({ $0.explored?.sleepers ?? [:] }).values { sleeper.wake() }
-                let next = locked { state in
-                    for machine in machines { state.beginEnd(of: machine.number) }
-                    return state.ready.firstIndex { $0.participant == participant }.map { state.ready.remove(at: $0) }
+                while isInHandler, let next = takeReady() {
+                    steps += 1
+                    if steps > Self.stepsToEnd { return false }
+                    run(next)
                 }
-                guard let next else { return true }
-                run(next.runnable)
             }
-            return false
+            return isInHandler
         }
     }
 

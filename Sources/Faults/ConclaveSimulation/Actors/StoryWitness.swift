@@ -17,6 +17,7 @@ struct StoryWitness: DurableWitness {
     func attemptBegins(_ attempt: JobAttempt, kind: String, input: Any) -> (Result<Any, any Error>) -> Void {
         let name = "attempt \(attempt.number)"
         world.tellAttempt(of: kind, key: attempt.key) { "begins \(name): " + messageText(input) }
+        let beginsCancelled = Task.isCancelled
         return { result in
             world.tellAttempt(of: kind, key: attempt.key) {
                 let end = "ends \(name)" + (Task.isCancelled ? " after its cancellation" : "")
@@ -26,7 +27,7 @@ struct StoryWitness: DurableWitness {
                 }
             }
             let error: (any Error)? = if case .failure(let error) = result { error } else { nil }
-            world.noteEnd(ofAttempt: attempt.key, kind: kind, error: error)
+            if !beginsCancelled { world.noteEnd(ofAttempt: attempt.key, kind: kind, error: error) }
         }
     }
 

@@ -5,9 +5,10 @@ internal import ConclaveCluster
 /// Decides which surprises a seed wants, and how long their delays are. A pure value.
 struct SurprisePlan {
     struct Candidate {
-        /// The same in each run that offers this kind of surprise to this subject for the Nth time. So a surprise keeps
-        /// its meaning, and its delay, when `explore` leaves out other faults.
-        let number: Int
+        /// With `offer`, the same in each run that offers this kind of surprise to this subject for the Nth time. So a
+        /// surprise keeps its meaning, and its delay, when `explore` leaves out other faults.
+        let place: UInt64
+        let offer: Int
         let delay: Duration
         let isDrawn: Bool
     }
@@ -18,7 +19,7 @@ struct SurprisePlan {
     /// Each seed leaves out some kinds, so that they do not always hide each other.
     private var ratesPerMille: [Surprise.Kind: Int] = [:]
     private var drawnCounts: [Surprise.Kind: Int] = [:]
-    private var offerCounts: [UInt64: UInt64] = [:]
+    private var offerCounts: [UInt64: Int] = [:]
 
     /// Draws no numbers from the simulation, so a seed has the same faults with and without surprises.
     init(seed: UInt64, lease: Duration) {
@@ -43,8 +44,7 @@ struct SurprisePlan {
         let room = time.left - surprise.aftermath
         guard room >= .milliseconds(1) else { return nil }
 
-        var dice = SimulationRandom(seed: place ^ count)
-        let number = Int(dice.next() >> 16)
+        var dice = SimulationRandom(seed: place ^ UInt64(count))
         var delay = Duration.zero
         if kind.hasDelay {
             // Callers wait for turns and watches, and most of them should still get an answer.
@@ -52,7 +52,7 @@ struct SurprisePlan {
             let scale = max(1, Int(longest / .milliseconds(1)) / [16, 4, 1, 1][Int(dice.next() % 4)])
             delay = min(room, .milliseconds(Int.random(in: (scale + 1) / 2...scale, using: &dice)))
         }
-        return Candidate(number: number, delay: delay, isDrawn: draws(surprise))
+        return Candidate(place: place, offer: count, delay: delay, isDrawn: draws(surprise))
     }
 
     /// Each surprise makes the next one of its kind rarer. So a short test gets some, and a long one still progresses.
@@ -67,7 +67,9 @@ struct SurprisePlan {
     private static func hash(of text: String, salt: UInt64) -> UInt64 {
         var hash = FNV1a(salt: salt)
         hash.add(text.utf8)
-        return hash.value
+        // The last bytes hardly change the high bits of FNV.
+        var mixer = SimulationRandom(seed: hash.value)
+        return mixer.next()
     }
 }
 

@@ -36,7 +36,8 @@ final class Surprises: Sendable {
         guard let period = state.withLock({ $0.period }), case let now = world.now, now < period.end else { return nil }
         let time = (all: period.duration, left: Duration.nanoseconds(period.end - now))
         guard let candidate = state.withLock({ $0.plan.consider(surprise, time: time) }) else { return nil }
-        let happens = period.driver.causesSurprise(number: candidate.number, isDrawn: candidate.isDrawn) {
+        let driver = period.driver
+        let happens = driver.causesSurprise(at: candidate.place, offer: candidate.offer, isDrawn: candidate.isDrawn) {
             InjectedFault(surprise.text(delay: candidate.delay), kind: surprise.kind.rawValue)
         }
         return happens ? candidate.delay : nil
