@@ -67,7 +67,7 @@ extension Simulation {
             var nextNotice = noticeInterval
             while true {
                 if try exploration.search(seed: seed, earlierRuns: runs) { runs += 1 }
-                let elapsed = start.duration(to: .now)
+                let elapsed = start.duration(to: .now) - exploration.waited
                 if runs >= limit.seeds || limit.time.map({ elapsed >= $0 }) == true { return exploration.coverage }
                 seed &+= 1
                 guard elapsed >= nextNotice else { continue }

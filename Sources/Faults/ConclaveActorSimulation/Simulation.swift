@@ -163,9 +163,9 @@ public final class Simulation: Sendable {
     /// It returns as soon as the task is cancelled, and throws nothing, so follow it with `Task.checkCancellation()`.
     /// In a task that is already cancelled, it waits for at most 1 ms, so that a loop around it still lets time pass.
     public func sleep(for duration: Duration) async {
+        if Task.isCancelled { return await sleepIgnoringCancellation(for: min(duration, .milliseconds(1))) }
         let caller = world.isExplored ? world.source() : nil
         defer { if Task.isCancelled { world.noteCancelledWait(of: caller) } }
-        if Task.isCancelled { return await sleepIgnoringCancellation(for: min(duration, .milliseconds(1))) }
         let sleeper = SleepingTask()
         await withTaskCancellationHandler {
             await world.sleep(sleeper, until: world.now + duration.nanoseconds)

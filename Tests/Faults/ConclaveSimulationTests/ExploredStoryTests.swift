@@ -166,11 +166,39 @@ private struct Waiter: AsyncBehavior {
         #expect(failure.description.contains("Task.sleep"), "\(failure)")
     }
 
+    @Test("a Task.sleep in a child task fails the run too")
+    func child() throws {
+        let failure = try #require(throws: ExplorationFailure.self) {
+            try explore(realWait: .seconds(3600)) { _, _ in
+                async let child: Void = Task.sleep(for: .seconds(1))
+                try await child
+            }
+        }
+        #expect(failure.description.contains("Task.sleep"), "\(failure)")
+    }
+
+    @Test("another failure names the handler that may wait for real time")
+    func hint() throws {
+        let failure = try #require(throws: ExplorationFailure.self) {
+            try Simulation.explore(seeds: 1) { simulation in
+                let system = try simulation.machine("app") { _ in }.system
+                try system.spawn("waiter") { Waiter { _ in try await Task.sleep(for: .seconds(3600)) } }.send(true)
+                try simulation.eventually("it has woken", within: .seconds(1)) { false }
+            }
+        }
+        #expect(failure.description.contains("/waiter may wait for real time"), "\(failure)")
+    }
+
     // A wait for real time would last an hour here.
     @Test("waits of the simulation and allowed waits cost no real time")
     func knownWaits() throws {
-        try explore(realWait: .seconds(3600)) { _, clock in try await clock.sleep(for: .seconds(100)) }
         let waits: [@Sendable (Simulation, ActorClock) async throws -> Void] = [
+            { _, clock in try await clock.sleep(for: .seconds(100)) },
+            { _, clock in
+                async let child: Void = clock.sleep(for: .seconds(100))
+                try await child
+            },
+            { _, _ in _ = try await Channel<Int>(capacity: 1).receive() },
             { simulation, _ in
                 await simulation.sleep(for: .seconds(100))
                 try Task.checkCancellation()

@@ -134,6 +134,7 @@ final class RouteDestination<Message: Sendable>: Sendable {
     }
 
     func waitForChange() async throws {
+        defer { noteEndOfWait() }
         await withTaskCancellationHandler {
             await withCheckedContinuation { continuation in
                 let waits = state.withLock { state in

@@ -64,13 +64,14 @@ struct Exploration {
     /// A replay may stand at a breakpoint for this long.
     private static let replayTimeoutMilliseconds = 86_400_000
 
-    /// An exploration repeats at most this many runs for the suspects with one `UnknownWaits.Code`.
+    /// An exploration repeats at most this many runs for the suspects with one `code`.
     private static let examinationLimit = 3
 
     /// How long a suspect of `UnknownWaits` gets to continue, in real time. It is the default timeout of an attempt.
-    /// One that has not thrown gets a tenth of it, because waits for streams are common.
     var realWait = Duration.seconds(30)
-    private var examinations: [UnknownWaits.Code: Int] = [:]
+    /// The sum of those waits, which do not count toward the time of the search.
+    private(set) var waited = Duration.zero
+    private var examinations: [String: Int] = [:]
     private let body: (Simulation) throws -> Void
     /// The counts of the run with seed 0.
     private var length = (steps: 0, sendPoints: 0)
@@ -116,7 +117,11 @@ struct Exploration {
         func report(_ told: Outcome, of shrunk: Outcome, isSame: Bool) -> ExplorationFailure {
             var replay = Replay(seed: seed, batch: told.batch, faults: told.faults)
             replay.choices = told.choices
-            if told.choices.count > Replay.choiceLimit { replay = shrunk.strategyRun ?? replay }
+            if told.choices.count > Replay.choiceLimit, let short = shrunk.strategyRun,
+                Self.failAlike(run(seed: seed, batch: short.batch, short.schedule), told)
+            {
+                replay = short
+            }
             replay.firstStoryStep = told.story?.firstStep ?? 0
             replay.livelockStep = told.story?.livelockStep
             return ExplorationFailure(
@@ -125,6 +130,7 @@ struct Exploration {
                 runs: earlierRuns + 1,
                 story: told.failure == nil ? nil : told.story,
                 replay: replay,
+                suspect: told.suspects.first?.name,
                 isRepeatable: told.failure != nil && isSame
             )
         }
@@ -149,7 +155,14 @@ struct Exploration {
         let run = ExploredRun(replay.schedule, story: story, stepTimeoutMilliseconds: Self.replayTimeoutMilliseconds)
         let outcome = runOnce(seed: replay.seed, batch: replay.batch, run)
         guard let failure = outcome.failure else { return }
-        throw ExplorationFailure(seed: replay.seed, cause: failure, runs: 1, story: outcome.story, replay: replay)
+        throw ExplorationFailure(
+            seed: replay.seed,
+            cause: failure,
+            runs: 1,
+            story: outcome.story,
+            replay: replay,
+            suspect: outcome.suspects.first?.name
+        )
     }
 
     /// Repeats a run up to the suspect's cancellation, and fails if the suspect then continues by itself.
@@ -167,12 +180,11 @@ struct Exploration {
         examinations[suspect.code, default: 0] += 1
         guard run.stuckStep == nil, simulation.world.examinedStillWaits(on: simulation.allMachines) else { return }
         examinations[suspect.code] = Self.examinationLimit
-        let wait = suspect.code.hasThrown ? realWait : realWait / 10
         printNotice(
             "\(suspect.name.printable(limitBytes: 200)) waits for something that the simulation does not know. "
-                + "Waiting up to \(wait.secondsText) s to see whether that is real time; allowFailures skips this"
+                + "Waiting up to \(realWait.secondsText) s to see whether that is real time; allowFailures skips this"
         )
-        guard simulation.world.examinedContinues(within: wait) else { return }
+        guard simulation.world.examinedContinues(within: realWait) else { return waited += realWait }
         let complaint =
             "\(suspect.name) waits for real time or another thread, as in Task.sleep, so the rest of it is not tested. "
             + "Use Simulation.sleep or the system's clock"

@@ -62,6 +62,9 @@ extension SimulatedWorld {
         }
     }
 
+    /// A replay has no timeout, and so prints a notice after this time.
+    private static let noticeMilliseconds = 5_000
+
     private func wait(_ step: Interruption) {
         var (seen, timeout) = locked { ($0.stepCount, $0.explored?.stepTimeoutMilliseconds ?? 0) }
         noteEscape()
@@ -71,6 +74,12 @@ extension SimulatedWorld {
             let next = FaultProbe.using(probe) { onHelperThread { runWhileInterrupted() } }
             next?.resume()
             helpers.leave()
+        }
+        if timeout > Self.noticeMilliseconds {
+            if step.gate.wait(timeout: .now() + .milliseconds(Self.noticeMilliseconds)) == .success {
+                return takeOverLoop()
+            }
+            printNotice("the run stands still. Unless that is a breakpoint, an interrupted handler holds a lock")
         }
         while step.gate.wait(timeout: .now() + .milliseconds(timeout)) == .timedOut {
             let released = locked { state in

@@ -19,6 +19,8 @@ struct Participant: Sendable {
     /// Empty for the tasks of the test.
     let machine: String
     let role: Role
+    /// For a task on a machine: the participant that has created it, directly or through other tasks.
+    var owner: Int?
     /// The behaviour and the messages of a cluster's actor.
     var types: (behavior: Any.Type, message: Any.Type)?
 
@@ -90,9 +92,13 @@ struct Participants {
         } else {
             number = add("task", on: machine ?? "", .library, isNumbered: true)
         }
+        if machine != nil, let creator { all[number].owner = all[creator].owner ?? creator }
         tasks[task] = number
         return number
     }
+
+    /// The participant itself, unless it is another one's task.
+    func owner(of participant: Int) -> Int { all[participant].owner ?? participant }
 
     /// The latest actor with this path.
     func number(at path: String, on machine: String) -> Int? { places[machine + "\0" + path]?.latest }

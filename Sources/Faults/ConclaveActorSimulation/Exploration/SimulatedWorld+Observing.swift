@@ -10,9 +10,9 @@ extension SimulatedWorld {
             noteSend(of: message, to: target)
         case .willSendToChannel(let value):
             offerInterruption()
-            locked { $0.explored?.waits.usesChannels = true }
             addEvent { "sends to a channel: " + messageText(value) }
         case .shares: offerInterruption()
+        case .waitIsCancelled: noteCancelledWait(of: source())
         case .receivesTimer(let message):
             noteMessage(from: nil, to: source())
             addEvent(isRoutine: true) { "gets from its timer: " + messageText(message) }

@@ -14,32 +14,23 @@ internal import Conclave
 
 /// The waits of a run that a cancellation has ended.
 struct UnknownWaits {
-    /// An exploration waits once for each.
-    struct Code: Hashable {
-        /// The behaviour, or the kind of job.
-        let type: String
-        /// Whether it has thrown `CancellationError`. Otherwise it has caught that, or has waited for a stream.
-        let hasThrown: Bool
-    }
-
     struct Suspect {
         let participant: Int
         /// For the report: "the handler of /mailer".
         let name: String
-        let code: Code
+        /// The behaviour, or the kind of job. An exploration waits once for each.
+        let code: String
         /// The last step before the moment of the cancellation. Nil if the end of the run has caused it.
         let lastStep: Int?
     }
 
     /// The first for each `code`.
     fileprivate(set) var suspects: [Suspect] = []
-    /// A wait for a channel cannot be told from one for real time, so such a run has no suspects.
-    var usesChannels = false
     var hasRunEnded = false
     /// The suspect's participant, in a run that examines it.
     var examined: Int?
     fileprivate var isExaminedInHandler = false
-    /// The participants that were cancelled in an ask or in `Simulation.sleep`.
+    /// The participants that were cancelled in a wait of the library, or whose tasks were.
     fileprivate var cleared: Set<Int> = []
 }
 
@@ -66,8 +57,7 @@ struct HandlerWatch: Instrument {
             let participant = world.locked({ $0.explored?.schedule.participants.number(of: actor) }),
             world.locked({ $0.belongsToUser(participant) })
         else { return }
-        let code = UnknownWaits.Code(type: actor.behaviorName, hasThrown: error is CancellationError)
-        world.suspect(participant, "the handler of \(actor.path)", code: code, path: actor.path)
+        world.suspect(participant, "the handler of \(actor.path)", code: actor.behaviorName, path: actor.path)
     }
 
     private func note(_ actor: ActorInfo, isInHandler: Bool) {
@@ -86,20 +76,22 @@ extension SimulatedWorld {
     private static let stepsToEnd = 200
 
     /// Called in the task of an attempt that has returned or thrown.
-    package func noteEnd(ofAttempt key: String, kind: String, error: (any Error)?) {
+    package func noteEnd(ofAttempt key: String, kind: String) {
         guard Task.isCancelled, let worker = source() else { return }
-        let code = UnknownWaits.Code(type: "job " + kind, hasThrown: error is CancellationError)
-        suspect(worker, "an attempt of the job \(kind)", code: code, path: "\(kind)/\(key)")
+        suspect(worker, "an attempt of the job \(kind)", code: "job " + kind, path: "\(kind)/\(key)")
     }
 
     /// A cancellation has ended a wait of the simulation.
     func noteCancelledWait(of participant: Int?) {
-        if let participant { locked { _ = $0.explored?.waits.cleared.insert(participant) } }
+        locked { state in
+            guard let participant, let run = state.explored else { return }
+            run.waits.cleared.insert(run.schedule.participants.owner(of: participant))
+        }
     }
 
-    fileprivate func suspect(_ participant: Int, _ name: String, code: UnknownWaits.Code, path: String) {
+    fileprivate func suspect(_ participant: Int, _ name: String, code: String, path: String) {
         let isNew = locked { state in
-            guard let waits = state.explored?.waits, !waits.usesChannels else { return false }
+            guard let waits = state.explored?.waits else { return false }
             return !waits.cleared.contains(participant) && !waits.suspects.contains { $0.code == code }
         }
         guard isNew, !properties.allows(RealTimeWait(), at: path) else { return }
@@ -110,15 +102,13 @@ extension SimulatedWorld {
         }
     }
 
-    /// Ends all timers and sleeps, but runs only the examined participant. Returns whether its handler still waits.
+    /// Ends all timers and sleeps, but runs only the suspect and its tasks. Returns whether its handler still waits.
     func examinedStillWaits(on machines: [SimulatedMachine]) -> Bool {
-        guard let participant = locked({ $0.explored?.waits.examined }) else { return false }
         var isInHandler: Bool { locked { $0.explored?.waits.isExaminedInHandler == true } }
         func takeReady() -> Runnable? {
             locked { state in
                 for machine in machines { state.beginEnd(of: machine.number) }
-                let index = state.ready.firstIndex { $0.participant == participant }
-                return index.map { state.ready.remove(at: $0).runnable }
+                return state.readyExamined.map { state.ready.remove(at: $0).runnable }
             }
         }
         return onHomeThread {
@@ -136,13 +126,21 @@ extension SimulatedWorld {
         }
     }
 
-    /// Runs nothing, and waits in real time. Returns whether another thread has made the examined participant ready.
+    /// Runs nothing, and waits in real time. Returns whether another thread has resumed the suspect or one of its tasks.
     func examinedContinues(within limit: Duration) -> Bool {
         let end = ContinuousClock.now + limit
-        while !locked({ state in state.ready.contains { $0.participant == state.explored?.waits.examined } }) {
+        while locked({ $0.readyExamined }) == nil {
             guard ContinuousClock.now < end else { return false }
             usleep(5_000)
         }
         return true
+    }
+}
+
+extension WorldState {
+    /// The index in `ready` of the examined suspect, or of one of its tasks.
+    fileprivate var readyExamined: Int? {
+        guard let run = explored else { return nil }
+        return ready.firstIndex { run.schedule.participants.owner(of: $0.participant) == run.waits.examined }
     }
 }

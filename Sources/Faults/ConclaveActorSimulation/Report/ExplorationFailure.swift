@@ -12,12 +12,22 @@ public struct ExplorationFailure: Error, CustomStringConvertible {
     private let story: Story?
     private let advice: String
 
-    init(seed: UInt64, cause: any Error, runs: Int, story: Story?, replay: Replay?, isRepeatable: Bool = true) {
+    /// - Parameter suspect: the code that was cancelled in a wait that the simulation does not know.
+    init(
+        seed: UInt64,
+        cause: any Error,
+        runs: Int,
+        story: Story?,
+        replay: Replay?,
+        suspect: String? = nil,
+        isRepeatable: Bool = true
+    ) {
         self.seed = seed
         self.cause = cause
         self.story = story
         let text = if case .violation(let complaint) = cause as? SimulationError { complaint } else { "\(cause)" }
-        headline = "Run \(runs) failed: " + text.printable(limitBytes: 1_000)
+        let hint = suspect.map { " (\($0) may wait for real time, as in Task.sleep)" } ?? ""
+        headline = "Run \(runs) failed: " + text.printable(limitBytes: 1_000) + hint.printable(limitBytes: 300)
         replayCode = isRepeatable ? replay?.description : nil
         let call = replayCode.map { "replaying: \"\($0)\"" } ?? "repeating: \(seed)"
         advice =

@@ -26,8 +26,7 @@ struct StoryWitness: DurableWitness {
                 case .failure(let error): "\(end): throws \(error)"
                 }
             }
-            let error: (any Error)? = if case .failure(let error) = result { error } else { nil }
-            if !beginsCancelled { world.noteEnd(ofAttempt: attempt.key, kind: kind, error: error) }
+            if !beginsCancelled { world.noteEnd(ofAttempt: attempt.key, kind: kind) }
         }
     }
 

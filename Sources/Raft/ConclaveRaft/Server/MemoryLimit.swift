@@ -29,7 +29,7 @@ package struct MemoryLimit: Hashable, Sendable {
 }
 
 extension ConsensusOptions {
-    /// The same options with smaller limits if the memory limit requires them. With 8 GiB or more, nothing changes.
+    /// The same options with smaller limits if the memory limit requires them. With 16 GiB or more, nothing changes.
     var withinMemory: ConsensusOptions {
         guard let limit = memoryLimit else { return self }
         // Small entries take more memory than their payload, see `EntryLog.memoryBytes`.

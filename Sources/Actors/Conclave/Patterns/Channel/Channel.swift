@@ -107,6 +107,7 @@ extension Channel {
     @inlinable
     func sendWaiting(_ value: Element) async throws {
         let waiter = ChannelWaiter<Void>()
+        defer { noteEndOfWait() }
         try await withTaskCancellationHandler {
             try await withUnsafeThrowingContinuation { wait($0, waiter, with: value) }
         } onCancel: {
@@ -203,6 +204,7 @@ extension Channel {
     @inlinable
     func receiveWaiting() async throws -> Element? {
         let waiter = ChannelWaiter<Element?>()
+        defer { noteEndOfWait() }
         return try await withTaskCancellationHandler {
             try await withUnsafeThrowingContinuation { continuation in
                 waiter.continuation = continuation

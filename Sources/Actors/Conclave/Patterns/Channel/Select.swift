@@ -207,6 +207,7 @@ private final class Selection<Output: Sendable>: @unchecked Sendable {
     ) async throws -> MakeOutput? {
         var leave: [() -> Void] = []
         defer { for leaveChannel in leave { leaveChannel() } }
+        defer { noteEndOfWait() }
         return try await withTaskCancellationHandler {
             try await withUnsafeThrowingContinuation { continuation in
                 lock.lock()

@@ -21,6 +21,7 @@ extension ActorCell {
             throw SendError.ended(reason)
         }
         let waiter = RoomWaiter(message.value)
+        defer { noteEndOfWait() }
         try await withTaskCancellationHandler {
             try await withUnsafeThrowingContinuation { continuation in
                 waiter.continuation = continuation

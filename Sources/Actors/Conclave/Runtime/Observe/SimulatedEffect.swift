@@ -4,6 +4,8 @@ package enum SimulatedEffect {
     /// The code has just sent a message or a reply, or it uses the registry.
     case shares
     case willSendToChannel(Any)
+    /// A wait of the library has ended in a task that is cancelled.
+    case waitIsCancelled
     case receivesTimer(Any)
     case asks(ObjectIdentifier)
     case willReply(Any, ask: ObjectIdentifier)
@@ -31,6 +33,10 @@ package enum SimulatedEffect {
 
 @usableFromInline @inline(never)
 func willSendToChannel<Value>(_ value: Value) { SimulatedEffect.observer?(.willSendToChannel(value)) }
+
+/// Called in a task after a wait of the library. Never inlined, because the task may have resumed on another thread.
+@usableFromInline @inline(never)
+package func noteEndOfWait() { if Task.isCancelled { SimulatedEffect.note(.waitIsCancelled) } }
 
 func observedTimer<Message>(_ message: Message) -> Message {
     SimulatedEffect.note(.receivesTimer(message))

@@ -12,6 +12,12 @@ extension JobRunner {
         return surprises(Surprise(.lateAttempt, record.job, aftermath: timeout.backoff))
     }
 
+    /// A late attempt times out during its delay, or gets all its time. Otherwise it could fail after the faults.
+    func timeout(ofAttemptLateBy delay: Duration?) -> Duration {
+        guard let delay, delay < options.timeout else { return options.timeout }
+        return options.timeout + delay
+    }
+
     mutating func followCancellation(_ token: UInt64, _ context: borrowing Context<Message>) {
         if let surprises = parts.durable.surprises, let work = works[token], work.fallback == nil {
             if work.isCancelledLate { return }

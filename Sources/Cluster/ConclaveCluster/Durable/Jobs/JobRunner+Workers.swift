@@ -18,11 +18,13 @@ extension JobRunner {
                 return report(options.result(of: error, record), of: claim)
             }
         }
+        let delay = lateness(of: record)
         // Spawning fails only while this server stops.
-        guard let worker = try? spawn(claim, context) else { return report(.returned, of: claim) }
+        guard let worker = try? spawn(claim, delay: delay, context) else { return report(.returned, of: claim) }
         let token = claim.token
         context.monitor(worker) { .workerEnded(token, $0) }
-        works[token] = Work(claim: claim, worker: worker, timer: context.after(options.timeout, send: .timedOut(token)))
+        let timer = context.after(timeout(ofAttemptLateBy: delay), send: .timedOut(token))
+        works[token] = Work(claim: claim, worker: worker, timer: timer)
         if record.needsSlot { slots.taken += 1 }
         worker.send(.init())
     }
@@ -35,8 +37,9 @@ extension JobRunner {
     }
 
     /// While a server is missing, a second one must not fail: that could end the majority.
-    private mutating func spawn(_ claim: RunningClaim, _ context: borrowing Context<Message>) throws -> Worker {
-        let delay = lateness(of: claim.record)
+    private mutating func spawn(_ claim: RunningClaim, delay: Duration?, _ context: borrowing Context<Message>) throws
+        -> Worker
+    {
         let behavior = JobWorker(claim: claim, code: code, instrument: parts.durable.instrument, delay: delay)
         guard context.system.forgoesTrapIsolation,
             claim.record.needsIsolation || parts.memberStatus(parts.replicaView.content.ownership).isAnyAbsent

@@ -104,6 +104,7 @@ public struct DurableStates<Actor: DurableBehavior & Sendable>: AsyncSequence, S
                 iterator = open
             case .failed: return nil
             }
+            defer { noteEndOfWait() }
             var next = try await iterator.next()
             let parts = states.cluster.parts
             if let first = next, let delay = parts.durable.surprises?(Surprise(.lateWatch, actor)) {
