@@ -23,7 +23,7 @@ extension ActorCluster {
     public convenience init(_ options: ActorClusterOptions, in system: ActorSystem) async throws {
         var options = options
         options.refusals = RefusalLog(clock: system.clock)
-        options.storage.startsSmall = options.startsAsOneServer
+        options.storage.startsSmall = options.runsAlone
         let machine = ClusterMachine(options)
         // Looking up the own name and reading the log block the thread.
         let opened: OpenedServer = try await withCheckedThrowingContinuation { continuation in

@@ -136,10 +136,11 @@ public struct ActorClusterOptions: Sendable {
     ///
     /// If the directory is empty or missing, a new cluster begins in it, and the log warns of that. So that this never
     /// makes a second cluster, the server adds no others, and refuses a directory whose cluster has others. To grow,
-    /// restart it with ``init(address:secret:directory:isNewCluster:)`` and false.
+    /// restart it with ``init(address:secret:directory:isNewCluster:)`` and `isNewCluster: false`.
     public init(directory: String) {
         self.init(id: NodeID(1), peers: [:], directory: directory)
         mayRunAlone = true
+        storage.startsSmall = true
     }
 
     /// Settings for a founder. The cluster is founded when all `peers` run for the first time.
@@ -148,7 +149,6 @@ public struct ActorClusterOptions: Sendable {
         self.peers = peers
         self.secret = secret
         storage = .directory(directory)
-        storage.startsSmall = startsAsOneServer
     }
 
     /// Settings for a cluster that starts as one server, with the id 1.
@@ -164,7 +164,6 @@ public struct ActorClusterOptions: Sendable {
     public init(joiningAs id: NodeID, address: String = "127.0.0.1:0", secret: Secret? = nil, directory: String) {
         self.init(id: id, peers: [id: address], secret: secret, directory: directory)
         isFounder = false
-        storage.startsSmall = false
     }
 
     /// Lets errors of this type keep their type on the way between servers, in place of a `RemoteError`.
@@ -181,8 +180,6 @@ public struct ActorClusterOptions: Sendable {
     }
 
     var runsAlone: Bool { mayRunAlone && peers.isEmpty }
-
-    var startsAsOneServer: Bool { isFounder && peers.count <= 1 }
 
     /// The founders, if this server would found a cluster from empty storage.
     var unconfirmedFounders: Set<NodeID>? { isNewCluster && isFounder && !runsAlone ? Set(peers.keys) : nil }

@@ -57,6 +57,11 @@ package final class WriteAheadLog {
             files.snapshotBytes = Int(clamping: snapshot?.sizeBytes ?? 0)
         }
     }
+    /// An estimate of the next snapshot's size, for which growing segments keep space.
+    package var stateBytes: Int {
+        get { files.stateBytes }
+        set { files.stateBytes = newValue }
+    }
     /// Whether a spare segment did not fit. The caller should then refuse nonessential writes, so that deletions fit.
     package var isLowOnSpace: Bool { files.isLowOnSpace }
 

@@ -72,6 +72,23 @@ import Testing
         #expect(try sizes("segment-").last == 128 << 10)
     }
 
+    @Test("segments grow with a state that has had no snapshot yet")
+    func growingState() throws {
+        let (log, _) = try open(disk, options: growing)
+        log.stateBytes = 50_000
+        try write(3000, of: 24, to: log)
+        #expect(try sizes("segment-").last == 128 << 10)
+    }
+
+    @Test("on a nearly full disk, a batch that is larger than the spare gets its space")
+    func largeBatch() throws {
+        let (log, _) = try open(disk, options: growing)
+        try write(1, of: 24, to: log)
+        disk.setCapacity(try sizes().reduce(0, +) + Self.smallest + (8 << 10))
+        try write(1, of: 50_000, to: log)
+        #expect(log.lastIndex == LogIndex(2))
+    }
+
     // Release 0.3.0 has segments of one size.
     @Test("a log changes between growing and fixed segments, and keeps its entries")
     func rollback() throws {

@@ -182,6 +182,7 @@ struct LogWriter: Behavior {
         writes = 0
         // No client waits for the following steps.
         publish()
+        log.stateBytes = status.stateBytes
         let isRoomEnding = gauge.space == .low && !gauge.isRoomExhausted && log.isNearItsEnd
         if gauge.space == .none || isRoomEnding || (log.needsSpareSegment && !isLookingForSpace) {
             try usingDisk { try provideSpace(context) }

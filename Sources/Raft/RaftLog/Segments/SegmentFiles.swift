@@ -38,6 +38,8 @@ struct SegmentFiles {
     /// The last complete snapshot, for the headers of new segments.
     var snapshot = LogPosition.start
     var snapshotBytes = 0
+    /// An estimate of the next snapshot's size.
+    var stateBytes = 0
     private let buffer = RawStorage(capacity: 64 << 10, alignment: blockBytes)
     /// If set, batches with payload are padded to its sectors too.
     var background: (any BackgroundWriter)?
@@ -153,7 +155,12 @@ extension SegmentFiles {
     private mutating func makeRoom(for length: Int, before limit: Int) throws(LogError) {
         let fits = (active.end + length).roundedUp(to: sectorBytes) <= limit
         if fits, acceptsBatches { return }
-        do { try startNextSegment(atLeast: length.roundedUp(to: sectorBytes)) } catch {
+        let padded = length.roundedUp(to: sectorBytes)
+        do { try startNextSegment(atLeast: padded) } catch {
+            if case .diskFull = error, hasSpare, !fitsSpare(padded) {
+                removeSpares()
+                return try makeRoom(for: length, before: limit)
+            }
             guard case .diskFull = error, fits, tornTail == nil || !disk.medium.copiesOnWrite else { throw error }
             try eraseTornTail()
         }
@@ -323,8 +330,7 @@ extension SegmentFiles {
     /// - Parameter length: the size of the first batch, in bytes.
     /// - Parameter wantedBytes: the size of a new file, if it is not to be the usual one.
     mutating func startNextSegment(atLeast length: Int = 0, sizeBytes wantedBytes: Int? = nil) throws(LogError) {
-        let fitsSpare = SegmentHeader.batchesOffset + length <= sizes.nextBytes
-        let spare = fitsSpare ? spares.take() : nil
+        let spare = fitsSpare(length) ? spares.take() : nil
         let header = SegmentHeader(
             id: active.id + 1,
             identity: identity,
@@ -357,7 +363,7 @@ extension SegmentFiles {
         active = next
         tornTail = nil
         activeInode = try? disk.inode(of: next.file.name)
-        if sizes.advance(snapshotBytes: snapshotBytes) { removeSpares() }
+        if sizes.advance(snapshotBytes: max(snapshotBytes, stateBytes)) { removeSpares() }
     }
 
     /// Waits for a batch in flight.
@@ -419,6 +425,8 @@ extension SegmentFiles {
 
 extension SegmentFiles {
     var hasSpare: Bool { !spares.names.isEmpty }
+
+    private func fitsSpare(_ length: Int) -> Bool { SegmentHeader.batchesOffset + length <= sizes.nextBytes }
 
     mutating func removeSpares() {
         while let name = spares.take() { try? disk.remove(name) }

@@ -1,8 +1,8 @@
 /// Chooses the sizes of segment files. A pure value.
 ///
 /// Starting a segment costs about three syncs. So a log with `smallestSegmentBytes` doubles its segments until each
-/// holds 128 batches, and halves them when the batches become smaller again. A segment also grows to twice the last
-/// snapshot, because on a full disk its space is given to the next one. Any other log has segments of one size.
+/// holds 128 batches, and halves them when the batches become smaller again. A segment also grows to twice the
+/// state, because on a full disk its space is given to the next snapshot. Any other log has segments of one size.
 ///
 /// Recovery takes each file's size from the disk, so the sizes are no part of the format.
 struct SegmentSizes {
