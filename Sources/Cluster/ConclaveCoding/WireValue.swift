@@ -110,7 +110,7 @@ package struct WireValue {
             if input[$0.name].elementsEqual(name) { value = Int($0.value) } else { hasOthers = true }
         }
         if hasOthers { return .record }
-        if input[value] == Tag.record { return .enumCase(name) }
+        if input[value] == Tag.record { return Self(at: value, in: input).decimal == nil ? .enumCase(name) : .record }
         let isURL = input[value] == Tag.string && name.elementsEqual("relative".utf8)
         return isURL ? .text(input[input.content(at: value)]) : .record
     }

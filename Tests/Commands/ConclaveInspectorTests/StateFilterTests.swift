@@ -7,6 +7,7 @@ import Testing
 
 private struct Sample: Codable {
     enum Step: Codable { case new, charging(attempt: Int) }
+    struct Money: Codable { var amount = Decimal(5) }
     struct Line: Codable { let item: String, count: Int }
 
     var step = Step.charging(attempt: 2)
@@ -21,6 +22,7 @@ private struct Sample: Codable {
     var lines = [Line(item: "tea", count: 1), Line(item: "pot", count: 3)]
     var tags = ["gift"], none = [Int]()
     var prices = ["a.b": 7]
+    var fee = Money()
 }
 
 @Suite("Conditions on stored states")
@@ -46,6 +48,7 @@ struct StateFilterTests {
             "step=new", "step=charg", "step!=charging", "name=ann lee", "zip=1234", "word=null", #"debt="-300""#,
             "big<18446744073709551615", "debt>-300", "isPaid=true", "total=19.9", "total<=-20", "placed<1970-01-02",
             "placed>1970-02-31", "note!=null", "note<1", "lines[0].item=pot", "lines.item!=pot", "lines.2.count>0",
+            "fee>100", "fee=amount", "fee.amount>100", "step>a",
         ]
         for text in met { #expect(try matches(text) == true, "\(text)") }
         for text in unmet { #expect(try matches(text) == false, "\(text)") }

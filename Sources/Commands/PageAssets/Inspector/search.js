@@ -8,7 +8,7 @@ const MAXIMUM_VALUES = 1000;
 
 /** Splits at the spaces between conditions, but not at those in quotes or around a comparison. */
 export const conditions = line =>
-  line.match(/(?:"(?:[^"\\]|\\.)*"|\s*[=!<>]+\s*|\S)+/g) ?? [];
+  line.match(/(?:"(?:[^"\\]|\\.)*"|\s+[=!<>]+\s*|\S)+/g) ?? [];
 
 const typed = id => document.getElementById(id).value.trim();
 

@@ -99,4 +99,14 @@ import Testing
         #expect(first.total == 600 && second.total == 600)
         #expect((first.records + second.records).map { Int($0.job.id.key.text) } == Array(0..<300) + Array(600..<900))
     }
+
+    @Test("a call that keeps failing in the same way stores its error once a second")
+    func repeatedErrors() throws {
+        var errors = RepeatedErrors()
+        let calls: [(key: String, reason: UInt8, time: UInt64)] = [
+            ("a", 1, 0), ("a", 1, 5), ("b", 1, 6), ("a", 2, 7), ("a", 2, 999_999_999), ("a", 2, 1_000_000_000),
+        ]
+        let stored = try calls.map { errors.isNew([$0.reason], of: try ActorKey(kind: "k", key: $0.key), at: $0.time) }
+        #expect(stored == [true, false, true, true, false, true])
+    }
 }

@@ -130,7 +130,9 @@ extension DurableOwner {
         for index in turns.indices where turns[index].hasFailed && turns[index].call != nil {
             // The error makes the commit a write, which the table would ignore for a key without state.
             let mayHaveState = result.activation.map { $0.stored != nil } ?? true
-            if mayHaveState, owned.content.shards.hasJobRecords { turns[index].noteError() }
+            guard mayHaveState, owned.content.shards.hasJobRecords, let actor = turns[index].call?.actor
+            else { continue }
+            if repeatedErrors.isNew(turns[index].storedReason, of: actor, at: parts.now) { turns[index].noteError() }
         }
         hold(turns, in: result.gate)
     }

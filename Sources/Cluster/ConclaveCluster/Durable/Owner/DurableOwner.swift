@@ -52,6 +52,7 @@ struct DurableOwner: Behavior {
     var ready = ReadyQueue()
     var waits = WaitingTurns()
     var endedTurns = EndedTurns()
+    var repeatedErrors = RepeatedErrors()
     var warnings: [Trouble: WarningLimit] = [:]
     /// Gates that wait for a commit. Each is listed once, and keeps its slot because it holds turns.
     var toCommit: ArraySlice<Gates.Slot> = []

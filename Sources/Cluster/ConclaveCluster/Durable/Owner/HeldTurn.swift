@@ -97,7 +97,9 @@ extension HeldTurn {
     }
 
     /// Lets the commit store why the turn has failed.
-    mutating func noteError() { steps.append(.noteError(reason.shortened)) }
+    mutating func noteError() { steps.append(.noteError(storedReason)) }
+
+    var storedReason: [UInt8] { reason.shortened }
 
     private var reason: String {
         switch outcome {

@@ -21,8 +21,9 @@ extension DurableDirectory {
     ///         print(order.key, order.lastTurn ?? "long ago")
     ///     }
     ///
-    /// The iterating task decodes each state, as a turn would. If this build cannot use a state, `next` throws
-    /// `ClusterError` with `incompatible`, and names the key. A further call of `next` continues after that key.
+    /// The iterating task decodes each state, so a trap in your `init(from:)` is a trap of that task. If this build
+    /// cannot use a state, `next` throws `ClusterError` with `incompatible`, and names the key. A further call of
+    /// `next` continues after that key.
     ///
     /// `timeout` limits each wait for a majority, not the whole scan. ``DurableScan`` has the guarantees.
     public func scan<State: DurableBehavior>(_ type: State.Type, prefix: String = "", timeout: Duration = .seconds(10))

@@ -26,8 +26,9 @@ struct StateCondition: Equatable, Sendable {
             throw ClusterError(.invalid, "'\(text.excerpt)' is no condition. \(advice)")
         }
         self.relation = relation == .doubleEqual ? .equal : relation
-        value = try Literal(String(decoding: rest.dropFirst(relation.rawValue.utf8.count), as: UTF8.self).trimmed)
-        if value.isNull, self.relation != .equal, relation != .unequal {
+        let literal = String(decoding: rest.dropFirst(relation.rawValue.utf8.count), as: UTF8.self).trimmed
+        value = try Literal(literal, needsOrder: self.relation != .equal && relation != .unequal)
+        if value.isNull, value.needsOrder {
             throw ClusterError(.invalid, "null has no order. Compare it with = or !=")
         }
     }
@@ -60,6 +61,8 @@ struct Literal: Equatable, Sendable {
     /// Dates are shown in milliseconds, and one that is copied from there must equal the stored one.
     private static let dateTolerance = 0.001
 
+    /// Whether it follows `<` or `>`.
+    let needsOrder: Bool
     private let bytes: [UInt8]
     private(set) var isNull = false
     private var bool: Bool?
@@ -72,7 +75,8 @@ struct Literal: Equatable, Sendable {
     private var uuid: [UInt8]?
 
     /// Text in double quotes is a JSON string, and stands for nothing else but a date.
-    init(_ text: String) throws(ClusterError) {
+    init(_ text: String, needsOrder: Bool = false) throws(ClusterError) {
+        self.needsOrder = needsOrder
         var rest = Array(text.utf8)[...]
         if rest.first == UInt8(ascii: "\"") {
             guard let content = rest.takeQuoted(), rest.isEmpty else {
@@ -120,6 +124,8 @@ struct Literal: Equatable, Sendable {
         case .double(let value):
             guard let date else { return order(value, double) }
             return abs(value - date) < Self.dateTolerance ? 0 : order(value, date)
+        // A struct whose only field is a struct is stored like an enum's case.
+        case .enumCase where needsOrder: return nil
         case .text(let stored), .enumCase(let stored):
             if stored.elementsEqual(bytes) || uuid.map({ stored.elementsEqual($0) }) == true { return 0 }
             return stored.lexicographicallyPrecedes(bytes) ? -1 : 1

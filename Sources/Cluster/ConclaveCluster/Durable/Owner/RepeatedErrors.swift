@@ -1,0 +1,16 @@
+/// The errors of calls that an owner has stored in this second. A pure value.
+///
+/// Storing an error is a write. A caller that repeats a failing call so causes one a second, and not one for each call.
+struct RepeatedErrors {
+    private static let actorLimit = 1_000
+
+    private var second: UInt64 = 0
+    private var stored: [ActorKey: [UInt8]] = [:]
+
+    /// Returns whether to store this error. `now` is in nanoseconds.
+    mutating func isNew(_ reason: [UInt8], of actor: ActorKey, at now: UInt64) -> Bool {
+        if now / 1_000_000_000 != second || stored.count >= Self.actorLimit { stored = [:] }
+        second = now / 1_000_000_000
+        return stored.updateValue(reason, forKey: actor) != reason
+    }
+}
