@@ -75,7 +75,8 @@ extension CommitStep {
         case .cancelJob(let id): .cancelJob(kind: KindName(id.kind).name, key: id.key.text)
         case .delete: .delete
         case .setAside: .setAside
-        case .save, .consume, .moveTimer, .remember, .postpone, .attempt, .mayWait, .cancelOwnJobs, .trace: nil
+        case .save, .consume, .moveTimer, .remember, .postpone, .attempt, .mayWait, .cancelOwnJobs, .trace, .noteError:
+            nil
         }
     }
 }
