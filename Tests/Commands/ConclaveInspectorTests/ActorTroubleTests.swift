@@ -90,6 +90,18 @@ struct ActorTroubleTests {
         #expect(system.recorder.failures.count == RecentFailures.limit)
     }
 
+    @Test("actors that keep failing are found if they are more than the recorder holds")
+    func failingInTurn() {
+        var failures = RecentFailures()
+        var now: UInt64 = 0
+        for index in 0..<3 * 1000 {
+            now += 1000
+            let subject = RecentFailures.Subject(path: "/\(index % 1000)")
+            _ = failures.note(subject, .init(path: subject.path, name: nil, type: Int.self, number: 0), at: now)
+        }
+        #expect(failures.streaks(at: now).values.count { $0.isRepeating(at: now) } >= RecentFailures.limit / 4)
+    }
+
     @Test("a small mailbox is urgent if it is full, or has overflowed between two scans")
     func fullMailbox() throws {
         let options = SpawnOptions(mailbox: .bounded(2, overflow: .dropNewest))

@@ -58,7 +58,8 @@ struct InspectorClient {
         }
         let reason = text.trimmed.printable(limitBytes: 1200)
         // A proxy or another web server has answered. Only a failure of a proxy may hide a change.
-        if status != 401, response[..<gap.lowerBound].firstRange(of: Array("Type: text/plain".utf8)) == nil {
+        let head = Array(String(decoding: response[..<gap.lowerBound], as: UTF8.self).lowercased().utf8)
+        if status != 401, head.firstRange(of: Array("content-type: text/plain".utf8)) == nil {
             let message = "the answer has the status \(status), and is not an inspector's. \(advice)"
             throw CommandFailure(code: (300..<500).contains(status) ? .unavailable : lost, message: message)
         }

@@ -155,7 +155,7 @@ enum ToolVerbs {
 
           (nothing)             a summary, and what needs you
           actors [ID]           the supervision tree, or the part below one actor
-          history               turns, failures, latency and memory of the last five minutes
+          history               turns, failures and latency of the last five minutes, and the memory
           cluster               servers, the leader and singletons
           kinds                 the kinds of durable actors and jobs, and each server's share of the keys
           keys KIND [PREFIX]    the keys of a kind, or those that match --where and --idle

@@ -4,8 +4,8 @@
 package struct RecentFailures: Sendable {
     package struct Subject: Hashable, Sendable {
         let path: String
-        /// Tells restartable siblings without names apart. Otherwise 0.
-        var number: UInt64 = 0
+        /// Tell actors with one path apart: those of the ancestors without names, and its own if it is restartable.
+        var numbers: [UInt64] = []
     }
 
     /// Failures without a pause of `keptNanoseconds` between them.
@@ -22,9 +22,9 @@ package struct RecentFailures: Sendable {
         var descriptions = WarningLimit()
 
         /// Whether it has failed three times, the last time within a minute.
-        package func isRepeating(at now: UInt64) -> Bool {
-            count >= 3 && now < lastAt.addingWithoutOverflow(60_000_000_000)
-        }
+        package func isRepeating(at now: UInt64) -> Bool { count >= 3 && isRecent(at: now) }
+
+        func isRecent(at now: UInt64) -> Bool { now < lastAt.addingWithoutOverflow(60_000_000_000) }
 
         func isOver(at now: UInt64) -> Bool { now >= lastAt.addingWithoutOverflow(RecentFailures.keptNanoseconds) }
     }
@@ -52,14 +52,22 @@ package struct RecentFailures: Sendable {
     mutating func describe(_ subject: Subject, error: String) { streaks[subject]?.error = error }
 
     /// Many actors that fail once must not displace one that keeps failing.
+    ///
+    /// Of the recent streaks with the fewest failures, the middle one leaves. The older half so stays long enough to
+    /// repeat if very many actors fail in turn, and a new actor still gets its chance in the newer half.
     private mutating func makeRoom(at now: UInt64) {
-        func rank(_ streak: Streak) -> (Int, UInt64) { (streak.isRepeating(at: now) ? 1 : 0, streak.lastAt) }
-        if let least = streaks.min(by: { rank($0.value) < rank($1.value) })?.key { streaks[least] = nil }
+        let all = streaks.sorted { $0.value.lastAt < $1.value.lastAt }
+        guard let oldest = all.first, let fewest = all.map(\.value.count).min() else { return }
+        let least = all.filter { $0.value.count == fewest }
+        streaks[oldest.value.isRecent(at: now) ? least[least.count / 2].key : oldest.key] = nil
     }
 }
 
 extension RecentFailures.Subject {
     init(_ cell: ActorCell) {
-        self.init(path: cell.path, number: cell.name == nil && cell.restart != .temporary ? cell.number.value : 0)
+        self.init(path: cell.path)
+        for actor in sequence(first: cell, next: { $0.parent }) where actor.name == nil {
+            if actor !== cell || cell.restart != .temporary { numbers.append(actor.number.value) }
+        }
     }
 }
