@@ -78,6 +78,7 @@ private struct OpenedServer: Sendable {
             node.server.node.stop()
             throw error
         }
+        options.recordName(wasRestored: restoreTime != nil)
     }
 
     private static func listen(

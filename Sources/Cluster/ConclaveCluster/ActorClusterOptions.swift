@@ -39,8 +39,9 @@ public struct ActorClusterOptions: Sendable {
     /// It is safe to leave set. Storage that has data is never replaced, and needs no backup file. After a crash during
     /// the restore, the next start repeats it. Servers that join, and clusters with several founders, ignore it.
     ///
-    /// A backup is restored once for each name: a file beside it, whose name ends with `.restored`, lists the names. If
-    /// the storage is empty again later, the start fails, because a second cluster of that name must not arise.
+    /// A backup is restored once for each name: a file beside it, whose name ends with `.restored`, lists the names. A
+    /// server with an address also adds its name there when it starts with data. If the storage is empty and the name
+    /// is listed, the start fails, because a second cluster of that name must not arise.
     public var restoreFrom: String?
     /// Whether this server may get a vote; true by default. Only a server that joins can clear it.
     ///

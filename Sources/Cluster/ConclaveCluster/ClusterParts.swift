@@ -128,10 +128,12 @@ final class ClusterParts: Sendable {
 
     /// - Parameter printed: whether a warning reaches standard error in a program without a log. An error always does.
     func log(_ level: LogLine.Level, _ text: String, _ fields: [String: String] = [:], printed: Bool = false) {
-        var fields = fields
-        fields["node"] = "\(id)"
-        let line = LogLine(level, "\(id): \(text)", event: "cluster", fields)
+        let line = logLine(level, text, fields)
         if printed { system.publishAndPrint(line) } else { system.logLines.publish(line) }
+    }
+
+    func logLine(_ level: LogLine.Level, _ text: String, _ fields: [String: String]) -> LogLine {
+        LogLine(level, "\(id): \(text)", event: "cluster", fields.merging(["node": "\(id)"]) { $1 })
     }
 }
 

@@ -54,12 +54,29 @@ struct RestoreTests {
 
         try files.removeItem(atPath: root + "/new")
         let error = await #expect(throws: ClusterError.self) { try await add(1, restoring()) }
-        #expect(error?.description.contains("has been restored as the cluster 'shop-2' before") == true)
+        #expect(error?.description.contains("'shop-2' has run or been restored before") == true)
         var joining = ActorClusterOptions(joiningAs: NodeID(2), directory: root + "/new")
         joining.restoreFrom = root + "/backup"
         #expect(try !joining.restoreIfDue())
         var renamed = restoring()
         renamed.name = "shop-3"
         #expect(try renamed.restoreIfDue())
+    }
+
+    @Test("a founder that has never restored does not do so under its old name", .proves("durable-33"))
+    func lostDisk() async throws {
+        let files = FileManager.default
+        try files.createDirectory(atPath: root, withIntermediateDirectories: true)
+        defer { try? files.removeItem(atPath: root) }
+        var options = ActorClusterOptions(directory: root + "/old", isNewCluster: true)
+        _ = try await add(7, options, backup: root + "/backup")
+        options.isNewCluster = false
+        options.restoreFrom = root + "/backup"
+        let system = ActorSystem("shop", workers: 2, failureOutput: .none)
+        _ = try await ActorCluster(options, in: system)
+        await system.shutdown()
+        try files.removeItem(atPath: root + "/old")
+        let error = #expect(throws: ClusterError.self) { try options.restoreIfDue() }
+        #expect(error?.description.contains("has run or been restored before") == true)
     }
 }

@@ -59,6 +59,18 @@ struct TransferTests {
         #expect(try world.add(1) == 51 && world.hasLogged("replaces 1 states", #""total":7"#))
     }
 
+    @Test("another file with the id of an import is refused, and the same file is a repetition")
+    func sameID() throws {
+        let world = try RepairWorld()
+        let halves = [[RepairWorld.line("a")], [RepairWorld.line("b")]]
+        for isRepeated in [false, true] {
+            let receipt = try world.repair { try await $0.importStates(halves[0], of: "till", requestID: "i") }
+            #expect(receipt.wasRepeated == isRepeated)
+        }
+        let text = try world.refusal { try await $0.importStates(halves[1], of: "till", requestID: "i") }
+        #expect(text.contains("another repair has used this request id"), "\(text)")
+    }
+
     @Test("an unfinished import survives a snapshot, shows nothing, and expires")
     func unfinished() throws {
         var table = DurableTable()

@@ -12,37 +12,60 @@ extension ActorClusterOptions {
     /// Fills the storage from `restoreFrom`, unless it has data. It blocks. Returns whether it has restored.
     ///
     /// A server may lose its disk long after the restore. A second restore would then start a second cluster of this
-    /// name, with old data. So a file beside the backup lists the names under which it has been restored.
+    /// name, with old data. So a file beside the backup lists the names that are in use.
     @discardableResult
     package func restoreIfDue() throws -> Bool {
-        guard let backup = restoreFrom else { return false }
-        let record = backup + ".restored"
-        let names = (try? String(contentsOfFile: record, encoding: .utf8))?.utf8.split(separator: UInt8(ascii: "\n"))
-        let isRecorded = names?.contains { $0.elementsEqual(name.jsonQuoted.utf8) } == true
-        let lines = (names ?? []).map { String(decoding: $0, as: UTF8.self) } + [name.jsonQuoted, ""]
-        func write(_ lines: [String]) throws {
-            try Data(lines.joined(separator: "\n").utf8).write(to: URL(filePath: record), options: .atomic)
-        }
-        guard !storage.hasData else {
-            // A crash may have come between the restore and its record.
-            if !isRecorded, names != nil, try storage.restoreTime() != nil { try? write(lines) }
-            return false
-        }
-        guard try raftOptions().members == [id] else { return false }
-        guard !isRecorded else {
-            let text = "\(backup) has been restored as the cluster '\(name)' before, and this server's data is gone"
-            let advice = "Let it join the other servers, or choose a new cluster name to restore again"
+        guard let backup = restoreFrom, !storage.hasData, try raftOptions().members == [id] else { return false }
+        let record = try RestoreRecord(of: backup)
+        guard !record.contains(name) else {
+            let text = "the cluster '\(name)' has run or been restored before, and this server's data is gone"
+            let advice = "Let it join the other servers, or choose a new cluster name to restore \(backup)"
             throw ClusterError(.invalid, "\(text). \(advice)")
         }
         guard FileManager.default.fileExists(atPath: backup) else {
             throw ClusterError(.invalid, "the storage is empty, and the backup \(backup) does not exist")
         }
-        do { try write(lines.dropLast(2) + [""]) } catch {
-            throw ClusterError(.invalid, "\(record) cannot be written. Copy the backup to a writable directory")
-        }
+        try record.write(adding: nil)
         try storage.restore(backup: backup, cluster: name, id: id)
-        try write(lines)
+        try record.write(adding: name)
         return true
+    }
+
+    /// Call this when the storage has opened under `name`. Other servers may run under that name, or a crash may have
+    /// come between a restore and its record. Storage with data needs no backup, so an error is ignored.
+    func recordName(wasRestored: Bool) {
+        guard let backup = restoreFrom, wasRestored || !runsAlone, let record = try? RestoreRecord(of: backup),
+            !record.contains(name)
+        else { return }
+        try? record.write(adding: name)
+    }
+}
+
+/// The names of the clusters that a backup must not found. They are in a file beside it, each as a line of JSON.
+private struct RestoreRecord {
+    private let path: String
+    private var content = Data()
+
+    init(of backup: String) throws(ClusterError) {
+        path = backup + ".restored"
+        guard FileManager.default.fileExists(atPath: path) else { return }
+        do { content = try Data(contentsOf: URL(filePath: path)) } catch {
+            throw ClusterError(.invalid, "\(path) cannot be read. Let this server read it")
+        }
+    }
+
+    func contains(_ name: String) -> Bool {
+        content.split(separator: UInt8(ascii: "\n")).contains { $0.elementsEqual(name.jsonQuoted.utf8) }
+    }
+
+    func write(adding name: String?) throws(ClusterError) {
+        let lines = content.split(separator: UInt8(ascii: "\n")).map { Array($0) }
+        let all = lines + (name.map { [Array($0.jsonQuoted.utf8)] } ?? [])
+        do {
+            try Data(all.flatMap { $0 + [UInt8(ascii: "\n")] }).write(to: URL(filePath: path), options: .atomic)
+        } catch {
+            throw ClusterError(.invalid, "\(path) cannot be written. Copy the backup to a writable directory")
+        }
     }
 }
 

@@ -133,7 +133,7 @@ extension DurableRepairs {
     ) {
         let fields = more.merging(["kind": kind.text, "request": request.id.text]) { $1 }
         let text = "the repair \(request.id) \(action). The old value: \(Self.safe(old))"
-        cluster.parts.log(.warning, text, fields, printed: true)
+        cluster.parts.system.publishAndPrintWhole(cluster.parts.logLine(.warning, text, fields))
     }
 
     /// Takes back the line that has announced the repair.

@@ -78,7 +78,7 @@ extension DurableRepairs {
         let digest = page.flatMap { $0.actor.key.bytes + $0.state.bytes }.revision
         let lines: [String]
         do {
-            lines = try await cluster.isolated(digest, timeout: timeout) {
+            lines = try await cluster.isolated(digest, limit: RepairResources.coderLimit / 2, timeout: timeout) {
                 page.map { StateLine.text(of: $0.state, $0.actor, type: type) }
             }
         } catch let error where error is CoderTrap || (error as? ClusterError)?.reason == .limit {
@@ -131,36 +131,37 @@ extension DurableRepairs {
         var part = ImportPart(kind: kind, lines: first..<first + UInt64(lines.count))
         part.isLast = upload.isLast
         part.replaces = upload.replaces
-        do { part.entries = try await entries(lines, from: first, of: kind, timeout) } catch {
+        do { part.entries = try await entries(lines, of: part, timeout) } catch {
             // Frees the memory of the earlier parts. Otherwise they expire.
             let empty = Repair(request: request, change: .importPart(ImportPart(kind: kind, lines: 1..<1)))
             if first > 1 { _ = try? await submit(empty, timeout) }
             throw error
         }
         let change = Repair.Change.importPart(part)
-        guard part.isLast else {
-            return try await submit(Repair(request: request, change: change, mayGrow: true), timeout).receipt(
-                for: change
-            )
-        }
-        guard let old = try await oldValues(replacedBy: part, request, timeout) else {
-            return Receipt(wasRepeated: true)
+        // The table answers a repetition, because only it can tell one from another file.
+        guard part.isLast, let old = try await oldValues(replacedBy: part, request, timeout) else {
+            let answer = try await submit(Repair(request: request, change: change, mayGrow: true), timeout)
+            return try answer.receipt(for: change)
         }
         let action = "imports \(part.lines.upperBound - 1) lines into \(kind), and replaces \(old.count) states"
         log(request, action, kind: kind, old: old.json)
         return try await commit(change, request, mayGrow: true, timeout)
     }
 
-    private func entries(_ lines: [[UInt8]], from first: UInt64, of kind: ClusterName, _ timeout: Duration) async throws
+    private func entries(_ lines: [[UInt8]], of part: ImportPart, _ timeout: Duration) async throws
         -> [ImportPart.Entry]
     {
+        let kind = part.kind
+        let first = part.lines.lowerBound
         let type = type(of: kind)
         let current = Guarded<UInt64?>(nil)
         do {
             return try await cluster.isolated((kind.bytes + lines.joined()).revision, timeout: timeout) {
                 try zip(first..., lines).compactMap { number, bytes in
                     current.withLock { $0 = number }
-                    do { return try StateLine.entry(bytes, line: number, of: kind, type: type) } catch {
+                    do {
+                        return try StateLine.entry(bytes, line: number, of: kind, type: type, replaces: part.replaces)
+                    } catch {
                         throw ClusterError((error as? ClusterError)?.reason ?? .invalid, "line \(number): \(error)")
                     }
                 }

@@ -19,9 +19,11 @@ extension ActorCluster {
     /// survives must remain for its actors.
     ///
     /// - Parameter input: a digest of what `body` decodes. If that has trapped before, `body` does not run again.
+    /// - Parameter limit: an export passes a lower one, so that its traps leave threads for corrections.
     /// - Throws: `CoderTrap`, `ClusterError`, `CancellationError`, or what `body` throws.
     func isolated<Value: Sendable>(
         _ input: UInt64,
+        limit: Int = RepairResources.coderLimit,
         timeout: Duration,
         _ body: @escaping @Sendable () throws -> Value
     ) async throws -> Value {
@@ -32,7 +34,7 @@ extension ActorCluster {
         let result: Result<Value, any Error>
         do {
             let coder = try (twin ?? system).spawn(options: SpawnOptions(restart: .temporary)) {
-                Coder(resources: resources, body: body)
+                Coder(resources: resources, limit: limit, body: body)
             }
             defer { coder.stop() }
             result = try await coder.ask(timeout: timeout) { reply in
@@ -66,6 +68,7 @@ private struct Coder<Value: Sendable>: Behavior {
     typealias Message = Reply<Result<Value, any Error>>
 
     let resources: RepairResources
+    let limit: Int
     let body: @Sendable () throws -> Value
 
     func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
@@ -74,9 +77,9 @@ private struct Coder<Value: Sendable>: Behavior {
             return coders.running
         }
         let result = Result {
-            guard running <= RepairResources.coderLimit else {
-                let text = "the program's Codable code runs or has trapped in \(RepairResources.coderLimit) repairs"
-                throw ClusterError(.limit, text + ". Try again, or use another server")
+            guard running <= limit else {
+                let text = "the program's Codable code runs or has trapped in \(limit) repairs"
+                throw ClusterError(.limit, text + ". If this lasts, restart the server, or use another")
             }
             return try body()
         }

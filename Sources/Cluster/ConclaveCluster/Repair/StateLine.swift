@@ -24,7 +24,13 @@ enum StateLine {
     }
 
     /// Nil for a blank line. With a type, it runs the program's code.
-    static func entry(_ bytes: [UInt8], line: UInt64, of kind: ClusterName, type: (any DurableBehavior.Type)?) throws
+    static func entry(
+        _ bytes: [UInt8],
+        line: UInt64,
+        of kind: ClusterName,
+        type: (any DurableBehavior.Type)?,
+        replaces: Bool = false
+    ) throws
         -> ImportPart.Entry?
     {
         guard !bytes.allSatisfy({ $0 == 0x20 || $0 == 0x09 || $0 == 0x0D }) else { return nil }
@@ -47,7 +53,11 @@ enum StateLine {
             throw ClusterError(.invalid, "the line is of the kind \(named.text.excerpt), not \(kind)")
         }
         if let stored = tree["stored"] {
-            return ImportPart.Entry(key: key, line: line, state: try state(stored, shownAs: json, version: version))
+            let state = try state(stored, shownAs: json, version: version)
+            if replaces, let type, type.json(of: state, mustBeExact: false) == nil {
+                throw ClusterError(.incompatible, "this server's type cannot read the state, so it may replace none")
+            }
+            return ImportPart.Entry(key: key, line: line, state: state)
         }
         guard let type else {
             throw ClusterError(.notFound, "this server has no type for the kind \(kind). Ask one that hosts it")

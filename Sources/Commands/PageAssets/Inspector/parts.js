@@ -55,7 +55,8 @@ export async function request(path, parameters = {}, method = "GET", body = unde
     .flatMap(([name, value]) => [value ?? []].flat().map(each => [name, each])));
   const signal = AbortSignal.timeout(path === "status" ? 5000 : 12_000);
   const response = await fetch(address, { method, signal, body }).catch(() => {
-    throw new Error("The inspector does not answer.");
+    const advice = method === "GET" ? "" : " The change may have been made. Press the same button again.";
+    throw new Error(`The inspector does not answer.${advice}`);
   });
   if (response.ok) return response.json();
   if (response.headers.get("Content-Type")?.startsWith("text/plain")) throw new Error((await response.text()).trim());

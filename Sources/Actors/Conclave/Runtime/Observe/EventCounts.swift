@@ -83,4 +83,10 @@ extension ActorSystem {
         if line.level == .warning { defaultLog.print(line) }
         logLines.publish(line)
     }
+
+    /// The same for a warning that is a record: the limits on the length and the rate of lines do not apply.
+    package func publishAndPrintWhole(_ line: LogLine) {
+        defaultLog.printWhole(line)
+        logLines.publish(line)
+    }
 }

@@ -47,6 +47,11 @@ final class DefaultLog: Sendable {
 
     func turnOff() { isOn.store(false, ordering: .relaxed) }
 
+    func printWhole(_ line: LogLine) {
+        guard isOn.load(ordering: .relaxed) else { return }
+        if !FailureLog.shared.printWhole(line.text.failureLine(in: system, limitScalars: .max)) { print(line) }
+    }
+
     func print(_ line: LogLine) {
         guard isOn.load(ordering: .relaxed) else { return }
         FailureLog.shared.print(isWarning: line.level < .error) { [system] in
@@ -101,9 +106,12 @@ final class FailureLog: Sendable {
     private let limit = Guarded(LineLimit())
     /// A warning must pass both limits, so that many warnings hide no error.
     private let warningLimit = Guarded(LineLimit(lines: 5))
-    /// This queue blocks when standard error blocks. It holds at most ten lines, two counts and the last line of each
-    /// system.
+    /// This queue blocks when standard error blocks. It holds at most ten lines, two counts, the last line of each
+    /// system, and `wholeLimitBytes`.
     private let queue = DispatchQueue(label: "conclave.failures")
+    /// Of the lines of `printWhole` that wait.
+    private let wholeBytes = Guarded(0)
+    private static var wholeLimitBytes: Int { 16 << 20 }
     /// How long the process waits for unprinted lines when it exits.
     private static var patience: DispatchTimeInterval { .seconds(1) }
 
@@ -127,6 +135,22 @@ final class FailureLog: Sendable {
             if isWarning { warningLimit.withLock { $0.notePrinted() } }
             printCount(ofWarnings: false, after: delay)
         }
+    }
+
+    /// Prints a line regardless of the rate. Returns false, and prints nothing, if too many such lines wait.
+    func printWhole(_ line: String) -> Bool {
+        let size = line.utf8.count
+        let fits = wholeBytes.withLock { bytes in
+            guard bytes + size <= Self.wholeLimitBytes else { return false }
+            bytes += size
+            return true
+        }
+        guard fits else { return false }
+        queue.async { [self] in
+            Self.write(line)
+            wholeBytes.withLock { $0 -= size }
+        }
+        return true
     }
 
     private func printCount(ofWarnings: Bool, after delay: UInt64?) {

@@ -4,7 +4,11 @@
 // changes a new epoch, as a move does. Those turns are then refused, and run again with the new state.
 extension DurableTable {
     mutating func apply(_ repair: Repair, at now: Microseconds, _ ownership: Ownership) -> RepairAnswer {
-        if let result = repairs.earlierResult(of: repair.request) { return RepairAnswer(result: result) }
+        var firstKey: ClusterName?
+        if case .importPart(let part) = repair.change, part.lines.lowerBound == 1 { firstKey = part.entries.first?.key }
+        if let result = repairs.earlierResult(of: repair.request, firstKey: firstKey) {
+            return RepairAnswer(result: result)
+        }
         let answer: RepairAnswer
         switch repair.change {
         case .replace(let actor, let new, let revision):
@@ -18,9 +22,7 @@ extension DurableTable {
         case .removeKind(let kind):
             while !oldJobShards.isEmpty { reviewJobs(at: now, ownership) }
             answer = kind.isKindOfJob ? removeJobs(of: kind, ownership) : removeActors(of: kind, ownership)
-        case .importPart(let part):
-            answer = add(part, of: repair.request, at: now, ownership)
-            guard part.isLast else { return answer }
+        case .importPart(let part): return add(part, of: repair.request, at: now, ownership)
         }
         if answer.result == .done { repairs.remember(repair.request) }
         return answer
@@ -171,6 +173,7 @@ extension DurableTable {
             changedShards.insert(actor.shard)
         }
         for shard in changedShards.sorted() { renewEpoch(of: shard) }
+        repairs.remember(request, firstKey: all.entries.values.min { $0.line < $1.line }?.key.bytes.revision ?? 0)
         return answer
     }
 }

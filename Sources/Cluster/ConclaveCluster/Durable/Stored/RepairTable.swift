@@ -20,8 +20,8 @@ struct RepairTable: Sendable {
         }
     }
 
-    /// The oldest first.
-    private var done: [Repair.Request] = []
+    /// The oldest first. An import has a digest of its first key, and other repairs have 0.
+    private var done: [(request: Repair.Request, firstKey: UInt64)] = []
     /// The one that has been idle for longest comes first.
     private(set) var imports: [Import] = []
 
@@ -31,13 +31,17 @@ struct RepairTable: Sendable {
     var expiresAt: Microseconds? { imports.first.map { $0.lastPartAt + RepairLimit.importIdleTime } }
 
     /// Nil if no repair with this id was made.
-    func earlierResult(of request: Repair.Request) -> RepairAnswer.Result? {
-        done.last { $0.id == request.id }.map { $0.digest == request.digest ? .repeated : .idTaken }
+    ///
+    /// - Parameter firstKey: for the first part of an import. It tells another file from a repetition.
+    func earlierResult(of request: Repair.Request, firstKey: ClusterName? = nil) -> RepairAnswer.Result? {
+        guard let earlier = done.last(where: { $0.request.id == request.id }) else { return nil }
+        let isOtherFile = firstKey.map { $0.bytes.revision != earlier.firstKey } == true
+        return earlier.request.digest != request.digest || isOtherFile ? .idTaken : .repeated
     }
 
-    mutating func remember(_ request: Repair.Request) {
+    mutating func remember(_ request: Repair.Request, firstKey: UInt64 = 0) {
         if done.count == RepairLimit.requests { done.removeFirst() }
-        done.append(request)
+        done.append((request, firstKey))
     }
 
     mutating func removeExpired(at now: Microseconds) { while now >= expiresAt ?? .max { imports.removeFirst() } }
@@ -58,10 +62,11 @@ extension RepairTable {
 
     /// Calls `record` for each record, with the function that writes it.
     func write(_ record: ((inout FieldWriter) -> Void) throws -> Void) rethrows {
-        for request in done {
+        for (request, firstKey) in done {
             try record {
                 $0.put(byte: 30)
                 $0.put(request)
+                $0.put(short: firstKey)
             }
         }
         for unfinished in imports {
@@ -83,7 +88,7 @@ extension RepairTable {
 
     mutating func readRecord(_ code: UInt8, _ from: inout FieldReader) throws(UnreadableClusterData) {
         switch code {
-        case 30: remember(try from.repairRequest())
+        case 30: remember(try from.repairRequest(), firstKey: try from.short())
         case 31:
             var unfinished = try Import(request: from.repairRequest(), kind: from.name())
             unfinished.nextLine = try from.short()
