@@ -182,11 +182,11 @@ extension ActorTree.Selection {
         guard order != nil || query["sort"] == nil else {
             throw .badRequest("For 'sort', send one of: \(ActorOrder.names).")
         }
+        listsCollapsed = query["library"] == nil && order == nil
         guard let id = query["under"], id != "0" else { return }
         for part in id.split(separator: ".", omittingEmptySubsequences: false) {
             guard let number = UInt64(part) else { throw .badRequest("An actor's id has numbers and dots, as in 3.1.") }
             under.append(number)
         }
-        listsCollapsed = query["library"] == nil && self.order == nil
     }
 }

@@ -66,7 +66,7 @@ extension RepairTable {
             try record {
                 $0.put(byte: 30)
                 $0.put(request)
-                $0.put(short: firstKey)
+                $0.put(firstKey)
             }
         }
         for unfinished in imports {
@@ -88,7 +88,7 @@ extension RepairTable {
 
     mutating func readRecord(_ code: UInt8, _ from: inout FieldReader) throws(UnreadableClusterData) {
         switch code {
-        case 30: remember(try from.repairRequest(), firstKey: try from.short())
+        case 30: remember(try from.repairRequest(), firstKey: try from.number())
         case 31:
             var unfinished = try Import(request: from.repairRequest(), kind: from.name())
             unfinished.nextLine = try from.short()
