@@ -59,7 +59,7 @@ struct TransferTests {
         #expect(try world.add(1) == 51 && world.hasLogged("replaces 1 states", #""total":7"#))
     }
 
-    @Test("another file with the id of an import is refused, and the same file is a repetition")
+    @Test("another file with the id of an import is refused, and the same one is not")
     func sameID() throws {
         let world = try RepairWorld()
         let halves = [[RepairWorld.line("a")], [RepairWorld.line("b")]]

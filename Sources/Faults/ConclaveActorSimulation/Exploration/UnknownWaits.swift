@@ -126,7 +126,7 @@ extension SimulatedWorld {
         }
     }
 
-    /// Runs nothing, and waits in real time. Returns whether another thread has resumed the suspect or one of its tasks.
+    /// Runs nothing, and waits in real time. Returns whether another thread has resumed the suspect or its tasks.
     func examinedContinues(within limit: Duration) -> Bool {
         let end = ContinuousClock.now + limit
         while locked({ $0.readyExamined }) == nil {
