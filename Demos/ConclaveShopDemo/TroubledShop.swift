@@ -25,7 +25,8 @@ struct TroubledShop: Partners {
     private static let patience = Duration.seconds(600)
 
     func charge(_ cents: Int, order: String, key: String) throws -> Done {
-        guard !["17", "18"].contains(order) else { throw Failure(description: "the payment service does not answer") }
+        let failure = JobRetry("the payment service does not answer", after: .seconds(86_400))
+        guard !["17", "18"].contains(order) else { throw failure }
         return Done()
     }
 
