@@ -151,7 +151,7 @@ struct InspectTests {
         }
         let text = InspectText.actors(try await tree(password))
         #expect(
-            text.contains("   ├─ n9 ") && text.contains("   └─ 2 more") && text.contains("inspect actors 1\n"),
+            text.contains("│  ├─ n9 ") && text.contains("│  └─ 2 more") && text.contains("inspect actors 1\n"),
             "\(text)"
         )
         let failure = await #expect(throws: CommandFailure.self) { try await tree(nil) }
