@@ -24,7 +24,7 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
     package let usesAddresses: Bool
     /// The owner of the log, with the incarnation of the disk.
     package let identity: LogIdentity
-    /// Whether the disk had no cluster's configuration at the start, and so no data.
+    /// Whether the disk had no entries and no snapshot at the start.
     package let beganEmpty: Bool
     /// The problems that were found in the log at the start.
     let recoveryNotes: [String]
@@ -68,7 +68,7 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
         let files = log.snapshotFiles
         let state = try Self.restoredState(machine, recovered, from: files, configuration)
         let core = try Self.restoredCore(configuration, options, recovered, state.configuration, seed: seed)
-        beganEmpty = core.configurationIndex == .zero
+        beganEmpty = core.lastIndex == .zero
         if configuration.runsAlone { try CannotRunAlone.check(core, recovered, location: disk.location) }
         status = StatusBoard(RaftStatus(id: configuration.id, configuration: configuration.founders))
         status.update { $0.encryption = transport.encryption }
