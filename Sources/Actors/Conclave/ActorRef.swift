@@ -55,15 +55,18 @@ public struct ActorRef<Message>: Sendable {
     }
 
     @inlinable @inline(never)
-    static func makeNode(_ message: consuming Message, _ thread: ThreadPointer, mark: UInt64, _ envelope: Envelope)
-        -> NodePointer
-    {
+    static func makeNode(
+        _ message: consuming Message,
+        _ thread: ThreadPointer,
+        mark: UInt64,
+        _ envelope: consuming Envelope
+    ) -> NodePointer {
         let offset = MessageLayout<Message>.markOffset
         let bytes = offset + MemoryLayout<UInt64>.size
         let node =
             envelope.isEmpty
             ? NodePool.allocate(payloadBytes: bytes, thread)
-            : NodePool.allocateUnpooled(payloadBytes: bytes, in: envelope)
+            : NodePool.allocate(payloadBytes: bytes, in: envelope, thread)
         node.pointee.kind = .message
         node.payload.bindMemory(to: Message.self, capacity: 1).initialize(to: message)
         (node.payload + offset).storeBytes(of: mark, as: UInt64.self)

@@ -41,7 +41,7 @@ final class ActorCell: @unchecked Sendable {
     @exclusivity(unchecked) var life: Lifecycle { didSet { header.pointee.isReceiving = life.phase == .running } }
     /// The parent's child table holds this actor's name.
     @exclusivity(unchecked) var ownsName = false
-    /// Set while the actor takes only system mail, which then needs no node in the mailbox: see `post`.
+    /// Set while the actor takes only system mail, which then needs no node in the mailbox: see `push`.
     let takesOnlySystemMail = Atomic<Bool>(false)
     /// The parent has been notified that it need not wait for this actor any longer.
     @exclusivity(unchecked) var isGone = false

@@ -18,7 +18,7 @@ struct CellHeader: ~Copyable {
     /// The rest of the actor. Not retained, because it owns this memory.
     @usableFromInline let cellReference: Unmanaged<ActorCell>
     /// The system lane: 0 if empty, `parked` if empty and the actor waits for system mail, else the newest
-    /// `SystemMessage`, with the bit `hasDeadline`.
+    /// node, with the bit `hasDeadline`.
     @usableFromInline let systemLane: Atomic<UInt>
     /// The first node in the mailbox. Not nil while the scheduling right is held, except by a sender that is enqueuing.
     @usableFromInline var head: NodePointer?

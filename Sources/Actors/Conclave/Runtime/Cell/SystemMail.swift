@@ -83,51 +83,43 @@ extension CellHeader {
 
     /// The mail in a system lane, newest first. The caller has the scheduling right.
     ///
-    /// - Parameter isTaken: the caller has emptied the lane, and the messages are released.
+    /// - Parameter isTaken: the caller has emptied the lane, and its nodes are freed.
     static func read(_ lane: UInt, isTaken: Bool) -> [SystemMail] {
         var mail: [SystemMail] = []
         var address = firstMessage(lane)
-        while let opaque = UnsafeRawPointer(bitPattern: address) {
-            // SAFETY: the lane retains its messages, and only the holder of the scheduling right removes them.
-            let reference = Unmanaged<SystemMessage>.fromOpaque(opaque)
-            let message = isTaken ? reference.takeRetainedValue() : reference.takeUnretainedValue()
-            mail.append(message.mail)
-            address = message.next
+        while let node = NodePointer(bitPattern: address) {
+            // Relaxed: the caller has acquired the lane.
+            address = node.pointee.next.load(ordering: .relaxed)
+            // SAFETY: the lane owns its nodes, and only the holder of the scheduling right removes them.
+            let payload = node.payload.assumingMemoryBound(to: SystemMail.self)
+            mail.append(isTaken ? NodePool.take(SystemMail.self, node) : payload.pointee)
         }
         return mail
     }
 }
 
-/// An element of the system lane. The lane is a stack that its consumer takes whole and reverses.
-final class SystemMessage {
-    let mail: SystemMail
-    @exclusivity(unchecked) var next: UInt = 0
-
-    init(_ mail: SystemMail) { self.mail = mail }
-
-    /// Nil if older mail follows.
-    fileprivate var onlyMail: SystemMail? { next == 0 ? mail : nil }
-}
-
+// The system lane is a stack of nodes, which its consumer takes whole and reverses.
 extension UnsafeMutablePointer where Pointee == CellHeader {
     /// Posts mail and wakes the actor. Safe on any thread, as long as the caller keeps the actor alive.
-    func post(_ mail: SystemMail) {
-        if pointee.cell.handleAfterEnd(mail) { return }
+    func post(_ mail: SystemMail) { if !pointee.cell.handleAfterEnd(mail) { push(mail) } }
+
+    /// Like `post`, for mail that an ended actor also takes from its lane.
+    @inline(__always)
+    func push(_ mail: consuming SystemMail) {
         // A stack overflow in here, before the actor is woken, would leave this mail unhandled.
         conclave_enter_section()
         defer { conclave_leave_section() }
-        let message = SystemMessage(mail)
-        let address = UInt(bitPattern: Unmanaged.passRetained(message).toOpaque())
         let mark = mail.endTime == nil ? 0 : CellHeader.hasDeadline
-        // Relaxed: the exchange below decides.
+        let node = NodePool.store(mail)
+        // Relaxed: the exchange below decides, and publishes the link.
         var newest = pointee.systemLane.load(ordering: .relaxed)
         while true {
-            message.next = CellHeader.firstMessage(newest)
+            node.pointee.next.store(CellHeader.firstMessage(newest), ordering: .relaxed)
             // Releasing: the consumer sees the message. Acquiring: the scheduling right of a parked actor passes to
             // this thread. Sequentially consistent: see `DispatchScheduler.expectEnd`.
             let (done, now) = pointee.systemLane.compareExchange(
                 expected: newest,
-                desired: address | mark | newest & CellHeader.hasDeadline,
+                desired: node.address | mark | newest & CellHeader.hasDeadline,
                 successOrdering: .sequentiallyConsistent,
                 failureOrdering: .relaxed
             )
@@ -154,23 +146,19 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
 
     /// Takes the mail if it is one item without a deadline, as it usually is. This needs no array.
     func takeSingleMail() -> SystemMail? {
-        // Acquiring: see `post`.
+        // Acquiring: see `push`.
         let lane = pointee.systemLane.load(ordering: .acquiring)
-        guard lane == CellHeader.firstMessage(lane), let opaque = UnsafeRawPointer(bitPattern: lane) else { return nil }
-        // SAFETY: as in `CellHeader.read`.
-        let message = Unmanaged<SystemMessage>.fromOpaque(opaque)
-        guard let mail = message._withUnsafeGuaranteedRef({ $0.onlyMail }) else { return nil }
-        // Relaxed: the load has acquired the message.
-        guard pointee.systemLane.compareExchange(expected: lane, desired: 0, ordering: .relaxed).exchanged else {
-            return nil
-        }
-        message.release()
-        return mail
+        guard lane == CellHeader.firstMessage(lane), let node = NodePointer(bitPattern: lane) else { return nil }
+        // Relaxed: the load has acquired the node.
+        guard node.pointee.next.load(ordering: .relaxed) == 0,
+            pointee.systemLane.compareExchange(expected: lane, desired: 0, ordering: .relaxed).exchanged
+        else { return nil }
+        return NodePool.take(SystemMail.self, node)
     }
 
     /// Everything in the system lane, oldest first.
     func takeSystemMail() -> [SystemMail] {
-        // Acquiring: see `post`.
+        // Acquiring: see `push`.
         hasSystemMail
             ? CellHeader.read(pointee.systemLane.exchange(0, ordering: .acquiring), isTaken: true).reversed() : []
     }

@@ -6,12 +6,13 @@ internal import Synchronization
 /// Internals/Runtime.md explains the doorbell. Senders ring after adding, so each sender's order is kept.
 @usableFromInline
 final class BoundedLane: @unchecked Sendable {
-    // SAFETY: the private variables are only accessed under `lock`. The rest is constant or atomic.
+    // SAFETY: the private variables are only accessed under `lock`, so they need no exclusivity checks. The rest is
+    // constant or atomic.
     private let lock = SpinLock()
-    private var queue: BoundedQueue
-    private var wasMessageTaken = false
+    @exclusivity(unchecked) private var queue: BoundedQueue
+    @exclusivity(unchecked) private var wasMessageTaken = false
     private var offerTickets: [RoomTicket] = []
-    private var isPaused = false
+    @exclusivity(unchecked) private var isPaused = false
     let overflow: Mailbox.Overflow
     /// See `ActorHandle.issueRoomTickets`. Relaxed: set before the actor's reference is passed on.
     let issuesTickets = Atomic(false)

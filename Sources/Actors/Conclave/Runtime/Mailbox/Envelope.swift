@@ -1,6 +1,6 @@
 /// What travels with a message besides its mark. Most messages have none, and pay nothing for it.
 ///
-/// An envelope lies in front of an unpooled node and is destroyed when the node is freed. So no way to discard a
+/// An envelope lies in front of its node and is destroyed when the node is freed. So no way to discard a
 /// message can leak it.
 @usableFromInline
 struct Envelope {
@@ -47,7 +47,7 @@ extension UnsafeMutablePointer where Pointee == NodeHeader {
 extension ActorRef {
     /// Makes a node with `message`, a mark and `envelope`. The baggage of the calling code is not added.
     @inlinable @inline(never)
-    func makeNode(_ message: consuming Message, in envelope: Envelope) -> NodePointer {
+    func makeNode(_ message: consuming Message, in envelope: consuming Envelope) -> NodePointer {
         let mark = cell.makeMark()  // first: instruments may send
         return Self.makeNode(message, ThreadState.current, mark: mark, envelope)
     }

@@ -9,7 +9,7 @@ struct NodeHeader: ~Copyable {
     @usableFromInline let next: Atomic<UInt>
     /// Each sender sets it, so a free node may keep its old kind.
     @usableFromInline var kind: NodeKind
-    /// An `Envelope` lies in front of this node, which is unpooled.
+    /// An `Envelope` lies in front of this node.
     @usableFromInline var hasEnvelope = false
     @usableFromInline var sizeClass: UInt32
 

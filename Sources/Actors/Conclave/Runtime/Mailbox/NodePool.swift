@@ -7,6 +7,7 @@ enum SizeClass {
     @inlinable static var count: Int { 5 }
     /// A whole `NodeBlock`.
     @inlinable static var block: UInt32 { 4 }
+    /// A larger node, or one behind an `Envelope`.
     @inlinable static var unpooled: UInt32 { 5 }
     /// A part of a `NodeBlock`.
     @inlinable static var inBlock: UInt32 { 6 }
@@ -69,28 +70,36 @@ enum NodePool {
     }
 
     @usableFromInline
-    static func allocateUnpooled(payloadBytes: Int, in envelope: Envelope? = nil) -> NodePointer {
+    static func allocateUnpooled(payloadBytes: Int) -> NodePointer {
         unpooled.add(1, ThreadState.current)
-        let prefix = envelope == nil ? 0 : Envelope.prefixBytes
         let memory = UnsafeMutableRawPointer.allocate(
-            byteCount: prefix + NodeHeader.payloadOffset + payloadBytes,
+            byteCount: NodeHeader.payloadOffset + payloadBytes,
             alignment: NodeHeader.payloadOffset
         )
-        let node = initializeNode(memory + prefix, SizeClass.unpooled)
-        if let envelope {
-            memory.initializeMemory(as: Envelope.self, to: envelope)
-            node.pointee.hasEnvelope = true
-        }
+        return initializeNode(memory, SizeClass.unpooled)
+    }
+
+    /// Makes a node behind an envelope. Both are the payload of an outer node, so they usually need no `malloc`.
+    @usableFromInline
+    static func allocate(payloadBytes: Int, in envelope: consuming Envelope, _ thread: ThreadPointer) -> NodePointer {
+        let outer = allocate(payloadBytes: Envelope.prefixBytes + NodeHeader.payloadOffset + payloadBytes, thread)
+        outer.payload.bindMemory(to: Envelope.self, capacity: 1).initialize(to: envelope)
+        let node = initializeNode(outer.payload + Envelope.prefixBytes, SizeClass.unpooled)
+        node.pointee.hasEnvelope = true
         return node
     }
 
     @usableFromInline
     static func deallocateUnpooled(_ node: NodePointer) {
         let thread = ThreadState.current
+        if node.pointee.hasEnvelope {
+            let outerPayload = node.envelope.deinitialize(count: 1)
+            return free((outerPayload - NodeHeader.payloadOffset).assumingMemoryBound(to: NodeHeader.self), thread)
+        }
         unpooled.add(-1, thread)
         // The node does not know its size, so it counts as much as the largest pooled node.
         MemoryReturn.noteFreed(bytes: SizeClass.nodeSizeBytes(SizeClass.block - 1), thread)
-        (node.pointee.hasEnvelope ? node.envelope.deinitialize(count: 1) : UnsafeMutableRawPointer(node)).deallocate()
+        node.deallocate()
     }
 
     /// Allocates memory for an actor's header or incarnation from the same pools. It holds no node header while in use.
