@@ -1,10 +1,12 @@
 /// A task's ask. If the task lends its thread or spins, the ask can be settled without suspending it.
 @usableFromInline
 final class AwaitedAsk: AskPromise, @unchecked Sendable {
-    // SAFETY: `continuation` is written before `beginAwaiting` and read by the thread that settles the ask. Only the
-    // asking task uses `handlerWait`. It writes `isFromActor` and `timeoutBeforeTimer` before another thread knows the
-    // ask. No two accesses overlap, so none needs an exclusivity check.
+    // SAFETY: `continuation` and `globalPriority` are written before `beginAwaiting`, and read by the thread that
+    // settles the ask. Only the asking task uses `handlerWait`. It writes `isFromActor` and `timeoutBeforeTimer` before
+    // another thread knows the ask. No two accesses overlap, so none needs an exclusivity check.
     @exclusivity(unchecked) private var continuation: UnsafeContinuation<Void, Never>?
+    /// The priority of the suspended task. Nil unless it continues on Swift's global executor.
+    @exclusivity(unchecked) private(set) var globalPriority: TaskPriority?
     /// The asking task runs as an actor's code.
     @exclusivity(unchecked) @usableFromInline private(set) var isFromActor = false
     @exclusivity(unchecked) var handlerWait: HandlerWait?
@@ -33,7 +35,11 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
         withdrawRequest()
         // `resume` also makes the outcome visible to the task, but the thread sanitizer cannot see that ordering.
         noteConclusion()
-        continuation.resume()
+        if let globalPriority, let queue = ThreadState.current.resumeQueue(for: globalPriority) {
+            queue.add(continuation)
+        } else {
+            continuation.resume()
+        }
     }
 
     /// Returns when the ask is settled.
@@ -49,6 +55,10 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
         if spins {
             send(self)
             if spin(since: start) { return }
+        }
+        let isolation: (any Actor)? = #isolation
+        if isolation == nil, !isFromActor {
+            globalPriority = withUnsafeCurrentTask { $0?.unownedTaskExecutor == nil ? $0?.priority : nil }
         }
         prepareSuspension(since: start, hasSpun: spins)
         await withTaskCancellationHandler {

@@ -68,7 +68,7 @@ final class CellRelations {
     @exclusivity(unchecked) var unreadMail: ArraySlice<SystemMail> = []
     var ownQueue: DispatchQueue?
     /// Set at the start, for an actor that has a standby and runs on real workers.
-    var standby: (scheduler: DispatchScheduler, slot: StandbySlot)?
+    @exclusivity(unchecked) var standby: (scheduler: DispatchScheduler, slot: StandbySlot)?
 
     func clearTimers(_ service: TimerService) {
         if let timer = endTimer.take() { service.cancel(timer) }

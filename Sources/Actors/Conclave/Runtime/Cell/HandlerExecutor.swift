@@ -42,8 +42,8 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
         } else if let abandoned = abandonedCode {
             abandoned.enqueue(job)
         } else {
-            // The job may end both the task and the actor before `post` returns.
-            withExtendedLifetime(header.pointee.cell) { header.post(.job(job)) }
+            // The job may end both the task and the actor before `push` returns.
+            withExtendedLifetime(header.pointee.cell) { header.push(.job(job)) }
         }
     }
 }
@@ -71,7 +71,7 @@ struct HandlerJob {
             thread.enterCode()
             // This may be the hook of an actor that another handler is spawning.
             let outer = thread.pointee.replies.cause
-            thread.pointee.replies.cause = executor.cause
+            thread.pointee.replies.cause = executor.cause.take()
             job.runSynchronously(on: executor.asUnownedTaskExecutor())
             executor.cause = thread.pointee.replies.cause
             thread.pointee.replies.cause = outer
@@ -94,6 +94,7 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
     @usableFromInline
     func endHandler() {
         pointee.isAwaiting = false
+        pointee.hasBacklog = false
         call { $0.relations?.handler = nil }
     }
 }

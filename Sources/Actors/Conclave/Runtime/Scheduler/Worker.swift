@@ -24,6 +24,7 @@ struct WorkerState: ~Copyable {
     let index: Int
     /// Whether other threads may empty the next-slot at any time, because no heavy fence can rule out a race.
     let isRescuedAnytime = !DispatchScheduler.canObserveThreads
+    let resumeQueues = ResumeQueues()
 
     init(index: Int, scheduler: DispatchScheduler) {
         self.index = index

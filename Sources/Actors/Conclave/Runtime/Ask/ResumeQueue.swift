@@ -1,0 +1,59 @@
+/// Resumes the callers of an asynchronous actor with a backlog from a task on their own executor.
+///
+/// Such an actor is usually slower than its callers, so the threads of Swift's global executor fall asleep between two
+/// replies. Waking one for each reply would take half of the actor's time. Only the first caller in this queue costs a
+/// wake-up. No caller waits for the actor, because the task that empties the queue runs beside it.
+final class ResumeQueue: Sendable {
+    typealias Caller = UnsafeContinuation<Void, Never>
+
+    private struct State {
+        var callers: [Caller] = []
+        /// Invariant: true if a caller waits.
+        var hasTask = false
+    }
+
+    private let priority: TaskPriority
+    private let state = Guarded(State())
+
+    init(priority: TaskPriority) { self.priority = priority }
+
+    /// - Parameter caller: a task with this queue's priority, which continues on the global executor.
+    func add(_ caller: Caller) {
+        let hadTask = state.withLock { state in
+            state.callers.append(caller)
+            return exchange(&state.hasTask, with: true)
+        }
+        if !hadTask { Task.detached(priority: priority) { await self.resumeAll() } }
+    }
+
+    private func resumeAll() async {
+        while let callers = takeCallers() {
+            for caller in callers { caller.resume() }
+            // Lets the resumed callers run. Further replies gather meanwhile.
+            await Task.yield()
+        }
+    }
+
+    /// Nil if the task must end.
+    private func takeCallers() -> [Caller]? {
+        state.withLock { state in
+            state.hasTask = !state.callers.isEmpty
+            return state.hasTask ? exchange(&state.callers, with: []) : nil
+        }
+    }
+}
+
+/// A worker's queues for the two usual priorities. The worker resumes tasks of other priorities itself.
+struct ResumeQueues {
+    private let medium = ResumeQueue(priority: .medium)
+    private let high = ResumeQueue(priority: .high)
+
+    subscript(priority: TaskPriority) -> ResumeQueue? { priority == .medium ? medium : priority == .high ? high : nil }
+}
+
+extension UnsafeMutablePointer where Pointee == ThreadState {
+    /// Nil unless this thread is a worker that runs the handler of an asynchronous actor with a backlog.
+    func resumeQueue(for priority: TaskPriority) -> ResumeQueue? {
+        pointee.current?.pointee.hasBacklog == true ? pointee.worker?.pointee.resumeQueues[priority] : nil
+    }
+}

@@ -1,0 +1,94 @@
+import ConclaveTestSupport
+import Dispatch
+import Testing
+
+@testable import Conclave
+
+/// The callers of an asynchronous actor with a backlog are resumed by a task, and must not notice that.
+@Suite(.timeLimit(.minutes(3))) struct ResumeQueueTests {
+    /// Asks so that `handle` runs as the second message of a batch, with the caller suspended.
+    nonisolated(nonsending) private static func askBusyActor<Value: Sendable>(
+        in system: ActorSystem,
+        _ handle: @escaping @Sendable (Reply<Value>, borrowing Context<AsyncPuppet.Message>) -> Void
+    ) async throws -> Value {
+        // A task never spins for an actor with a bounded mailbox.
+        let options = SpawnOptions(mailbox: .bounded(10, overflow: .rejectNewest))
+        return try await system.spawn(options: options) { AsyncPuppet() }.ask(timeout: .seconds(100)) { reply in
+            .act { context in
+                context.myself.act { context in
+                    let hasBacklog = context.incarnation.pointee.hasBacklog
+                    #expect(hasBacklog)
+                    handle(reply, context)
+                }
+                // The time of a batch counts from its last suspension, so it cannot end here.
+                await Task.yield()
+            }
+        }
+    }
+
+    nonisolated(nonsending) private static func usesQueue(in system: ActorSystem) async throws -> Bool {
+        try await askBusyActor(in: system) { reply, _ in
+            let priority = (reply.token.promise as? AwaitedAsk)?.globalPriority
+            reply(priority.flatMap(ThreadState.current.resumeQueue) != nil)
+        }
+    }
+
+    @Test("only callers on the global executor wait for that executor", .proves("task-9"))
+    func executors() async throws {
+        let system = ActorSystem("executors")
+        #expect(try await Task.detached(priority: .high) { try await Self.usesQueue(in: system) }.value)
+        let onMain = Task { @MainActor in try await Self.usesQueue(in: system) }
+        let onWorkers = Task(executorPreference: system.taskExecutor) { try await Self.usesQueue(in: system) }
+        #expect(try await onMain.value == false)
+        #expect(try await onWorkers.value == false)
+        await system.shutdown()
+    }
+
+    @Test("a reply arrives while the handler that has sent it blocks", .proves("ask-1"))
+    func blockedHandler() async throws {
+        let system = ActorSystem("blocked", workers: 1, watchdog: nil)
+        let gate = DispatchSemaphore(value: 0)
+        let caller = Task.detached(priority: .high) {
+            defer { gate.signal() }
+            return try await Self.askBusyActor(in: system) { (reply: Reply<Int>, _) in
+                reply(7)
+                gate.wait()
+            }
+        }
+        #expect(try await caller.value == 7)
+        await system.shutdown()
+    }
+
+    @Test("a reply arrives although its actor is killed right after it", .proves("ask-1"))
+    func killedActor() async throws {
+        let system = ActorSystem("killed", failureOutput: .none)
+        let caller = Task.detached(priority: .high) {
+            try await Self.askBusyActor(in: system) { (reply: Reply<Int>, context) in
+                reply(7)
+                context.myself.kill()
+            }
+        }
+        #expect(try await caller.value == 7)
+        await system.shutdown()
+    }
+
+    @Test("each caller gets its own answers, at any priority", .proves("ask-1"))
+    func manyCallers() async throws {
+        let system = ActorSystem("many")
+        let actor = try system.spawn { AsyncPuppet() }
+        let priorities: [TaskPriority] = [.high, .medium, .low]
+        try await withThrowingDiscardingTaskGroup { group in
+            for caller in 0..<30 {
+                group.addTask(priority: priorities[caller % priorities.count]) {
+                    for number in 1000 * caller..<1000 * caller + 200 {
+                        let answer = try await actor.ask(timeout: .seconds(100)) { (reply: Reply<Int>) in
+                            .act { _ in reply(number) }
+                        }
+                        #expect(answer == number)
+                    }
+                }
+            }
+        }
+        await system.shutdown()
+    }
+}
