@@ -327,6 +327,11 @@ enum FromSwiftActors {
 
     static func run() async throws {
         let system = ActorSystem("native")
+        let account = try system.spawn { Account() }
+        let balance = try await withTaskExecutorPreference(system.taskExecutor) {
+            try await account.ask { .balance($0) }
+        }
+        #expect(balance == 0)
         var options = SpawnOptions()
         options.borrowsTaskThreads = true
         let quick = try system.spawn(options: options) { Account() }
