@@ -30,6 +30,7 @@ extension KeyedMessage {
     /// A message without effect.
     package static var nothing: Self { Self(request: .checkIdle) }
 
+    @inlinable
     package static func to(_ key: Key, _ message: ChildMessage, requestID: String, timeout: Duration = .zero) -> Self {
         Self(request: .deliverOnce(key, message, RequestID(text: requestID, timeout: timeout)))
     }
@@ -58,6 +59,7 @@ package final class RequestID: Sendable {
     /// That of the ask. With the reply's remaining time, it tells when the ask began.
     package let timeout: Duration
 
+    @usableFromInline
     init(text: String, timeout: Duration) {
         self.text = text
         self.timeout = timeout

@@ -130,10 +130,7 @@ struct PoolBehavior: Behavior {
         switch submission {
         case .run(let worker): send(job, to: worker, at: now, context)
         case .queued(let ticket):
-            job.ask.onFailure(
-                TimerCallback { [pool = context.cell] _ in pool.deliver(MessageSignal(Message.withdraw(ticket: ticket)))
-                }
-            )
+            job.ask.onFailure(Withdrawal(ticket: ticket, from: context.cell))
             if mayBeStuck { checkForStall(context) }
         case .full:
             if mayBeStuck { checkForStall(context) }
@@ -221,4 +218,18 @@ struct PoolBehavior: Behavior {
         job.retriesLeft -= 1
         if let worker = board.withLock({ $0.queue.retry(job) }) { send(job, to: worker, at: context.cell.now, context) }
     }
+}
+
+/// Takes a job out of the queue when its ask fails. A `TimerCallback` would cost each job a second allocation.
+private final class Withdrawal: TimerEntry, @unchecked Sendable {
+    // SAFETY: constant.
+    private let ticket: UInt64
+    private let pool: ActorCell
+
+    init(ticket: UInt64, from pool: ActorCell) {
+        self.ticket = ticket
+        self.pool = pool
+    }
+
+    override func fire() { pool.deliver(MessageSignal(PoolMessage.withdraw(ticket: ticket))) }
 }

@@ -153,11 +153,9 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     /// The time until the timeout; zero once the ask is settled.
     final var remainingTime: Duration {
         guard isWanted else { return .zero }
-        let timers = asked.system.timers
-        guard let deadline = timers.deadline(of: self, in: timerShard) else {
-            return (self as? AwaitedAsk)?.timeoutBeforeTimer ?? .zero
-        }
-        return .nanoseconds(deadline - min(deadline, timers.now))
+        let deadline = asked.owningSystem._withUnsafeGuaranteedRef { $0.timers.deadline(of: self, in: timerShard) }
+        guard let deadline else { return (self as? AwaitedAsk)?.timeoutBeforeTimer ?? .zero }
+        return .nanoseconds(deadline - min(deadline, asked.now))
     }
 
     /// Best called by the asker, so that the shard of its timer stays with its processor.

@@ -61,7 +61,7 @@ struct AddressedAsks {
     private var older: [KeyedAsk] = []
 
     var all: [KeyedAsk] { older + [newest].compactMap(\.self) }
-    var isEmpty: Bool { newest == nil && older.isEmpty }
+    var isEmpty: Bool { if case .none = newest { older.isEmpty } else { false } }
 
     /// Takes constant time on average.
     mutating func add(_ ask: KeyedAsk) {

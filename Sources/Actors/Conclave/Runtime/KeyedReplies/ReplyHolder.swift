@@ -16,13 +16,16 @@ class ReplyHolder: MailboxKeeper, @unchecked Sendable {
     private final let tick = Atomic<UInt64>(0)
     private final let lock = SpinLock()
     @exclusivity(unchecked) private final var asks = AddressedAsks()
-    /// Retained, because a task that the actor has started may outlive it.
-    private final let system: ActorSystem
+    /// Retained, because a task that the actor has started may outlive it. Each use of a strong reference would
+    /// retain it again, and all threads would compete for that count.
+    private final let system: Unmanaged<ActorSystem>
 
     init(in system: ActorSystem, isUnderLimit: Bool) {
-        self.system = system
+        self.system = .passRetained(system)
         super.init(isUnderLimit: isUnderLimit)
     }
+
+    deinit { system.release() }
 
     /// Whether an addressed ask counts for this actor.
     final var isAsked: Bool {
@@ -33,7 +36,7 @@ class ReplyHolder: MailboxKeeper, @unchecked Sendable {
     }
 
     /// Whether a loose ask counts for this actor.
-    final var mayHoldLooseReply: Bool { system.openAsks.oldestLoose <= lastTick }
+    final var mayHoldLooseReply: Bool { system._withUnsafeGuaranteedRef { $0.openAsks.oldestLoose } <= lastTick }
 
     /// When the last handler or start ended, on the clock of `OpenAsks`.
     final var lastTick: UInt64 { tick.load(ordering: .relaxed) }
@@ -67,7 +70,7 @@ class ReplyHolder: MailboxKeeper, @unchecked Sendable {
     /// The tasks that the lost code has started stay unknown.
     override func codeWasLost() {
         update {
-            asks.loosen(in: system.openAsks)
+            system._withUnsafeGuaranteedRef { asks.loosen(in: $0.openAsks) }
             generation &+= 1
             watches = 0
         }
@@ -84,10 +87,10 @@ class ReplyHolder: MailboxKeeper, @unchecked Sendable {
         override func noteHandlerEnd() { holder.noteHandlerEnd() }
     }
 
-    private final func loosenAsks() { update { asks.loosen(in: system.openAsks) } }
+    private final func loosenAsks() { update { system._withUnsafeGuaranteedRef { asks.loosen(in: $0.openAsks) } } }
 
     private final func noteHandlerEnd() {
-        tick.store(system.openAsks.tick(), ordering: .relaxed)
+        tick.store(system._withUnsafeGuaranteedRef { $0.openAsks.tick() }, ordering: .relaxed)
         // Frees an answered ask while it is in this processor's cache.
         update { asks.trim() }
     }
@@ -103,13 +106,14 @@ class ReplyHolder: MailboxKeeper, @unchecked Sendable {
     private final func endWatch(_ begun: UInt8) { update { if begun == generation, watches > 0 { watches -= 1 } } }
 
     /// Runs `change` under the lock. The actor counts in `TaskWatches` while it runs and is asked.
-    private final func update<Result: Sendable>(_ change: () -> Result) -> Result {
-        lock.withLock {
-            let before = watches > 0 && !asks.isEmpty
-            let result = change()
-            let after = watches > 0 && !asks.isEmpty
-            if after != before { system.taskWatches.add(after ? 1 : -1) }
-            return result
-        }
+    @inline(__always)
+    private final func update<Result>(_ change: () -> Result) -> Result {
+        lock.lock()
+        defer { lock.unlock() }
+        let before = watches > 0 && !asks.isEmpty
+        let result = change()
+        let after = watches > 0 && !asks.isEmpty
+        if after != before { system._withUnsafeGuaranteedRef { $0.taskWatches.add(after ? 1 : -1) } }
+        return result
     }
 }
