@@ -40,11 +40,13 @@ final class ReadLog {
         absences.append(Absence(record: record, name: Digest.of(name)))
     }
 
-    /// Whether the type has read each value of `input` in order, as most do. This check takes no memory.
-    func isPlainlyComplete(for input: WireBytes) -> Bool {
+    /// Whether the type has read each value in order, as most do. This check takes no memory.
+    ///
+    /// - Parameter bytes: what was decoded without an error.
+    func isPlainlyComplete(for bytes: [UInt8]) -> Bool {
         var cursor = 0
         var index = 0
-        return Self.follow(reads, &index, input, &cursor)
+        return bytes.withUnsafeBytes { Self.follow(reads, &index, WireBytes(checked: $0), &cursor) }
     }
 
     /// Moves `cursor` past a value and `index` past its reads. Returns false if a read is missing.

@@ -22,8 +22,6 @@ package struct StoredForm<Value: Codable> {
 
     private struct Decoded {
         let value: Value
-        /// Whether the type has plainly read everything.
-        let isComplete: Bool
         /// The stored bytes, and the fields at the paths in `added`.
         let bytes: [UInt8]
         let added: [[[UInt8]]]
@@ -48,7 +46,7 @@ package struct StoredForm<Value: Codable> {
         -> Value
     {
         let decoded = try Self.decode(stored, defaults: defaults)
-        if decoded.isComplete { return decoded.value }
+        if decoded.log.isPlainlyComplete(for: decoded.bytes) { return decoded.value }
         Self.note(decoded.added, in: decoded.bytes, decoded.log)
         let survey = Survey(decoded.bytes, decoded.log)
         if survey.unread.isEmpty { return decoded.value }
@@ -120,8 +118,8 @@ package struct StoredForm<Value: Codable> {
         while true {
             let log = ReadLog(findsPairs: true)
             do {
-                let (value, isComplete) = try WireFormat.decode(Value.self, from: bytes, context: nil, log: log)
-                return Decoded(value: value, isComplete: isComplete, bytes: bytes, added: added, log: log)
+                let value = try WireFormat.decode(Value.self, from: bytes, context: nil, log: log)
+                return Decoded(value: value, bytes: bytes, added: added, log: log)
             } catch {
                 guard added.count < mostDefaults, let path = WireFormat.missingField(in: error) else {
                     throw Problem.undecodable(error)
@@ -139,9 +137,10 @@ package struct StoredForm<Value: Codable> {
 
     /// Decodes `bytes`, and returns whether the type plainly read everything.
     private static func check(_ bytes: [UInt8], _ log: ReadLog) throws -> Bool {
-        do { return try WireFormat.decode(Value.self, from: bytes, context: nil, log: log).isComplete } catch {
+        do { _ = try WireFormat.decode(Value.self, from: bytes, context: nil, log: log) } catch {
             throw Problem.undecodable(error)
         }
+        return log.isPlainlyComplete(for: bytes)
     }
 
     /// Logs the fields that were added to `bytes` as absent.

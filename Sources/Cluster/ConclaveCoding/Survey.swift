@@ -190,13 +190,13 @@ extension Array {
 }
 
 extension WireFormat {
-    /// Reads a value like ``decode(_:from:context:)``, and fills `log`. Returns whether it plainly read everything.
+    /// Reads a value like ``decode(_:from:context:)``, and fills `log`.
     static func decode<T: Decodable>(_ type: T.Type, from bytes: [UInt8], context: AnyObject?, log: ReadLog) throws
-        -> (value: T, isComplete: Bool)
+        -> T
     {
         try bytes.withUnsafeBytes { bytes in
             let input = try WireBytes(checking: bytes)
-            return (try Reading(input, context: context, log: log).run(type), log.isPlainlyComplete(for: input))
+            return try Reading(input, context: context, log: log).run(type)
         }
     }
 
@@ -212,7 +212,7 @@ extension WireFormat {
     ) throws -> T {
         let bytes = Array(bytes)
         let log = ReadLog(findsPairs: false)
-        let value = try decode(type, from: bytes, context: context, log: log).value
+        let value = try decode(type, from: bytes, context: context, log: log)
         let survey = Survey(bytes, log)
         unread = survey.names(of: survey.unread)
         return value
@@ -228,8 +228,8 @@ extension WireFormat {
         encodingContext: @autoclosure () -> AnyObject?
     ) throws -> T {
         let log = ReadLog(findsPairs: false)
-        let (value, isComplete) = try decode(type, from: bytes, context: context, log: log)
-        if isComplete { return value }
+        let value = try decode(type, from: bytes, context: context, log: log)
+        if log.isPlainlyComplete(for: bytes) { return value }
         let survey = Survey(bytes, log)
         var unknown = survey.unread.filter { $0.kind != .failed && bytes[$0.offset] != Tag.null }
         if unknown.isEmpty { return value }

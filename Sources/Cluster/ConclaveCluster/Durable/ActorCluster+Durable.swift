@@ -154,6 +154,7 @@ extension ActorRef {
     ///   - request: makes the message with the token that the actor replies through.
     /// - Returns: the answer of the first turn with this id.
     /// - Throws: see `ActorCluster.host`.
+    @inlinable
     nonisolated(nonsending) public func ask<ChildMessage, Value>(
         _ key: String,
         requestID: String,
@@ -161,7 +162,11 @@ extension ActorRef {
         _ request: (Reply<Value>) -> sending ChildMessage
     ) async throws -> sending Value where Message == KeyedMessage<String, ChildMessage> {
         // A deadline that overflows would not tell when the ask began.
-        let timeout = min(timeout, .nanoseconds(Call.longestTime))
+        let timeout = min(timeout, .longestDurableCall)
         return try await ask(timeout: timeout) { .to(key, request($0), requestID: requestID, timeout: timeout) }
     }
+}
+
+extension Duration {
+    @usableFromInline static var longestDurableCall: Duration { .nanoseconds(Call.longestTime) }
 }

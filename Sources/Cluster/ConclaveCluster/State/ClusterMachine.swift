@@ -43,6 +43,8 @@ package struct ClusterMachine: StateMachine, CommandStamper {
             case .commit, .retry, .discard, .jobs: isOnlyNames = isOnlyNames ?? true
             }
             hasStamp = true
+            // A reader that comes later gets its first state after this command.
+            durable.isWatched = replicaView.watches.count > 0
             return try durable.apply(command, at: time, state.ownership)
         }
         let command = try ClusterCommand(decoding: command)

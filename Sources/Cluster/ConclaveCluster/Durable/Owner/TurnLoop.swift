@@ -137,6 +137,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
 
         let outcome = CallOutcome.done(try replies.takeAnswers(cluster.parts))
         let saved = turn.isDeleted ? nil : try state.save()
+        if held.call?.request != nil { held.steps.reserveCapacity(turn.steps.count + 2) }
         if turn.cancelsJobs { held.steps.append(.cancelOwnJobs) }
         if !turn.steps.isEmpty { held.steps += turn.steps }
         // Later turns may share the commit.

@@ -9,8 +9,6 @@ final class TurnReplies: ReplyReader {
         let reply: KeptReply
     }
 
-    private static let onlyDone = [Answer.value(Done.encoded)]
-
     private let root: ActorHandle
     // SAFETY: no access spans a call of a user's code.
     @exclusivity(unchecked) private var made: [Made] = []
@@ -42,7 +40,7 @@ final class TurnReplies: ReplyReader {
             switch answer {
             case .none: continue
             case .value where entry.type == Done.self && entry.index == 0 && made.isEmpty && answers.isEmpty:
-                return Self.onlyDone
+                return Answer.onlyDone
             case .value(let value): bytes += value.count
             case .thrown(let error):
                 bytes += 2 * DurableLimit.reasonBytes + (error.original.map { $0.name.count + $0.bytes.count } ?? 0)

@@ -2,12 +2,19 @@ import Conclave
 import ConclaveRemote
 import Synchronization
 
-/// Some turns of one actor.
-struct TurnBatch: Sendable {
+/// Some turns of one actor. A class, because copying a struct would retain all fields.
+final class TurnBatch: Sendable {
     let gate: Gates.Slot
     let actor: ActorKey
     let activation: Activation
     let inputs: [TurnInput]
+
+    init(gate: Gates.Slot, actor: ActorKey, activation: Activation, inputs: [TurnInput]) {
+        self.gate = gate
+        self.actor = actor
+        self.activation = activation
+        self.inputs = inputs
+    }
 }
 
 /// The batch of one runner, and its results. They are readable even if the handler traps.
@@ -47,12 +54,12 @@ final class RunnerState: @unchecked Sendable {
     }
 
     func end(_ turn: consuming HeldTurn) {
-        let turn = consume turn
+        // The closure moves the turn out of this variable. A copy would retain each field.
+        var turn: HeldTurn? = consume turn
         work.withLock {
-            $0.turns.append(turn)
-            $0.turns[$0.turns.count - 1].beganAt = $0.beganAt
+            turn?.beganAt = $0.beganAt.take()
+            if let turn = turn.take() { $0.turns.append(turn) }
             $0.running = nil
-            $0.beganAt = nil
         }
     }
 

@@ -67,6 +67,9 @@ enum Answer: Equatable, Sendable {
     case value([UInt8])
     indirect case thrown(RemoteError)
     case none
+
+    /// The answers of most writes, which share this memory.
+    static let onlyDone = [value(Done.encoded)]
 }
 
 /// What became of a call. The owner sends it to the call's router.
@@ -88,8 +91,12 @@ extension Done {
 extension CallOutcome {
     static let replyLimit = 256
 
+    fileprivate static let storedOnlyDone = done(Answer.onlyDone).encoded
+
     /// The form in which a request id keeps it. Empty if it is too large.
-    var stored: [UInt8] {
+    var stored: [UInt8] { if case .done(Answer.onlyDone) = self { Self.storedOnlyDone } else { encoded } }
+
+    private var encoded: [UInt8] {
         var writer = FieldWriter()
         writer.put(self)
         return writer.bytes.count <= RequestLog.answerLimitBytes ? writer.bytes : []
@@ -143,6 +150,14 @@ extension FieldWriter {
 }
 
 extension FieldReader {
+    /// Reads a `CallOutcome.stored`.
+    mutating func storedOutcome() throws(UnreadableClusterData) -> [UInt8] {
+        try take(count(atMost: RequestLog.answerLimitBytes)) { [skipsBlobs] bytes in
+            if skipsBlobs { return [] }
+            return bytes.elementsEqual(CallOutcome.storedOnlyDone) ? CallOutcome.storedOnlyDone : Array(bytes)
+        }
+    }
+
     mutating func outcome() throws(UnreadableClusterData) -> CallOutcome {
         switch try byte() {
         case 1:

@@ -21,7 +21,8 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
         let share = share ?? room.addShare()
         self.share = share
         // It outlives the message, so that the message's replies are destroyed where their error is known.
-        var refused: (message: Actor.Message, error: any Error)?
+        // `Any` avoids a lookup of metadata in each call.
+        var refused: (message: Any, error: any Error)?
         (consume message).open { key, message, requestID, ticket in
             do {
                 let offer = ticket.flatMap { $0 as? AcceptedOffer }

@@ -376,17 +376,11 @@ extension FieldReader {
         case 4: try .send(actor(), blob())
         case 5: try .startTimer(name(), delay: short(), interval: short(), blob())
         case 6: try .cancelTimer(name())
-        case 7: try .remember(name(), answer: blob(atMost: RequestLog.answerLimitBytes))
+        case 7: try .remember(name(), answer: storedOutcome())
         case 8: try .postpone(short(), failures: short(atMost: 1), pause: short())
         case 9: try .setAside(short(), reason: blob(atMost: DurableLimit.reasonBytes))
         case 10: try .attempt(short())
-        case 11:
-            try .remember(
-                name(),
-                answer: blob(atMost: RequestLog.answerLimitBytes),
-                digest: digest(),
-                deadline: short()
-            )
+        case 11: try .remember(name(), answer: storedOutcome(), digest: digest(), deadline: short())
         case 12: .mayWait
         case 13: try .moveTimer(name(), due: short())
         case 14: try .startJob(job())

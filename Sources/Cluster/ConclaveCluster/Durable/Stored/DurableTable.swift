@@ -59,6 +59,8 @@ struct DurableTable: Sendable {
     var wakes: [Wake] = []
     /// The actors whose state was saved or deleted, perhaps repeatedly. Not replicated, like `wakes`.
     var changed: [ActorKey] = []
+    /// Whether commits must fill `changed`. Not replicated.
+    var isWatched = true
     var settings = Settings()
     var expiries = RequestExpiries()
 
@@ -220,10 +222,10 @@ struct DurableTable: Sendable {
         switch step {
         case .save(let state):
             setState(state, of: actor)
-            changed.append(actor)
+            if isWatched { changed.append(actor) }
         case .delete:
             setState(nil, of: actor)
-            changed.append(actor)
+            if isWatched { changed.append(actor) }
             changeInbox(of: actor) {
                 $0.removeTimers()
                 if isUpgraded { $0.removeSetAsideTimers(named: nil) }
