@@ -8,9 +8,8 @@ extension Benchmark {
         title: "questions from 64 tasks to one actor",
         operations: 192_000,
         granularity: askers,
-        contenders: [
-            .conclave { try await conclaveAsks($0) { Incrementer() } }, .swiftActor { try await actorAsks($0) },
-        ]
+        contenders: Callers.contenders { try await conclaveAsks($0, $1) { Incrementer() } }
+            + [.swiftActor { try await actorAsks($0) }, .floor { FloorActor.answering($0) }]
     )
 
     static let askAsync = Benchmark(
@@ -18,9 +17,8 @@ extension Benchmark {
         title: "the same to an AsyncBehavior",
         operations: 192_000,
         granularity: askers,
-        contenders: [
-            .conclave { try await conclaveAsks($0) { AsyncIncrementer() } }, .swiftActor { try await actorAsks($0) },
-        ]
+        contenders: Callers.contenders { try await conclaveAsks($0, $1) { AsyncIncrementer() } }
+            + [.swiftActor { try await actorAsks($0) }, .floor { FloorActor.awaiting($0) { $0 + 1 } }]
     )
 
     static let askChain = Benchmark(
@@ -28,7 +26,8 @@ extension Benchmark {
         title: "the same, and the handler awaits the answer of a second actor",
         operations: 128_000,
         granularity: askers,
-        contenders: [.conclave(fraction: 2) { try await conclaveChain($0) }, .swiftActor { try await actorChain($0) }]
+        contenders: Callers.contenders(fraction: 2, conclaveChain)
+            + [.swiftActor { try await actorChain($0) }, .floor(floorChain)]
     )
 
     static let askKeyed = Benchmark(
@@ -36,7 +35,7 @@ extension Benchmark {
         title: "questions from 64 tasks to 10,000 keyed actors",
         operations: 128_000,
         granularity: askers,
-        contenders: [.conclave { try await conclaveKeyed($0) }, .swiftActor { try await actorKeyed($0) }],
+        contenders: Callers.contenders(conclaveKeyed) + [.swiftActor { try await actorKeyed($0) }, .floor(floorKeyed)],
         remark: "swift-actor is an actor with a dictionary of actors"
     )
 
@@ -45,10 +44,8 @@ extension Benchmark {
         title: "async jobs that 64 tasks submit to a pool",
         operations: 128_000,
         granularity: askers,
-        contenders: [
-            .conclave(fraction: 2) { try await conclavePool($0) },
-            Contender(name: "task", fraction: 1) { try await taskForEachJob($0) },
-        ],
+        contenders: Callers.contenders(fraction: 2, conclavePool)
+            + [Contender(name: "task", fraction: 1) { try await taskForEachJob($0) }, .floor(floorPool)],
         remark: "task starts a Task for each job, with no limit on their number"
     )
 }
@@ -75,6 +72,26 @@ private func keyCount(for count: Int) -> Int { min(count, 10_000) }
 @Sendable private func job(_ value: Int) async -> Int { value + 1 }
 
 // MARK: Conclave
+
+/// Where the asking tasks run. The raw value names the implementation.
+private enum Callers: String, CaseIterable {
+    case ordinary = "conclave"
+    case onWorkers = "task-executor"
+
+    static func contenders(fraction: Int = 1, _ run: @escaping @Sendable (Int, Callers) async throws -> Double)
+        -> [Contender]
+    {
+        allCases.map { callers in Contender(name: callers.rawValue, fraction: fraction) { try await run($0, callers) } }
+    }
+
+    func run(_ body: (ActorSystem) async throws -> Double) async throws -> Double {
+        try await withSystem { system in
+            try await withTaskExecutorPreference(self == .onWorkers ? system.taskExecutor : nil) {
+                try await body(system)
+            }
+        }
+    }
+}
 
 private struct AsyncIncrementer: AsyncBehavior {
     var served = 0
@@ -108,20 +125,21 @@ private func askTogether(_ count: Int, of server: ActorRef<Question>) async thro
 
 private func conclaveAsks<Server: ActorBehavior & SendableMetatype>(
     _ count: Int,
+    _ callers: Callers,
     _ make: @escaping @Sendable () -> Server
 ) async throws -> Double where Server.Message == Question {
-    try await withSystem { system in try await askTogether(count, of: system.spawn { make() }) }
+    try await callers.run { system in try await askTogether(count, of: system.spawn { make() }) }
 }
 
-private func conclaveChain(_ count: Int) async throws -> Double {
-    try await withSystem { system in
+private func conclaveChain(_ count: Int, _ callers: Callers) async throws -> Double {
+    try await callers.run { system in
         let back = try system.spawn { Incrementer() }
         return try await askTogether(count, of: system.spawn { Front(back: back) })
     }
 }
 
-private func conclaveKeyed(_ count: Int) async throws -> Double {
-    try await withSystem { system in
+private func conclaveKeyed(_ count: Int, _ callers: Callers) async throws -> Double {
+    try await callers.run { system in
         let servers = try system.spawn { KeyedActors(idleTime: .seconds(60)) { (_: Int) in Incrementer() } }
         let keys = keyCount(for: count)
         for key in 0..<keys { _ = try await servers.ask(key) { .increment(0, $0) } }
@@ -134,8 +152,8 @@ private func conclaveKeyed(_ count: Int) async throws -> Double {
     }
 }
 
-private func conclavePool(_ count: Int) async throws -> Double {
-    try await withSystem { system in
+private func conclavePool(_ count: Int, _ callers: Callers) async throws -> Double {
+    try await callers.run { system in
         let pool = try WorkerPool(in: system, perform: job)
         return try await askTogether(count) { _, share in
             var value = 0
@@ -143,6 +161,35 @@ private func conclavePool(_ count: Int) async throws -> Double {
             return value
         }
     }
+}
+
+// MARK: The floor
+
+extension Contender {
+    fileprivate static func floor(_ make: @escaping @Sendable (FloorWorker) -> FloorActor) -> Contender {
+        Contender(name: "floor", fraction: 2) { count in
+            let server = make(FloorWorker())
+            return try await askTogether(count) { asker, share in
+                var dice = Dice(asker)
+                var value = 0
+                while value < share { value = await server.ask(value, key: dice.roll(keyCount(for: count))) }
+                return value
+            }
+        }
+    }
+}
+
+private func floorChain(_ worker: FloorWorker) -> FloorActor {
+    let back = FloorActor.answering(worker)
+    return .awaiting(worker) { await back.ask($0) }
+}
+
+private func floorKeyed(_ worker: FloorWorker) -> FloorActor {
+    .routing(worker, to: (0..<keyCount(for: .max)).map { _ in .answering(worker) })
+}
+
+private func floorPool(_ worker: FloorWorker) -> FloorActor {
+    .routing(worker, to: (0..<ActorSystem.processorCount).map { _ in .awaiting(worker, job) })
 }
 
 // MARK: Swift's actors and tasks

@@ -42,9 +42,11 @@ import Testing
                 case "ask-task": implementations + ["borrowing"]
                 case "ask-executor": ["conclave", "borrowing", "swift-actor"]
                 case "ask-actor", "ask-thread": ["conclave"]
-                case "ask-64", "ask-async", "ask-chain", "ask-keyed", "ask-flooded": ["conclave", "swift-actor"]
+                case "ask-64", "ask-async", "ask-chain", "ask-keyed":
+                    ["conclave", "task-executor", "swift-actor", "floor"]
+                case "ask-flooded": ["conclave", "swift-actor"]
                 case "channel": ["conclave", "async-stream"]
-                case "pool-async": ["conclave", "task"]
+                case "pool-async": ["conclave", "task-executor", "task", "floor"]
                 case "instrument": ["conclave", "empty", "waiting-times"]
                 case "agent-send": implementations + ["with-argument"]
                 default: implementations
