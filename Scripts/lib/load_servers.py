@@ -105,8 +105,26 @@ def start_cluster(program: str, addresses: Sequence[str], folder: Path,
     return servers
 
 
+def start_durable_cluster(program: str, addresses: Sequence[str], folder: Path,
+                          stack: contextlib.ExitStack) -> list[LoadServer]:
+    """Returns when each server owns a fair part of the shards."""
+    share_processors(len(addresses))
+    servers = start_cluster(program, addresses, folder, stack)
+    eventually(lambda: min(server.ask("host")["shards"] for server in servers) >= 128 // len(servers), 60,
+               "the shards are spread", pause=0.2)
+    return servers
+
+
+def durable_rate(servers: Sequence[LoadServer], command: str, seconds: float, callers: int, *numbers: int) -> float:
+    shares = [len(range(index, callers, len(servers))) for index in range(len(servers))]
+    for span in (WARM_UP_SECONDS, seconds):
+        commands = [" ".join(map(str, [command, int(span * 1000), share, *numbers])) for share in shares]
+        answers = ask_all(servers, commands)
+    return total_rate(answers)
+
+
 def add_program_option(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--program", help="the ClusterLoad to run, with JobLoad in the same folder "
+    parser.add_argument("--program", help="the ClusterLoad to run, with the other programs in the same folder "
                                           "(default: build them with swift build -c release)")
 
 
