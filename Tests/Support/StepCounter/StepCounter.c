@@ -16,12 +16,15 @@ extern void *__libc_malloc(size_t size);
 extern void __libc_free(void *memory);
 
 static _Thread_local unsigned long steps;
+static _Thread_local unsigned long allocations;
 
 long step_counter_read(void) { return (long)steps; }
+long step_counter_read_allocations(void) { return (long)allocations; }
 
 // The size counts, because a copy of an array of plain values is one allocation and no retain.
 void *malloc(size_t size) {
     steps += 1 + size / 16;
+    allocations += 1;
     __attribute__((musttail)) return __libc_malloc(size);
 }
 
@@ -45,5 +48,6 @@ void *swift_retain(void *object) {
 #else
 
 long step_counter_read(void) { return -1; }
+long step_counter_read_allocations(void) { return -1; }
 
 #endif

@@ -20,4 +20,14 @@ package enum Steps {
         try work()
         return step_counter_read() - start
     }
+
+    /// The calls of `malloc` on the calling thread for each of the `operations` that `work` does.
+    ///
+    /// Runs `work` twice. The first run pays for what is set up once, and does not count.
+    package static func allocations(per operations: Int, _ work: () throws -> Void) rethrows -> Double {
+        try work()
+        let start = step_counter_read_allocations()
+        try work()
+        return Double(step_counter_read_allocations() - start) / Double(operations)
+    }
 }
