@@ -9,6 +9,7 @@ import Testing
     /// Asks so that `handle` runs as the second message of a batch, with the caller suspended.
     nonisolated(nonsending) private static func askBusyActor<Value: Sendable>(
         in system: ActorSystem,
+        suspends: Bool = true,
         _ handle: @escaping @Sendable (Reply<Value>, borrowing Context<AsyncPuppet.Message>) -> Void
     ) async throws -> Value {
         // A task never spins for an actor with a bounded mailbox.
@@ -16,8 +17,7 @@ import Testing
         return try await system.spawn(options: options) { AsyncPuppet() }.ask(timeout: .seconds(100)) { reply in
             .act { context in
                 context.myself.act { context in
-                    let hasBacklog = context.incarnation.pointee.hasBacklog
-                    #expect(hasBacklog)
+                    if suspends { await Task.yield() }
                     handle(reply, context)
                 }
                 // The time of a batch counts from its last suspension, so it cannot end here.
@@ -26,8 +26,10 @@ import Testing
         }
     }
 
-    nonisolated(nonsending) private static func usesQueue(in system: ActorSystem) async throws -> Bool {
-        try await askBusyActor(in: system) { reply, _ in
+    nonisolated(nonsending) private static func usesQueue(in system: ActorSystem, suspends: Bool = true) async throws
+        -> Bool
+    {
+        try await askBusyActor(in: system, suspends: suspends) { reply, _ in
             let priority = (reply.token.promise as? AwaitedAsk)?.globalPriority
             reply(priority.flatMap(ThreadState.current.resumeQueue) != nil)
         }
@@ -41,6 +43,14 @@ import Testing
         let onWorkers = Task(executorPreference: system.taskExecutor) { try await Self.usesQueue(in: system) }
         #expect(try await onMain.value == false)
         #expect(try await onWorkers.value == false)
+        await system.shutdown()
+    }
+
+    @Test("a handler that was never suspended resumes its caller itself")
+    func quickHandler() async throws {
+        let system = ActorSystem("quick")
+        let caller = Task.detached(priority: .high) { try await Self.usesQueue(in: system, suspends: false) }
+        #expect(try await caller.value == false)
         await system.shutdown()
     }
 
@@ -82,7 +92,10 @@ import Testing
                 group.addTask(priority: priorities[caller % priorities.count]) {
                     for number in 1000 * caller..<1000 * caller + 200 {
                         let answer = try await actor.ask(timeout: .seconds(100)) { (reply: Reply<Int>) in
-                            .act { _ in reply(number) }
+                            .act { _ in
+                                await Task.yield()
+                                reply(number)
+                            }
                         }
                         #expect(answer == number)
                     }

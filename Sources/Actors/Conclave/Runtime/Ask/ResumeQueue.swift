@@ -1,4 +1,4 @@
-/// Resumes the callers of an asynchronous actor with a backlog from a task on their own executor.
+/// Resumes the callers of an actor that has a backlog and suspends its handlers, from a task on their own executor.
 ///
 /// Such an actor is usually slower than its callers, so the threads of Swift's global executor fall asleep between two
 /// replies. Waking one for each reply would take half of the actor's time. Only the first caller in this queue costs a
@@ -52,8 +52,12 @@ struct ResumeQueues {
 }
 
 extension UnsafeMutablePointer where Pointee == ThreadState {
-    /// Nil unless this thread is a worker that runs the handler of an asynchronous actor with a backlog.
+    /// Nil unless this thread is a worker, its handler has been suspended, and its actor has a backlog.
+    ///
+    /// Handlers that are never suspended often keep up with their callers, and the queue would only slow those.
     func resumeQueue(for priority: TaskPriority) -> ResumeQueue? {
-        pointee.current?.pointee.hasBacklog == true ? pointee.worker?.pointee.resumeQueues[priority] : nil
+        let isResumed = pointee.batch.jobStart == 0
+        guard isResumed, pointee.current?.pointee.hasBacklog == true else { return nil }
+        return pointee.worker?.pointee.resumeQueues[priority]
     }
 }
