@@ -1,12 +1,13 @@
 import ConclaveTestSupport
 import Dispatch
+import Synchronization
 import Testing
 
 @testable import Conclave
 
 /// The callers of an asynchronous actor with a backlog are resumed by a task, and must not notice that.
 @Suite(.timeLimit(.minutes(3))) struct ResumeQueueTests {
-    /// Asks so that `handle` runs as the second message of a batch, with the caller suspended.
+    /// Asks so that `handle` runs after other messages of its batch, and the ask finds a suspended handler.
     nonisolated(nonsending) private static func askBusyActor<Value: Sendable>(
         in system: ActorSystem,
         suspends: Bool = true,
@@ -14,8 +15,13 @@ import Testing
     ) async throws -> Value {
         // A task never spins for an actor with a bounded mailbox.
         let options = SpawnOptions(mailbox: .bounded(10, overflow: .rejectNewest))
-        return try await system.spawn(options: options) { AsyncPuppet() }.ask(timeout: .seconds(100)) { reply in
-            .act { context in
+        let actor = try system.spawn(options: options) { AsyncPuppet() }
+        let gate = AsyncGate()
+        actor.act { _ in await gate.wait() }
+        try await waitUntil { @Sendable in actor.cell.takesOnlySystemMail.load(ordering: .relaxed) }
+        return try await actor.ask(timeout: .seconds(100)) { reply in
+            gate.open()
+            return .act { context in
                 context.myself.act { context in
                     if suspends { await Task.yield() }
                     handle(reply, context)

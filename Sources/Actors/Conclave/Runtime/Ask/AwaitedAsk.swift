@@ -1,3 +1,5 @@
+internal import Synchronization
+
 /// A task's ask. If the task lends its thread or spins, the ask can be settled without suspending it.
 @usableFromInline
 final class AwaitedAsk: AskPromise, @unchecked Sendable {
@@ -5,7 +7,7 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
     // settles the ask. Only the asking task uses `handlerWait`. It writes `isFromActor` and `timeoutBeforeTimer` before
     // another thread knows the ask. No two accesses overlap, so none needs an exclusivity check.
     @exclusivity(unchecked) private var continuation: UnsafeContinuation<Void, Never>?
-    /// The priority of the suspended task. Nil unless it continues on Swift's global executor.
+    /// The priority of the suspended task. Nil unless a `ResumeQueue` may resume it.
     @exclusivity(unchecked) private(set) var globalPriority: TaskPriority?
     /// The asking task runs as an actor's code.
     @exclusivity(unchecked) @usableFromInline private(set) var isFromActor = false
@@ -57,7 +59,8 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
             if spin(since: start) { return }
         }
         let isolation: (any Actor)? = #isolation
-        if isolation == nil, !isFromActor {
+        // Reading the task costs a tenth of an ask, so only callers behind a suspended handler do it. Relaxed: a hint.
+        if isolation == nil, !isFromActor, asked.takesOnlySystemMail.load(ordering: .relaxed) {
             globalPriority = withUnsafeCurrentTask { $0?.unownedTaskExecutor == nil ? $0?.priority : nil }
         }
         prepareSuspension(since: start, hasSpun: spins)
