@@ -9,6 +9,7 @@ from typing import Any, TypeVar
 _Value = TypeVar("_Value")
 
 ROOT: str
+STABLE_LEADER: tuple[str, str]
 
 class CheckFailed(Exception): ...
 class ToolMissing(Exception): ...

@@ -108,17 +108,23 @@ def processor_microseconds(pid: int) -> tuple[float, float]:
     return int(fields[11]) * tick, int(fields[12]) * tick
 
 
-def measure(find_leader: Callable[[], Leader], load: Load, requests: int, size: int) -> Run:
-    leader = find_leader()
-    command = ["redis-benchmark", "-p", str(leader.port), "-t", load.command, "-c", str(load.clients),
+def run_load(port: int, load: Load, requests: int, size: int) -> dict[str, str]:
+    """Returns the figures of redis-benchmark by the names of its columns."""
+    command = ["redis-benchmark", "-p", str(port), "-t", load.command, "-c", str(load.clients),
                "-P", str(load.pipeline), "-n", str(requests), "-d", str(size), "-r", str(KEYS), "--csv"]
-    before = processor_microseconds(leader.pid)
     done = subprocess.run(command, capture_output=True, text=True)
     rows = list(csv.DictReader(done.stdout.splitlines()))
     check(done.returncode == 0 and len(rows) == 1, f"{' '.join(command)} fails: {done.stderr[-300:]}")
+    return rows[0]
+
+
+def measure(find_leader: Callable[[], Leader], load: Load, requests: int, size: int) -> Run:
+    leader = find_leader()
+    before = processor_microseconds(leader.pid)
+    figures = run_load(leader.port, load, requests, size)
     check(find_leader() == leader, "the leader changed under load; use a quiet machine")
     after = processor_microseconds(leader.pid)
-    return Run(float(rows[0]["rps"]), float(rows[0]["p99_latency_ms"]),
+    return Run(float(figures["rps"]), float(figures["p99_latency_ms"]),
                (after[0] - before[0]) / requests, (after[1] - before[1]) / requests)
 
 
