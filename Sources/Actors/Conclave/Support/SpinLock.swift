@@ -106,13 +106,7 @@ struct Pause {
         rounds += 1
         if rounds <= Self.spins { return conclave_cpu_relax() }
         if rounds <= Self.spins + Self.yields { return Self.offerProcessor() }
-        Self.sleep(nanoseconds: Int(Self.sleep) / 10)
-    }
-
-    /// Sleeps for less than a second, whatever signals arrive and however the time of day changes.
-    static func sleep(nanoseconds: Int) {
-        var time = timespec(tv_sec: 0, tv_nsec: nanoseconds)
-        var left = timespec()
-        while nanosleep(&time, &left) != 0, errno == EINTR { time = left }
+        var time = timespec(tv_sec: 0, tv_nsec: Int(Self.sleep) / 10)
+        nanosleep(&time, nil)
     }
 }

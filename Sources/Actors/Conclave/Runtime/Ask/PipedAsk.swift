@@ -31,7 +31,7 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
         holdsMailbox = holds
         self.write = write
         isAbandoned = incarnation.call { _ in true } == nil
-        baggage = incarnation.pointee.header.pointee.cellReference._withUnsafeGuaranteedRef { $0.packBaggage() }
+        baggage = asker.packBaggage()
         super.init(asking: asked)
         allowWaiting()
         incarnation.call { cell in

@@ -56,8 +56,8 @@ extension DispatchScheduler {
         fileprivate var queue: DispatchQueue?
     }
 
-    /// Nanoseconds between two checks. An actor waits for at most two of them.
-    private static var standbyInterval: Int { 5_000_000 }
+    /// The time between two checks. An actor waits for at most two of them.
+    private static var standbyInterval: DispatchTimeInterval { .milliseconds(5) }
 
     func makeStandbySlot() -> StandbySlot {
         let slot = StandbySlot()
@@ -95,11 +95,9 @@ extension DispatchScheduler {
 
     /// Schedules the next check, if one is needed. The caller holds the lock.
     func scheduleStandbyCheck() {
-        guard !standby.isOn, !standby.slots.isEmpty, seating.awake > 0, !isStopping, let queue = standby.queue else {
-            return
-        }
+        guard !standby.isOn, !standby.slots.isEmpty, seating.awake > 0, !isStopping else { return }
         standby.isOn = true
-        Linger.run(on: queue, afterNanoseconds: Self.standbyInterval) { [weak self] in self?.checkStandby() }
+        standby.queue?.asyncAfter(deadline: .now() + Self.standbyInterval) { [weak self] in self?.checkStandby() }
     }
 
     private func checkStandby() {

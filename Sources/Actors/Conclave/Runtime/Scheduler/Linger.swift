@@ -1,9 +1,8 @@
-internal import Dispatch
 internal import Synchronization
 
-/// Lets a few idle workers and periodic checks of the process wait on their thread, because more work soon follows.
+/// Lets a few idle workers of the process wait on their thread for a moment, because more work often follows.
 package enum Linger {
-    /// The most threads that wait at a time, in all systems together.
+    /// The most workers that wait at a time, in all systems together.
     package static let limit = ActorSystem.allowedProcessors + 8
     private static var milliseconds: Int { 200 }
     /// Relaxed: no other data depends on the count.
@@ -14,21 +13,5 @@ package enum Linger {
         let before = count.add(1, ordering: .relaxed).oldValue
         defer { count.subtract(1, ordering: .relaxed) }
         return wait(before < limit ? milliseconds : 0)
-    }
-
-    /// Like `asyncAfter`, for a short delay on a serial queue that has no other work.
-    ///
-    /// Sleeps on the queue's thread if it may. Each timer of Dispatch also wakes Dispatch's own thread twice.
-    static func run(on queue: DispatchQueue, afterNanoseconds delay: Int, _ work: @escaping @Sendable () -> Void) {
-        let deadline = DispatchTime.now() + .nanoseconds(delay)
-        queue.async {
-            let hasSlept = allow { milliseconds in
-                guard milliseconds > 0 else { return false }
-                let left = Int(deadline.uptimeNanoseconds) - Int(DispatchTime.now().uptimeNanoseconds)
-                if left > 0 { Pause.sleep(nanoseconds: left) }
-                return true
-            }
-            if hasSlept { work() } else { queue.asyncAfter(deadline: deadline, execute: work) }
-        }
     }
 }
