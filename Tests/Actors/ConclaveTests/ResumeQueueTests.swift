@@ -7,27 +7,24 @@ import Testing
 
 /// The callers of an asynchronous actor with a backlog are resumed by a task, and must not notice that.
 @Suite(.timeLimit(.minutes(3))) struct ResumeQueueTests {
-    /// Asks so that `handle` runs after other messages of its batch, and the ask finds a suspended handler.
+    /// A task never spins for an actor with a bounded mailbox.
+    private static var withoutSpin: SpawnOptions { SpawnOptions(mailbox: .bounded(10, overflow: .rejectNewest)) }
+
+    /// Asks an actor that waits in a handler.
     nonisolated(nonsending) private static func askBusyActor<Value: Sendable>(
         in system: ActorSystem,
         suspends: Bool = true,
         _ handle: @escaping @Sendable (Reply<Value>, borrowing Context<AsyncPuppet.Message>) -> Void
     ) async throws -> Value {
-        // A task never spins for an actor with a bounded mailbox.
-        let options = SpawnOptions(mailbox: .bounded(10, overflow: .rejectNewest))
-        let actor = try system.spawn(options: options) { AsyncPuppet() }
+        let actor = try system.spawn(options: withoutSpin) { AsyncPuppet() }
         let gate = AsyncGate()
         actor.act { _ in await gate.wait() }
         try await waitUntil { @Sendable in actor.cell.takesOnlySystemMail.load(ordering: .relaxed) }
         return try await actor.ask(timeout: .seconds(100)) { reply in
             gate.open()
             return .act { context in
-                context.myself.act { context in
-                    if suspends { await Task.yield() }
-                    handle(reply, context)
-                }
-                // The time of a batch counts from its last suspension, so it cannot end here.
-                await Task.yield()
+                if suspends { await Task.yield() }
+                handle(reply, context)
             }
         }
     }
@@ -36,9 +33,47 @@ import Testing
         -> Bool
     {
         try await askBusyActor(in: system, suspends: suspends) { reply, _ in
-            let priority = (reply.token.promise as? AwaitedAsk)?.globalPriority
-            reply(priority.flatMap(ThreadState.current.resumeQueue) != nil)
+            reply(queue(for: reply) != nil)
         }
+    }
+
+    private static func queue<Value>(for reply: Reply<Value>) -> ResumeQueue? {
+        (reply.token.promise as? AwaitedAsk)?.globalPriority.flatMap(ThreadState.current.resumeQueue)
+    }
+
+    @Test("a reply leaves its caller to the queue's task")
+    func queuedCaller() async throws {
+        let system = ActorSystem("queued")
+        let counts = Journal<Int?>()
+        let caller = Task.detached(priority: .high) {
+            try await Self.askBusyActor(in: system) { (reply: Reply<Int>, _) in
+                let queue = Self.queue(for: reply)
+                // The test starts the queue's task itself, after it has counted the callers.
+                queue?.state.withLock { $0.hasTask = true }
+                reply(7)
+                counts.note(queue?.state.withLock { $0.callers.count })
+                Task.detached { await queue?.resumeAll() }
+            }
+        }
+        #expect(try await caller.value == 7)
+        #expect(await counts.first(1) == [1])
+        await system.shutdown()
+    }
+
+    @Test("the caller of an idle actor is resumed directly")
+    func idleActor() async throws {
+        let system = ActorSystem("idle")
+        let actor = try system.spawn(options: Self.withoutSpin) { AsyncPuppet() }
+        let caller = Task.detached(priority: .high) {
+            try await actor.ask(timeout: .seconds(100)) { (reply: Reply<Bool>) in
+                .act { _ in
+                    await Task.yield()
+                    reply(Self.queue(for: reply) != nil)
+                }
+            }
+        }
+        #expect(try await caller.value == false)
+        await system.shutdown()
     }
 
     @Test("only callers on the global executor wait for that executor", .proves("task-9"))

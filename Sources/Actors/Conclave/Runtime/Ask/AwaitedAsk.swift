@@ -59,7 +59,8 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
             if spin(since: start) { return }
         }
         let isolation: (any Actor)? = #isolation
-        // Reading the task costs a tenth of an ask, so only callers behind a suspended handler do it. Relaxed: a hint.
+        // Reading the task's executor and priority adds a tenth to an ask, so do it only if the actor waits in a
+        // handler. Relaxed: a hint.
         if isolation == nil, !isFromActor, asked.takesOnlySystemMail.load(ordering: .relaxed) {
             globalPriority = withUnsafeCurrentTask { $0?.unownedTaskExecutor == nil ? $0?.priority : nil }
         }

@@ -1,4 +1,4 @@
-/// Resumes the callers of an actor that has a backlog and suspends its handlers, from a task on their own executor.
+/// Resumes callers from a task on the global executor, if they had to wait for an actor whose handlers suspend.
 ///
 /// Such an actor is usually slower than its callers, so the threads of Swift's global executor fall asleep between two
 /// replies. Waking one for each reply would take half of the actor's time. Only the first caller in this queue costs a
@@ -6,14 +6,14 @@
 final class ResumeQueue: Sendable {
     typealias Caller = UnsafeContinuation<Void, Never>
 
-    private struct State {
+    struct State {
         var callers: [Caller] = []
         /// Invariant: true if a caller waits.
         var hasTask = false
     }
 
     private let priority: TaskPriority
-    private let state = Guarded(State())
+    let state = Guarded(State())
 
     init(priority: TaskPriority) { self.priority = priority }
 
@@ -26,7 +26,7 @@ final class ResumeQueue: Sendable {
         if !hadTask { Task.detached(priority: priority) { await self.resumeAll() } }
     }
 
-    private func resumeAll() async {
+    func resumeAll() async {
         while let callers = takeCallers() {
             for caller in callers { caller.resume() }
             // Lets the resumed callers run. Further replies gather meanwhile.
@@ -52,12 +52,13 @@ struct ResumeQueues {
 }
 
 extension UnsafeMutablePointer where Pointee == ThreadState {
-    /// Nil unless this thread is a worker, its handler has been suspended, and its actor has a backlog.
+    /// Nil unless this thread is a worker that runs a handler after a suspension.
     ///
     /// Handlers that are never suspended often keep up with their callers, and the queue would only slow those.
     func resumeQueue(for priority: TaskPriority) -> ResumeQueue? {
+        // Each job clears `jobStart`, and taking a message sets it.
         let isResumed = pointee.batch.jobStart == 0
-        guard isResumed, pointee.current?.pointee.hasBacklog == true else { return nil }
+        guard isResumed, pointee.current?.pointee.isAwaiting == true else { return nil }
         return pointee.worker?.pointee.resumeQueues[priority]
     }
 }

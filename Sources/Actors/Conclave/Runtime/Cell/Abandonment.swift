@@ -44,7 +44,6 @@ extension ActorCell {
     func loseCode(_ reason: ExitReason, isFirstStart: Bool) {
         incarnation.pointee.hasBehavior = false  // a trapped frame may have left it half changed
         incarnation.pointee.isAwaiting = false
-        incarnation.pointee.hasBacklog = false
         incarnation.pointee.needsAttention = true  // the code may have dropped reply tokens
         relations?.handler = nil
         lane?.keeper?.codeWasLost()

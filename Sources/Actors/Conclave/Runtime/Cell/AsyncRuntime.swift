@@ -128,7 +128,6 @@ extension AsyncBehavior {
             } else {
                 incarnation.pointee.owesBatchEnd = true
                 if let message = takeMessage(node, header, thread, &baggage, probe) {
-                    incarnation.pointee.hasBacklog = received > 0
                     incarnation.pauseIdleTimer()
                     thread.enterCode()
                     return .receive(message)

@@ -94,7 +94,6 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
     @usableFromInline
     func endHandler() {
         pointee.isAwaiting = false
-        pointee.hasBacklog = false
         call { $0.relations?.handler = nil }
     }
 }

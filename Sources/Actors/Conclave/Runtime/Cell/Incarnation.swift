@@ -27,8 +27,6 @@ struct Incarnation: ~Copyable {
     @usableFromInline var notesActivity = false
     /// An asynchronous handler or hook has not returned. Messages wait for it.
     @usableFromInline var isAwaiting = false
-    /// The task of the asynchronous handler has received more than one message: see `ResumeQueue`.
-    @usableFromInline var hasBacklog = false
     /// The hook of the actor's own behaviour whose empty default ran last: see `Hook`.
     @usableFromInline var defaultHook: Hook? = nil
 
