@@ -2,19 +2,12 @@ import Conclave
 import ConclaveRemote
 import Synchronization
 
-/// Some turns of one actor. A class, because copying a struct would retain all fields.
-final class TurnBatch: Sendable {
+/// Some turns of one actor.
+struct TurnBatch: Sendable {
     let gate: Gates.Slot
     let actor: ActorKey
     let activation: Activation
     let inputs: [TurnInput]
-
-    init(gate: Gates.Slot, actor: ActorKey, activation: Activation, inputs: [TurnInput]) {
-        self.gate = gate
-        self.actor = actor
-        self.activation = activation
-        self.inputs = inputs
-    }
 }
 
 /// The batch of one runner, and its results. They are readable even if the handler traps.
