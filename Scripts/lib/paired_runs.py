@@ -2,13 +2,20 @@
 
 import statistics
 from collections.abc import Callable
+from contextlib import ExitStack
 from typing import NamedTuple
 
+from cluster import check
+
 LOWEST_RATIO = 0.9
-# A row that seems slower runs this many times as many pairs, so that noise alone rarely fails it.
-CONFIRMATION = 4
+# A row that seems slower runs this many rounds, so that noise alone rarely fails it.
+ROUNDS = 10
 
 Measure = Callable[[], float]
+# By title: how to measure the row once, and whether more is better.
+Rows = dict[str, tuple[Measure, bool]]
+# Starts the servers of a build. They run until the stack is closed.
+Start = Callable[[ExitStack], Rows]
 
 
 class Comparison(NamedTuple):
@@ -25,14 +32,29 @@ class Comparison(NamedTuple):
     def is_slower(self) -> bool:
         return statistics.median(self.ratios) < LOWEST_RATIO
 
-
-def compare(old: Measure, new: Measure, pairs: int, is_rate: bool = True) -> Comparison:
-    result = Comparison([], [], is_rate)
-    sides = [(old, result.old), (new, result.new)]
-    for count in range(1, CONFIRMATION * pairs + 1):
-        for measure, values in sides:
+    def add_pair(self, old: Measure, new: Measure) -> None:
+        sides = [(old, self.old), (new, self.new)]
+        for measure, values in reversed(sides) if len(self.old) % 2 else sides:
             values.append(measure())
-        sides.reverse()
-        if count == pairs and not result.is_slower:
-            break
-    return result
+
+
+def compare(start_old: Start, start_new: Start, pairs: int) -> dict[str, Comparison]:
+    """Each round has new servers, because two clusters of one build can differ for as long as they run."""
+    results: dict[str, Comparison] = {}
+
+    def run_round(titles: list[str] | None = None) -> None:
+        with ExitStack() as stack:
+            old = start_old(stack)
+            new = start_new(stack)
+            check(old.keys() <= new.keys(), "the new build lacks rows: " + "; ".join(sorted(old.keys() - new.keys())))
+            for title in titles or old:
+                measure, is_rate = old[title]
+                result = results.setdefault(title, Comparison([], [], is_rate))
+                for _ in range(pairs):
+                    result.add_pair(measure, new[title][0])
+
+    run_round()
+    if suspects := [title for title, result in results.items() if result.is_slower]:
+        for _ in range(ROUNDS - 1):
+            run_round(suspects)
+    return results
