@@ -76,6 +76,28 @@ import Testing
         await system.shutdown()
     }
 
+    @Test("a spinning caller does not take its own request for a backlog")
+    func spinningCaller() async throws {
+        let system = ActorSystem("spinning", workers: 2, watchdog: nil)
+        // A task spins only while a worker is awake, and skips up to 255 spins after failed ones.
+        let keepsAwake = DispatchSemaphore(value: 0)
+        try system.spawn { Puppet() }.act { _ in keepsAwake.wait() }
+        for _ in 0..<256 {
+            let actor = try system.spawn { AsyncPuppet() }
+            let gate = AsyncGate()
+            let ask = try AwaitedAsk.begin(asking: actor.cell)
+            ask.timeoutBeforeTimer = .milliseconds(1)
+            await ask.wait(isSent: false) { _ in
+                actor.act { _ in await gate.wait() }
+                while !actor.cell.takesOnlySystemMail.load(ordering: .relaxed) {}
+            }
+            #expect(ask.globalPriority == nil)
+            gate.open()
+        }
+        keepsAwake.signal()
+        await system.shutdown()
+    }
+
     @Test("only callers on the global executor wait for that executor", .proves("task-9"))
     func executors() async throws {
         let system = ActorSystem("executors")

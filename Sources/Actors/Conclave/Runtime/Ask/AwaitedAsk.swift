@@ -54,14 +54,15 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
     nonisolated(nonsending) func wait(isSent: Bool, _ send: (AwaitedAsk) -> Void) async {
         let start = asked.now
         let spins = !isSent && !isFromActor && maySpin(at: start)
+        // Read before the send, because this request may make the actor wait. Relaxed: a hint.
+        let wasWaiting = !isFromActor && asked.takesOnlySystemMail.load(ordering: .relaxed)
         if spins {
             send(self)
             if spin(since: start) { return }
         }
         let isolation: (any Actor)? = #isolation
-        // Reading the task's executor and priority adds a tenth to an ask, so do it only if the actor waits in a
-        // handler. Relaxed: a hint.
-        if isolation == nil, !isFromActor, asked.takesOnlySystemMail.load(ordering: .relaxed) {
+        // Reading the task's executor and priority adds a tenth to an ask, so do it only behind a waiting handler.
+        if isolation == nil, wasWaiting {
             globalPriority = withUnsafeCurrentTask { $0?.unownedTaskExecutor == nil ? $0?.priority : nil }
         }
         prepareSuspension(since: start, hasSpun: spins)
