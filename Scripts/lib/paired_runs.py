@@ -8,8 +8,9 @@ from typing import NamedTuple
 from cluster import check
 
 LOWEST_RATIO = 0.9
-# A row that seems slower runs this many rounds, so that noise alone rarely fails it.
-ROUNDS = 10
+ROUNDS = 3
+# For a row that seems slower, so that noise alone rarely fails it.
+EXTRA_ROUNDS = 27
 
 Measure = Callable[[], float]
 # By title: how to measure the row once, and whether more is better.
@@ -38,8 +39,12 @@ class Comparison(NamedTuple):
             values.append(measure())
 
 
-def compare(start_old: Start, start_new: Start, pairs: int) -> dict[str, Comparison]:
-    """Each round has new servers, because two clusters of one build can differ for as long as they run."""
+def compare(start_old: Start, start_new: Start, pairs: int,
+            report: Callable[[dict[str, Comparison]], None]) -> dict[str, Comparison]:
+    """Reports all rows, and those that seemed slower again after their extra rounds.
+
+    Each round has new servers, because two clusters of one build can differ for as long as they run.
+    """
     results: dict[str, Comparison] = {}
 
     def run_round(titles: list[str] | None = None) -> None:
@@ -53,8 +58,11 @@ def compare(start_old: Start, start_new: Start, pairs: int) -> dict[str, Compari
                 for _ in range(pairs):
                     result.add_pair(measure, new[title][0])
 
-    run_round()
+    for _ in range(ROUNDS):
+        run_round()
+    report(results)
     if suspects := [title for title, result in results.items() if result.is_slower]:
-        for _ in range(ROUNDS - 1):
+        for _ in range(EXTRA_ROUNDS):
             run_round(suspects)
+        report({title: results[title] for title in suspects})
     return results

@@ -50,7 +50,7 @@ def check_refusal(server: Server, release: str) -> None:
 
 @contextlib.contextmanager
 def work_folder(keep: bool) -> Iterator[Path]:
-    folder = Path(tempfile.mkdtemp(prefix="conclave-upgrade-"))
+    folder = Path(tempfile.mkdtemp(prefix="conclave-release-"))
     try:
         yield folder
     finally:
