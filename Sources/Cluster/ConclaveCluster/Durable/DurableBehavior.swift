@@ -14,7 +14,7 @@
 ///
 /// The encoded value is the actor's whole state, of at most 256 KiB. It may be decoded again before any turn. Neither
 /// state nor messages can hold an `ActorRef`, and only a caller's message can hold a `Reply`. See
-/// <doc:DurableActors>.
+/// <doc:DurableActors>, <doc:ChangingYourTypes> and <doc:Limits>.
 ///
 /// ## Fields of other builds
 ///
