@@ -4,6 +4,8 @@ usage: suite_queue.py LOG_FOLDER [OPTIONS OF swift test]
 
 Prints the verdict to standard output, and all else to standard error. The run passes only if each test that
 `swift test list` names has exactly one result, and no process fails.
+
+This file must run with Python 3.9, which macOS has.
 """
 
 import re
@@ -123,8 +125,9 @@ def main(logs: Path, options: list[str]) -> int:
 
     ran = Counter(result.test for result in results)
     lost = Counter(tests) - ran
+    lost_count = sum(lost.values())
     if lost:
-        faults.append(f"{lost.total()} tests have no result, in {', '.join(sorted(set(map(suite_of, lost))))}")
+        faults.append(f"{lost_count} tests have no result, in {', '.join(sorted(set(map(suite_of, lost))))}")
     faults += [f"{test} ran more often than it is listed" for test in ran - Counter(tests)]
     faults += [f"{result.test} failed" for result in results if result.outcome == "failed"]
     if not tests:
@@ -132,7 +135,7 @@ def main(logs: Path, options: list[str]) -> int:
     for fault in faults:
         report(f"test: {fault}")
     counts = Counter(result.outcome for result in results)
-    print(f"test: {'FAILED' if faults else 'ok'}: {counts['passed']} passed, {counts['failed'] + lost.total()} failed, "
+    print(f"test: {'FAILED' if faults else 'ok'}: {counts['passed']} passed, {counts['failed'] + lost_count} failed, "
           f"{counts['skipped']} skipped in {time.monotonic() - start:.0f} s")
     return 1 if faults else 0
 
