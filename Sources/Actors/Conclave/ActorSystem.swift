@@ -30,7 +30,7 @@ public final class ActorSystem: @unchecked Sendable {
     let busyWarnings = Guarded(WarningQuota<String>(limit: 100, interval: 60_000_000_000))
     @usableFromInline let taskWatches = TaskWatches()
     /// See `describeInSnapshots`.
-    let snapshotAddition = Guarded<@Sendable () -> (any Sendable & CustomStringConvertible)?>({ nil })
+    let snapshotAddition = Guarded(SnapshotAddition { nil })
     private let rootLock = SpinLock()
     /// Nil once the root has ended. Actors refer to their system, so this reference keeps an idle system alive.
     private var liveRoot: ActorCell?

@@ -31,13 +31,18 @@ extension ActorSystem {
             deadLetterCount: deadLetterCount,
             lateReplyCount: lateReplyCount,
             isTruncated: isTruncated,
-            addition: snapshotAddition.withLock { $0 }()
+            addition: snapshotAddition.withLock { $0 }.describe()
         )
+    }
+
+    /// Wraps the closure, because the optimizer of Swift 6.2 crashes if `withLock` assigns a bare closure.
+    struct SnapshotAddition: Sendable {
+        var describe: @Sendable () -> (any Sendable & CustomStringConvertible)?
     }
 
     /// Lets a cluster add its state to all later snapshots. Replaces the previous closure.
     package func describeInSnapshots(_ describe: @escaping @Sendable () -> (any Sendable & CustomStringConvertible)?) {
-        snapshotAddition.withLock { $0 = describe }
+        snapshotAddition.withLock { $0.describe = describe }
     }
 
     /// Returns one answer for each actor.
