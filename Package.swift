@@ -387,10 +387,20 @@ let package = Package(
         .testTarget(
             name: "ConclaveRaftTests",
             dependencies: [
-                "ClockTestSupport", "ConclaveRaft", "ConclaveSimulation", "ConclaveTestSupport", "RaftTestSupport",
-                "SocketTestSupport",
+                "ClockTestSupport", "ConclaveRaft", "ConclaveTestSupport", "RaftTestSupport", "SocketTestSupport",
             ],
             path: "Tests/Raft/ConclaveRaftTests"
+        ),
+        // `Scripts/test --first` waits for all that this target depends on.
+        .testTarget(
+            name: "FailoverTests",
+            dependencies: ["Conclave", "ConclaveRaft", "RaftCore", "RaftTestSupport", "SocketTestSupport"],
+            path: "Tests/Raft/FailoverTests"
+        ),
+        .testTarget(
+            name: "ScriptedRaftTests",
+            dependencies: ["ConclaveRaft", "ConclaveSimulation", "RaftTestSupport"],
+            path: "Tests/Faults/ScriptedRaftTests"
         ),
         .testTarget(
             name: "ConclaveSimulationTests",
@@ -491,8 +501,11 @@ extension Package {
     }
 }
 
-// `Scripts/test AREA` sets CONCLAVE_TEST_AREA to a folder of `Tests`, such as Raft or Raft/RaftLogTests.
+// `Scripts/test` sets CONCLAVE_TEST_AREA to folders of `Tests`, such as Raft or Raft/RaftLogTests, separated by spaces.
 if let area = Context.environment["CONCLAVE_TEST_AREA"] {
-    let tests = package.targets.filter { $0.isTest && "\($0.path ?? "")/".hasPrefix("Tests/\(area)/") }.map(\.name)
+    var tests: [String] = []
+    for folder in area.split(separator: " ") {
+        tests += package.targets.filter { $0.isTest && "\($0.path ?? "")/".hasPrefix("Tests/\(folder)/") }.map(\.name)
+    }
     package.keepOnly(tests.contains("ConclaveTests") ? tests + ["Trapping"] : tests)
 }

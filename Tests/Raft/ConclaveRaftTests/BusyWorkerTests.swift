@@ -2,6 +2,7 @@ import Conclave
 import ConclaveRaft
 import Dispatch
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @Suite("Busy workers", .timeLimit(.minutes(1))) struct BusyWorkerTests {

@@ -3,6 +3,7 @@
 import Conclave
 import ConclaveRaft
 import Foundation
+import RaftTestSupport
 import SocketTestSupport
 import Testing
 

@@ -1,5 +1,6 @@
 import Conclave
 import RaftCore
+import RaftTestSupport
 import SocketTestSupport
 import Synchronization
 import Testing

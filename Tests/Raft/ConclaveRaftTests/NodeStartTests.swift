@@ -1,6 +1,7 @@
 import Conclave
 import Foundation
 import RaftCore
+import RaftTestSupport
 import SocketTestSupport
 import Testing
 

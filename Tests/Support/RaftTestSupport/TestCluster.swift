@@ -136,10 +136,12 @@ package final class TestCluster<Machine: StateMachine>: Sendable {
 
     package var running: [NodeID] { servers.withLock { $0.keys.sorted() } }
 
-    package func server(_ id: NodeID) -> RaftServer<Machine> {
+    package func node(_ id: NodeID) -> RaftNode<Machine> {
         guard let server = servers.withLock({ $0[id] }) else { preconditionFailure("\(id) is not running") }
-        return server.node.server
+        return server.node
     }
+
+    package func server(_ id: NodeID) -> RaftServer<Machine> { node(id).server }
 
     package func status(_ id: NodeID) -> RaftStatus { server(id).status.current }
 

@@ -1,6 +1,7 @@
 import Conclave
 import ConclaveNet
 import RaftCore
+import RaftTestSupport
 import Synchronization
 import Testing
 

@@ -1,6 +1,7 @@
 import Conclave
 import ConclaveRaftLog
 import RaftCore
+import RaftTestSupport
 import Synchronization
 import Testing
 

@@ -1,5 +1,6 @@
 import ConclaveRaftLog
 import RaftCore
+import RaftTestSupport
 import Testing
 
 @testable import ConclaveRaft
