@@ -1,6 +1,7 @@
 """The queue, the areas and the verdict of Scripts/test, with a program that stands in for swift."""
 
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -55,7 +56,8 @@ class TestScriptTests(unittest.TestCase):
         self.addCleanup(shutil.rmtree, self.root)
         shutil.copytree(SCRIPTS, self.root / "Scripts")
         (self.root / "Scripts/lib/suite-seconds").write_text("M.A 100\nM.B 100\nM.Gone 5\n")
-        for folder in ("Raft/LogTests", "Raft/Helper", "Store/KeyTests", "Support/Helper"):
+        for folder in ("Raft/LogTests", "Raft/FailoverTests", "Raft/Helper", "Store/KeyTests", "Store/ValueTests",
+                       "Support/Helper"):
             (self.root / "Tests" / folder).mkdir(parents=True)
         os.mkfifo(self.root / "pipe")
         (self.root / "swift").write_text(f"#!{sys.executable} -S" + SWIFT)
@@ -106,6 +108,35 @@ class TestScriptTests(unittest.TestCase):
                 code, lines = self.run_script(["M.A/a()"], *words)
                 self.assertEqual(code, 0)
                 self.assertIn(built, lines[0])
+
+    def test_the_verdict_of_first_names_the_other_folders(self):
+        for test, status, word in [("M.A/a()", 0, "ok"), ("M.A/fail()", 1, "FAILED")]:
+            code, lines = self.run_script([test], "--first")
+            self.assertEqual(code, status)
+            self.assertIn("['build', '--scratch-path', '.build-quick'", lines[0])
+            self.assertRegex(
+                lines[-1], rf"^test: {word}: .* s\. Left out: Raft/LogTests, Store\. To run all tests: Scripts/test$")
+
+    def test_first_and_raft_build_neither_the_actor_cluster_nor_a_simulation(self):
+        manifest = (SCRIPTS.parent / "Package.swift").read_text()
+        needs = dict(re.findall(r'name: "(\w+)",\s+dependencies: \[(.*?)\]', manifest, re.S))
+        folders = self.run_script(["M.A/a()"], "--first")[1][0].split("[")[0].split()[1:]
+        self.assertEqual(len(folders), 3)
+        built = []
+        for folder in [*folders, "Raft/ConclaveRaftTests"]:
+            self.assertIn(f'path: "Tests/{folder}"', manifest)
+            built.append(Path(folder).name)
+        for target in built:
+            built += [name for name in re.findall(r"\w+", needs.get(target, "")) if name not in built]
+        self.assertIn("ConclaveNet", built)
+        self.assertEqual([name for name in built if re.search("Cluster|Simulat", name)], [])
+
+    def test_first_with_an_area_or_after_an_option_builds_nothing(self):
+        for words in (["--first", "Raft"], ["Raft", "--first"], ["-c", "debug", "--first"]):
+            with self.subTest(words):
+                code, [line] = self.run_script(["M.A/a()"], *words)
+                self.assertEqual(code, 2)
+                self.assertIn("either --first or one area", line)
 
     def test_a_wrong_area_builds_nothing_and_names_the_right_ones(self):
         for area in ("Raf", "Support", "Raft/Helper", ""):
