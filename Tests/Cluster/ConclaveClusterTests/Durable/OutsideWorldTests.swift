@@ -179,7 +179,13 @@ private final class CarelessShop: Partners {
 }
 
 @Suite struct OutsideWorldTests {
+    /// The seeds that find each mistake. If a change of the cluster makes one pass, try the others below 10.
+    private static let knownSeeds: [CarelessShop.Mistake: UInt64] = [
+        .newKeyForEachAttempt: 1, .noRefundAfterFailedCharge: 3,
+    ]
+
     private var mistake: CarelessShop.Mistake?
+    private var quickSeeds = Set(knownSeeds.values)
 
     private func openShop(on cluster: ActorCluster, _ partners: FakePartners) throws {
         guard let mistake else { return try ConclaveClusterTests.openShop(on: cluster, partners) }
@@ -189,11 +195,15 @@ private final class CarelessShop: Partners {
     private func failure(with mistake: CarelessShop.Mistake) throws -> ExplorationFailure {
         var tests = self
         tests.mistake = mistake
+        tests.quickSeeds = [try #require(Self.knownSeeds[mistake])]
         return try #require(throws: ExplorationFailure.self) { try tests.eachOrderIsChargedOnce() }
     }
 
     @Test func eachOrderIsChargedOnce() throws {
+        var waiting = quickSeeds
         try Simulation.explore(seeds: 10) { simulation in
+            // The quick size runs each known seed once. So it also skips the many runs that shrink a failure.
+            guard TestSettings.isFull || waiting.remove(simulation.seed) != nil else { return }
             let partners = FakePartners()
             let servers = try SimulatedActorCluster(simulation, servers: 3) { try openShop(on: $0, partners) }
             servers.injectFaults(for: .seconds(15))
@@ -217,6 +227,10 @@ private final class CarelessShop: Partners {
                     let order = try await cluster.wait(for: Order.self, key: key) { $0.isFinished }
                     let isCharged = partners.charges.withLock { $0[order.chargeKey] == key }
                     let isPaid = isCharged && !partners.refunds.withLock { $0.contains(order.chargeKey) }
+                    // A failed order stays so. The quick size does not simulate the rest of the 300 seconds.
+                    if !TestSettings.isFull, isPaid, order.step == .failed {
+                        simulation.fail("order \(key) violates: only shipped ones are paid")
+                    }
                     guard isPaid == (order.step == .shipped) else { return false }
                 }
                 return true
