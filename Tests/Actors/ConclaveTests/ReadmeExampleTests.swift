@@ -1,10 +1,9 @@
 import ConclaveTestSupport
 import ClockTestSupport
 import Conclave
-import Foundation
 import Testing
 
-/// The example in README.md, compiled and run.
+/// The examples in README.md that need only `Conclave`, compiled and run.
 private enum Readme {
     struct Account: Behavior {
         enum Message { case deposit(Int), balance(Reply<Int>) }
@@ -18,35 +17,64 @@ private enum Readme {
         }
     }
 
-    static func run() async throws {
+    static func account(print: (Any) -> Void) async throws {
         let system = ActorSystem("bank")
         let account = try system.spawn("alice") { Account() }
         account.send(.deposit(10))
         print(try await account.ask(timeout: .seconds(30)) { .balance($0) })  // 10
         await system.shutdown()
     }
+
+    struct Jammed: Error {}
+    struct Tickets: Behavior {
+        var last = 0
+
+        mutating func receive(_ reply: consuming Reply<Int>, _ context: borrowing Context<Reply<Int>>) throws {
+            last += 1
+            if last == 3 { throw Jammed() }
+            reply(last)
+        }
+    }
+
+    static func supervised(print: (Any) -> Void) async throws {
+        let system = ActorSystem("office")
+        let (_, tickets) = try system.spawnSupervisor("desk", strategy: .oneForOne) { context in
+            try context.spawn("tickets", options: .permanent) { Tickets() }
+        }
+        var answers: [String] = []
+        for _ in 1...4 {
+            let number: Int? = try? await tickets.ask(timeout: .seconds(30)) { $0 }
+            answers.append(number?.description ?? "failed")
+        }
+        print(answers)  // ["1", "2", "failed", "1"]
+        await system.shutdown()
+    }
+
+    static func agent(print: (Any) -> Void) async throws {
+        let system = ActorSystem("game")
+        let scores = Agent([3, 1], in: system)
+        scores.send { $0.append(2) }
+        scores.send { $0.sort() }
+        print(try await scores.get(timeout: .seconds(30)))  // [1, 2, 3]
+        await system.shutdown()
+    }
 }
 
 @Suite struct ReadmeExampleTests {
-    @Test("the example in README.md is the one compiled here, and runs", .proves("shape-2"))
-    func readmeExample() async throws {
-        let here = URL(filePath: #filePath)
-        let readme = try String(contentsOf: repositoryRoot.appending(path: "README.md"), encoding: .utf8)
-        let blocks = readme.components(separatedBy: "```swift\n")
-        let afterFence = try #require(blocks.first { $0.hasPrefix("import Conclave\n") })
-        let example = try #require(afterFence.components(separatedBy: "```").first)
-        var compiled = try String(contentsOf: here, encoding: .utf8).lines[...]
-        for line in example.lines {
-            let place = try #require(compiled.firstIndex(of: line), "not compiled here: \(line)")
-            compiled = compiled[(place + 1)...]
-        }
-        try await withPauselessClock(Readme.run)
+    private func check(_ heading: String, _ run: ((Any) -> Void) async throws -> Void) async throws {
+        let example = try ReadmeExample(heading)
+        #expect(try example.firstMissingLine() == nil)
+        var printed: [String] = []
+        try await withPauselessClock { try await run { printed.append("\($0)") } }
+        #expect(printed.joined(separator: "\n") == example.output)
     }
-}
 
-extension String {
-    /// The lines that are not empty, without indentation.
-    fileprivate var lines: [String] {
-        components(separatedBy: "\n").map { $0.trimmingCharacters(in: .whitespaces) }.filter { !$0.isEmpty }
-    }
+    @Test("the README's first actor is compiled here, and prints what it says", .proves("shape-2"))
+    func account() async throws { try await check("An actor in one process", Readme.account) }
+
+    @Test("the README's supervised child is compiled here, and prints what it says", .proves("shape-2"))
+    func supervised() async throws { try await check("A supervised child", Readme.supervised) }
+
+    @Test("the README's agent is compiled here, and prints what it says", .proves("shape-2"))
+    func agent() async throws { try await check("Closures as messages", Readme.agent) }
 }
