@@ -15,6 +15,7 @@ import sys
 from collections.abc import Iterator, Sequence
 
 from cluster import ToolMissing, check, free_base_port
+from release_inspector import ACTOR_ORDERS
 from release_support import PATIENCE, help_text, new_folder
 
 FILE = "calls.txt"
@@ -65,7 +66,19 @@ WRITTEN_CALLS = [
     *(f"conclave inspect {words} -p {{closed}}" for words in (
         "--json", "cluster", "actors", "actors 1", "kinds", "keys kind prefix --after key --limit 5", "keys --job kind",
         "show kind key", "show --job kind key", "set-aside", "jobs", "retry 1", "discard 1", "retry kind key",
-        "cancel kind key")),
+        "cancel kind key", "history", "actors --library", "actors --search text", "jobs kind key", "keys kind --all",
+        "count kind", "count kind prefix --by address.city --where step=charging --idle 1h",
+        "keys kind --where a!=null --where b<1.5 --where c<=2026-01-31 --where d>2026-01-31T12:00:00+01:00",
+        'keys kind --where lines[0].count>=1 --where prices["a"]="null" --where isPaid=false',
+        "get kind key", "get --job kind key", "send kind key 1 --request-id id", "send kind key @{file}",
+        "send kind key -", "replace kind key @{file}", "replace --job kind key 1 --revision 1 --request-id id",
+        "delete kind key", "delete kind key --revision 1 --request-id id", "remove kind",
+        "remove --job kind --request-id id", "export kind", "export kind -", "export kind export", "import kind -",
+        "import kind {file} --replace --request-id id", "backup inspected")),
+    *(f"conclave inspect actors --sort {order} -p {{closed}}" for order in ACTOR_ORDERS),
+    *(f"conclave inspect keys kind --idle {time} -p {{closed}}" for time in ("90s", "15min", "1h", "7d")),
+    "conclave inspect --url http://127.0.0.1:{closed}/shop/ --password-file {file}",
+    "conclave inspect restore {file} {file}/data --name name --id 2",
     "conclave-store cluster --help",
     "demo-chat-server --clients-of 1 --help",
     "tour --part forked-sum 100",

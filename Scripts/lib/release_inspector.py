@@ -11,14 +11,23 @@ from release_support import PATIENCE
 
 FILE = "inspector.txt"
 
+ACTOR_ORDERS = ("trouble", "mailbox", "rate", "restarts", "failures", "name")
 PAGES = [
     "/", "/metrics", "/livez", "/readyz", "/api/status", "/api/actors?depth=3&limit=5", "/api/kinds",
     "/api/keys?kind=notebook&prefix=tail&limit=5", "/api/keys?job=errand", "/api/key?kind=notebook&key=both",
     "/api/set-aside", "/api/jobs", "/api/keys?kind=notebook&idle=1h&order=any", "/api/count?kind=notebook",
-    "/api/key-jobs?kind=notebook&key=both",
+    "/api/key-jobs?kind=notebook&key=both", "/api/history", "/api/actors?library=0",
+    "/api/actors?library=1&search=clerk", *(f"/api/actors?sort={order}" for order in ACTOR_ORDERS),
+    "/api/keys?kind=notebook&where=isOpen%3Dfalse&where=cover.weight%3C0",
+    "/api/count?kind=notebook&prefix=tail&by=isOpen&where=lines%3Dfirst&idle=1h",
+    "/api/value?kind=notebook&key=both", "/api/export?kind=notebook",
 ]  # fmt: skip
 # These requests lack their parameters, so they change nothing. An unknown route has the status 404.
-CHANGES = ["/api/retry", "/api/discard", "/api/retry-job", "/api/cancel-job"]
+INCOMPLETE = [
+    "POST /api/retry", "POST /api/discard", "POST /api/retry-job", "POST /api/cancel-job", "POST /api/send",
+    "POST /api/replace", "POST /api/delete", "POST /api/remove", "POST /api/import", "POST /api/backup",
+    "GET /api/backup-part",
+]  # fmt: skip
 
 
 def expect(port: int, line: str) -> None:
@@ -34,7 +43,7 @@ def expect(port: int, line: str) -> None:
 
 
 def record(release: pathlib.Path, port: int) -> None:
-    lines = [f"200 GET {path}" for path in PAGES] + [f"400 POST {path}" for path in CHANGES]
+    lines = [f"200 GET {path}" for path in PAGES] + [f"400 {request}" for request in INCOMPLETE]
     for line in lines:
         expect(port, line)
     lines += [f"metric {name}" for name in metrics(port)]
