@@ -43,31 +43,39 @@ let package = Package(
         .target(name: "ConclaveText", path: "Sources/Support/ConclaveText"),
         // The byte reader, varints and the hash that all binary formats share.
         .target(name: "ConclaveBytes", path: "Sources/Support/ConclaveBytes"),
+        // C helpers for features that Swift cannot import: thread-local storage, a CPU hint, signal masks.
+        .target(name: "ConclavePlatform", path: "Sources/Support/ConclavePlatform"),
+        // Typed system calls. No other module imports the C library or has a condition for a platform.
+        .target(name: "ConclaveSystem", dependencies: ["ConclavePlatform"], path: "Sources/Support/ConclaveSystem"),
         // The places in production code where a simulation may cause a fault, and the list of planted bugs.
-        .target(name: "ConclaveFaultSites", path: "Sources/Support/FaultSites"),
+        .target(name: "ConclaveFaultSites", dependencies: ["ConclaveSystem"], path: "Sources/Support/FaultSites"),
 
         // MARK: Actors
 
-        // C helpers for features that Swift cannot import: thread-local storage, a CPU hint, signal masks.
-        .target(name: "ConclavePlatform", path: "Sources/Actors/ConclavePlatform"),
         .target(
             name: "Conclave",
-            dependencies: ["ConclavePlatform", "ConclaveSeededRandom"],
+            dependencies: ["ConclavePlatform", "ConclaveSeededRandom", "ConclaveSystem"],
             path: "Sources/Actors/Conclave"
         ),
         .target(
             name: "ConclaveNet",
-            dependencies: ["Conclave", "ConclavePlatform"],
+            dependencies: ["Conclave", "ConclavePlatform", "ConclaveSystem"],
             path: "Sources/Actors/ConclaveNet"
         ),
 
         // MARK: Raft
 
         .target(name: "RaftCore", dependencies: ["ConclaveSeededRandom"], path: "Sources/Raft/RaftCore"),
-        .target(name: "ConclaveRaftLog", dependencies: ["ConclavePlatform", "RaftCore"], path: "Sources/Raft/RaftLog"),
+        .target(
+            name: "ConclaveRaftLog",
+            dependencies: ["ConclavePlatform", "ConclaveSystem", "RaftCore"],
+            path: "Sources/Raft/RaftLog"
+        ),
         .target(
             name: "ConclaveRaft",
-            dependencies: ["Conclave", "ConclaveBytes", "ConclaveNet", "ConclaveRaftLog", "RaftCore"],
+            dependencies: [
+                "Conclave", "ConclaveBytes", "ConclaveNet", "ConclaveRaftLog", "ConclaveSystem", "RaftCore",
+            ],
             path: "Sources/Raft/ConclaveRaft"
         ),
 
@@ -76,7 +84,8 @@ let package = Package(
         .target(
             name: "ConclaveKeyValue",
             dependencies: [
-                "Conclave", "ConclaveBytes", "ConclaveFaultSites", "ConclaveNet", "ConclaveRaft", "RaftCore",
+                "Conclave", "ConclaveBytes", "ConclaveFaultSites", "ConclaveNet", "ConclaveRaft", "ConclaveSystem",
+                "RaftCore",
             ],
             path: "Sources/Store/KeyValue"
         ),
@@ -86,13 +95,14 @@ let package = Package(
         // The binary format of `Codable` messages.
         .target(
             name: "ConclaveCoding",
-            dependencies: ["ConclaveBytes", "ConclaveText"],
+            dependencies: ["ConclaveBytes", "ConclaveSystem", "ConclaveText"],
             path: "Sources/Cluster/ConclaveCoding"
         ),
         .target(
             name: "ConclaveRemote",
             dependencies: [
-                "Conclave", "ConclaveBytes", "ConclaveCoding", "ConclaveFaultSites", "ConclaveNet", "RaftCore",
+                "Conclave", "ConclaveBytes", "ConclaveCoding", "ConclaveFaultSites", "ConclaveNet", "ConclaveSystem",
+                "RaftCore",
             ],
             path: "Sources/Cluster/ConclaveRemote"
         ),
@@ -100,7 +110,7 @@ let package = Package(
             name: "ConclaveCluster",
             dependencies: [
                 "Conclave", "ConclaveBytes", "ConclaveCoding", "ConclaveFaultSites", "ConclaveNet", "ConclaveRaft",
-                "ConclaveRaftLog", "ConclaveRemote", "ConclaveText", "RaftCore",
+                "ConclaveRaftLog", "ConclaveRemote", "ConclaveSystem", "ConclaveText", "RaftCore",
             ],
             path: "Sources/Cluster/ConclaveCluster"
         ),
@@ -122,7 +132,7 @@ let package = Package(
             name: "ConclaveActorSimulation",
             dependencies: [
                 "Conclave", "ConclaveBytes", "ConclaveFaultSites", "ConclaveSeededRandom", "ConclaveSimulationPlatform",
-                "ConclaveText",
+                "ConclaveSystem", "ConclaveText",
             ],
             path: "Sources/Faults/ConclaveActorSimulation"
         ),
@@ -162,7 +172,8 @@ let package = Package(
         .target(
             name: "ConclaveInspector",
             dependencies: [
-                "Conclave", "ConclaveCluster", "ConclaveHTTP", "ConclaveNet", "ConclavePageAssets", "ConclaveText",
+                "Conclave", "ConclaveCluster", "ConclaveHTTP", "ConclaveNet", "ConclavePageAssets", "ConclaveSystem",
+                "ConclaveText",
             ],
             path: "Sources/Commands/ConclaveInspector"
         ),
@@ -170,14 +181,14 @@ let package = Package(
         // The parts of the `conclave` command.
         .target(
             name: "ConclaveProgram",
-            dependencies: ["ConclaveText", "RaftCore"],
+            dependencies: ["ConclaveSystem", "ConclaveText", "RaftCore"],
             path: "Sources/Commands/ConclaveProgram"
         ),
         .target(
             name: "ConclaveAdmin",
             dependencies: [
                 "Conclave", "ConclaveKeyValue", "ConclaveNet", "ConclaveProgram", "ConclaveRaft", "ConclaveRaftLog",
-                "ConclaveText", "RaftCore",
+                "ConclaveSystem", "ConclaveText", "RaftCore",
             ],
             path: "Sources/Commands/ConclaveAdmin"
         ),
@@ -190,7 +201,7 @@ let package = Package(
             name: "ConclaveStoreNode",
             dependencies: [
                 "Conclave", "ConclaveAdmin", "ConclaveHTTP", "ConclaveKeyValue", "ConclaveNet", "ConclavePageAssets",
-                "ConclavePlatform", "ConclaveProgram", "ConclaveRaft", "ConclaveRaftLog", "ConclaveText", "RaftCore",
+                "ConclaveProgram", "ConclaveRaft", "ConclaveRaftLog", "ConclaveSystem", "ConclaveText", "RaftCore",
             ],
             path: "Sources/Commands/ConclaveStoreNode"
         ),
@@ -198,7 +209,7 @@ let package = Package(
             name: "ConclaveLauncher",
             dependencies: [
                 "Conclave", "ConclaveAdmin", "ConclaveFaultProxy", "ConclaveKeyValue", "ConclaveNet", "ConclaveProgram",
-                "ConclaveRaft", "ConclaveRaftLog", "ConclaveStoreNode", "ConclaveText", "RaftCore",
+                "ConclaveRaft", "ConclaveRaftLog", "ConclaveStoreNode", "ConclaveSystem", "ConclaveText", "RaftCore",
             ],
             path: "Sources/Commands/ConclaveLauncher"
         ),
@@ -206,8 +217,8 @@ let package = Package(
             name: "ConclaveSimulator",
             dependencies: [
                 "Conclave", "ConclaveActorSimulation", "ConclaveCluster", "ConclaveKeyValue", "ConclaveNet",
-                "ConclavePlantedBugs", "ConclaveProgram", "ConclaveRaft", "ConclaveSimulation", "ConclaveText",
-                "RaftCore",
+                "ConclavePlantedBugs", "ConclaveProgram", "ConclaveRaft", "ConclaveSimulation", "ConclaveSystem",
+                "ConclaveText", "RaftCore",
             ],
             path: "Sources/Commands/ConclaveSimulator"
         ),
@@ -216,7 +227,7 @@ let package = Package(
             dependencies: [
                 "Conclave", "ConclaveAdmin", "ConclaveFaultProxy", "ConclaveKeyValue", "ConclaveLauncher",
                 "ConclaveLinearizability", "ConclaveNet", "ConclaveProgram", "ConclaveRaftLog", "ConclaveSeededRandom",
-                "ConclaveStoreNode", "ConclaveText", "RaftCore",
+                "ConclaveStoreNode", "ConclaveSystem", "ConclaveText", "RaftCore",
             ],
             path: "Sources/Commands/ConclaveTorture"
         ),
@@ -225,7 +236,7 @@ let package = Package(
             dependencies: [
                 "ConclaveAdmin", "ConclaveCluster", "ConclaveHTTP", "ConclaveInspector", "ConclaveLauncher",
                 "ConclaveNet", "ConclaveProgram", "ConclaveRaft", "ConclaveSimulation", "ConclaveSimulator",
-                "ConclaveStoreNode", "ConclaveText", "ConclaveTorture",
+                "ConclaveStoreNode", "ConclaveSystem", "ConclaveText", "ConclaveTorture",
             ],
             path: "Sources/Commands/ConclaveCommand"
         ),
@@ -329,7 +340,11 @@ let package = Package(
         ),
         .executableTarget(name: "CrowdLoad", dependencies: ["ConclaveInspector"], path: "Tests/Programs/CrowdLoad"),
         .executableTarget(name: "ReadmeBank", dependencies: ["ConclaveCluster"], path: "Tests/Programs/ReadmeBank"),
-        .executableTarget(name: "Trapping", dependencies: ["Conclave"], path: "Tests/Programs/Trapping"),
+        .executableTarget(
+            name: "Trapping",
+            dependencies: ["Conclave", "ConclaveSystem"],
+            path: "Tests/Programs/Trapping"
+        ),
         .executableTarget(
             name: "PlantedConclave",
             dependencies: ["ConclaveCommand", "ConclavePlantedBugs", "ConclaveRaft", "RaftCore"],
@@ -351,7 +366,7 @@ let package = Package(
         .target(name: "ClockTestSupport", dependencies: ["Conclave"], path: "Tests/Support/ClockTestSupport"),
         .target(
             name: "SocketTestSupport",
-            dependencies: ["ClockTestSupport", "Conclave", "ConclaveNet"],
+            dependencies: ["ClockTestSupport", "Conclave", "ConclaveNet", "ConclaveSystem"],
             path: "Tests/Support/SocketTestSupport"
         ),
         .target(
@@ -364,12 +379,12 @@ let package = Package(
         // It runs `Trapping`, which `swift test` builds anyway. A dependency would make the largest module start last.
         .testTarget(
             name: "ConclaveTests",
-            dependencies: ["ClockTestSupport", "Conclave", "ConclaveTestSupport"],
+            dependencies: ["ClockTestSupport", "Conclave", "ConclaveSystem", "ConclaveTestSupport"],
             path: "Tests/Actors/ConclaveTests"
         ),
         .testTarget(
             name: "ConclaveNetTests",
-            dependencies: ["Conclave", "ConclaveNet", "ConclaveTestSupport", "SocketTestSupport"],
+            dependencies: ["Conclave", "ConclaveNet", "ConclaveSystem", "ConclaveTestSupport", "SocketTestSupport"],
             path: "Tests/Actors/ConclaveNetTests"
         ),
         .testTarget(
@@ -380,7 +395,7 @@ let package = Package(
         ),
         .testTarget(
             name: "RaftLogTests",
-            dependencies: ["ConclaveRaftLog", "ConclaveTestSupport"],
+            dependencies: ["ConclaveRaftLog", "ConclaveSystem", "ConclaveTestSupport"],
             path: "Tests/Raft/RaftLogTests",
             exclude: ["Formats"]
         ),
@@ -432,8 +447,8 @@ let package = Package(
                 "ClockTestSupport", "Conclave", "ConclaveAdmin", "ConclaveCluster", "ConclaveCommand",
                 "ConclaveFaultProxy", "ConclaveInspector", "ConclaveKeyValue", "ConclaveLauncher", "ConclaveNet",
                 "ConclavePlantedBugs", "ConclaveProgram", "ConclaveRaft", "ConclaveRaftLog", "ConclaveSimulation",
-                "ConclaveSimulator", "ConclaveStoreNode", "ConclaveTestSupport", "ConclaveText", "ConclaveTorture",
-                "RaftCore", "RaftTestSupport", "SocketTestSupport",
+                "ConclaveSimulator", "ConclaveStoreNode", "ConclaveSystem", "ConclaveTestSupport", "ConclaveText",
+                "ConclaveTorture", "RaftCore", "RaftTestSupport", "SocketTestSupport",
             ],
             path: "Tests/Commands/CommandTests"
         ),
@@ -445,8 +460,8 @@ let package = Package(
         .testTarget(
             name: "ConclaveInspectorTests",
             dependencies: [
-                "ConclaveCluster", "ConclaveHTTP", "ConclaveInspector", "ConclaveSimulation", "ConclaveTestSupport",
-                "SocketTestSupport",
+                "ConclaveCluster", "ConclaveHTTP", "ConclaveInspector", "ConclaveSimulation", "ConclaveSystem",
+                "ConclaveTestSupport", "SocketTestSupport",
             ],
             path: "Tests/Commands/ConclaveInspectorTests"
         ),

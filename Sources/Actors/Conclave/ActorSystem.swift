@@ -1,4 +1,5 @@
 internal import ConclaveSeededRandom
+internal import ConclaveSystem
 internal import Synchronization
 
 /// A tree of actors with the threads and timers they share.
@@ -125,6 +126,7 @@ public final class ActorSystem: @unchecked Sendable {
             seed: .random(in: .min ... .max)
         )
         scheduler.report(blocked: { [weak self] in self?.publish(.workerBlocked($0)) })
+        if let warning = trapIsolationWarning { defaultLog.print(warning) }
     }
 
     /// Makes a system with a given scheduler and clock, for simulations. Prints no failures by default.
@@ -181,10 +183,10 @@ public final class ActorSystem: @unchecked Sendable {
     ///
     /// On Linux it respects the affinity mask, and the CPU quota of a container or service (cgroup v1 and v2), rounded
     /// up. It is read once.
-    public static let processorCount = limitToQuota(allowed: allowedProcessors, in: .current, read: systemFileText)
+    public static let processorCount = limitToQuota(allowed: allowedProcessors, in: .current, read: FileSystem.text)
 
     /// The processors that this process may run on, whatever its quota.
-    static let allowedProcessors = countProcessors()
+    static let allowedProcessors = CurrentProcess.processorCount
 
     static func limitToQuota(allowed: Int, in groups: ControlGroups, read: (String) -> String) -> Int {
         min(allowed, groups.processorLimit(read: read) ?? allowed)

@@ -58,6 +58,7 @@ extension ActorSystem {
     ///   - handler: runs on the thread where the event happens, possibly on several at once. It must not block.
     public func onLog(from level: LogLine.Level = .info, _ handler: @escaping @Sendable (LogLine) -> Void) {
         defaultLog.turnOff()
+        if let warning = trapIsolationWarning, warning.level >= level { handler(warning.from(system: name)) }
         let quota = ShutdownQuota()
         let blocked = BlockedQuota(clock)
         onEvent { [endReport, name] event in

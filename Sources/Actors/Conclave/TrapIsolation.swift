@@ -1,8 +1,10 @@
+internal import ConclaveSystem
+
 /// Whether an actor that traps fails alone or ends the process.
 ///
 /// Swift traps on an index out of range, unwrapping nil, an overflow, a failed precondition and `fatalError`. A stack
 /// overflow is a trap too. With isolation, the actor ends with `failed(ActorTrap.trapped)` and its supervisor decides.
-/// Other actors are not affected. Isolation works only on Linux.
+/// Other actors are not affected. Isolation works only on Linux. Elsewhere the system logs a warning.
 ///
 /// **The thread that trapped stops forever.** Dispatch's threads are limited, and each trap costs one of them. Also:
 /// - What the thread's frames own is leaked, such as the message and the behaviour's values. Their `deinit` and the
@@ -29,11 +31,14 @@ public struct TrapIsolation: Sendable, Hashable {
 extension ActorSystem {
     /// Whether the system runs on real threads without trap isolation, although the platform has it.
     package var forgoesTrapIsolation: Bool {
-        #if os(Linux)
-            (scheduler as? DispatchScheduler)?.traps.areSurvived == false
-        #else
-            false
-        #endif
+        Platform.hasTrapIsolation && (scheduler as? DispatchScheduler)?.traps.areSurvived == false
+    }
+
+    /// Nil unless the program has asked for trap isolation on a platform that has none.
+    var trapIsolationWarning: LogLine? {
+        guard (scheduler as? DispatchScheduler)?.traps.isUnavailable == true else { return nil }
+        let text = "trap isolation works only on Linux. Here an actor that traps ends the process"
+        return LogLine(.warning, text, event: "trapIsolationUnavailable")
     }
 
     /// Makes a system on real threads with this one's settings, but with trap isolation. The caller shuts it down.

@@ -1,10 +1,5 @@
 package import ConclaveProgram
-
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
-#endif
+import ConclaveSystem
 
 /// Replaces `path` only with a complete, checked and durable file, which only its owner can read.
 ///
@@ -18,27 +13,24 @@ package func saveFile(
 ) throws(CommandFailure) {
     try requireRegularFile(path)
     let partial = "\(path).partial-\(String(UInt32.random(in: .min ... .max), radix: 16))"
-    let descriptor = open(partial, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600)
-    guard descriptor >= 0 else { throw ioFailure("cannot create \(path)", errno) }
+    let file = try attempt(
+        "create \(path)",
+        FileDescriptor.open(partial, [.writeOnly, .createNew], permissions: 0o600)
+    )
     defer {
-        close(descriptor)
-        unlink(partial)
+        file.close()
+        try? FileSystem.remove(partial)
     }
-    try fill { (bytes) throws(CommandFailure) in
-        guard bytes.withUnsafeBytes({ writeAll($0, to: descriptor) }) == bytes.count else {
-            throw ioFailure("cannot write \(path)", errno)
-        }
-    }
-    guard synchronize(descriptor) else { throw ioFailure("cannot write \(path)", errno) }
+    try fill { (bytes) throws(CommandFailure) in try attempt("write \(path)", file.writeAll(bytes)) }
+    try attempt("write \(path)", file.sync())
     try check(partial)
-    guard rename(partial, path) == 0 else { throw ioFailure("cannot replace \(path)", errno) }
+    try attempt("replace \(path)", FileSystem.rename(partial, to: path))
     try synchronizeDirectory(parentDirectory(of: path))
 }
 
 /// A name that does not exist is accepted too.
 func requireRegularFile(_ path: String) throws(CommandFailure) {
-    var status = stat()
-    if lstat(path, &status) == 0, status.st_mode & S_IFMT != S_IFREG {
+    if let status = try? FileStatus(of: path, followsLinks: false), !status.isRegular {
         throw CommandFailure(code: .ioError, message: "\(path) is not a regular file. Pass the name of a file")
     }
 }

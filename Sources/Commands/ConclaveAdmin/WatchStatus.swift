@@ -1,11 +1,12 @@
 import ConclaveProgram
+import ConclaveSystem
 import Foundation
 
 /// Shows the status once a second, until a signal ends the process or the output cannot be written.
 ///
 /// A terminal shows only the newest table. Servers that do not answer do not end the watch.
 func watchStatus(_ options: AdminOptions, _ write: (String) -> Void) -> ExitCode {
-    let clearsScreen = isatty(STDOUT_FILENO) == 1 && !options.json
+    let clearsScreen = FileDescriptor.standardOutput.isTerminal && !options.json
     while StandardStreams.isOutputComplete {
         var table = ""
         do { _ = try showStatus(options) { table += $0 } } catch {

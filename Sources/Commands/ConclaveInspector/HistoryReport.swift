@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveSystem
 
 /// What this process has done in the last five minutes. The names of the properties are those of its JSON.
 package struct HistoryReport: Codable, Equatable, Sendable {
@@ -22,7 +23,7 @@ package struct HistoryReport: Codable, Equatable, Sendable {
     /// Also adds a reading of the memory to the system's history.
     init(of system: ActorSystem) {
         var reading = ActivityHistory.Step()
-        reading.memoryBytes = Self.residentBytes(in: systemFileText("/proc/self/status"))
+        reading.memoryBytes = Self.residentBytes(in: FileSystem.text(of: "/proc/self/status"))
         system.recorder.add(reading)
         let history = system.recorder.history ?? ActivityHistory(at: 0)
         steps = history.steps.enumerated().map { index, step in

@@ -1,14 +1,9 @@
 import ConclaveFaultProxy
 import ConclaveProgram
 import ConclaveStoreNode
+import ConclaveSystem
 import Dispatch
 import RaftCore
-
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
-#endif
 
 /// Executes the decisions of a `ClusterLauncher` and passes events to it.
 ///
@@ -17,7 +12,7 @@ struct ClusterShell {
     /// Longer lines of a server's standard output are discarded.
     private static let longestLineBytes = ServerReport.longestLineBytes
     /// A longer log is renamed to `log.old` when its server starts.
-    private static let longestLogBytes: Int64 = 16 << 20
+    private static let longestLogBytes = 16 << 20
 
     private enum Occurrence: Sendable {
         case event(LauncherEvent)
@@ -33,16 +28,16 @@ struct ClusterShell {
     private let output: LauncherOutput
     private let page: LauncherPage?
     private let program = ProgramFile()
-    /// The device and inode of the executable that each upgraded server runs.
-    private var upgraded: [NodeID: [UInt64]] = [:]
+    /// The executable that each upgraded server runs.
+    private var upgraded: [NodeID: ProgramFile.Version] = [:]
     /// The last upgraded executable that rejected its arguments or the data. The launcher does not run it again.
-    private var rejecting: [UInt64]?
+    private var rejecting: ProgramFile.Version?
     private var children: [NodeID: ChildProcess] = [:]
     private let occurrences: AsyncStream<Occurrence>
     private let source: AsyncStream<Occurrence>.Continuation
     private let startedAt = ContinuousClock.now
     /// Started with `nohup`: the launcher and its servers keep running when the terminal closes.
-    private let ignoresHangup = isIgnored(SIGHUP)
+    private let ignoresHangup = ProcessSignal.hangUp.isIgnored
 
     init(_ plan: ClusterPlan, options: ClusterOptions, _ directory: DataDirectory) throws(CommandFailure) {
         self.plan = plan
@@ -116,15 +111,15 @@ struct ClusterShell {
         case .writeProcessID(let id, let pid):
             writeProcessID(pid, of: server(id))
         case .removeProcessID(let id):
-            unlink(server(id).pidFile)
+            try? FileSystem.remove(server(id).pidFile)
         case .terminate(let pid):
-            kill(pid, SIGTERM)
+            ProcessSignal.terminate.send(to: pid)
         case .kill(let pid):
-            kill(pid, SIGKILL)
+            ProcessSignal.kill.send(to: pid)
         case .pause(let pid):
-            kill(pid, SIGSTOP)
+            ProcessSignal.pause.send(to: pid)
         case .resume(let pid):
-            kill(pid, SIGCONT)
+            ProcessSignal.resume.send(to: pid)
         case .changeMembership(let step, let id):
             ServerReplacement(server: server(id), plan: plan).perform(step) { [source] in
                 source.yield(.event(.membershipChanged(step, id, failure: $0)))
@@ -173,9 +168,8 @@ struct ClusterShell {
     // MARK: Children
 
     private mutating func spawn(_ server: ServerPlan) -> LauncherEvent {
-        var status = stat()
-        if stat(server.logFile, &status) == 0, status.st_size > Self.longestLogBytes {
-            rename(server.logFile, "\(server.logFile).old")
+        if let log = try? FileStatus(of: server.logFile), log.sizeBytes > Self.longestLogBytes {
+            try? FileSystem.rename(server.logFile, to: "\(server.logFile).old")
         }
         do throws(CommandFailure) {
             let child = try start(server)
@@ -245,10 +239,7 @@ struct ClusterShell {
         DispatchQueue(label: "conclave.child-\(id.rawValue)").async {
             var lines = LineBuffer(longestLineBytes: Self.longestLineBytes)
             var buffer = [UInt8](repeating: 0, count: Self.longestLineBytes)
-            while true {
-                let count = read(child.output, &buffer, buffer.count)
-                if count < 0 && errno == EINTR { continue }
-                guard count > 0 else { break }
+            while let count = try? child.output.read(into: &buffer), count > 0 {
                 for line in lines.append(buffer[..<count]) {
                     if let report = ServerReport(jsonLine: line) {
                         page?.add(report)
@@ -257,21 +248,15 @@ struct ClusterShell {
                     }
                 }
             }
-            var info = siginfo_t()
-            while waitid(P_PID, id_t(child.pid), &info, WEXITED | WNOWAIT) != 0 && errno == EINTR {}
+            CurrentProcess.awaitEnd(ofChild: child.pid)
             source.yield(.childEnded(id))
         }
     }
 
     private mutating func reap(_ id: NodeID) -> LauncherEvent {
-        guard let child = children.removeValue(forKey: id) else {
+        guard let exit = children.removeValue(forKey: id)?.reap(waits: true) else {
             preconditionFailure("server \(id) ended without having been started")
         }
-        var status: Int32 = 0
-        while waitpid(child.pid, &status, 0) < 0 && errno == EINTR {}
-        close(child.output)
-        close(child.lifeline)
-        let exit = ChildExit(waitStatus: status)
         // The dynamic loader exits with 127 if a library is missing.
         let cannotRun = exit.isPermanent || exit == .code(127)
         guard let file = upgraded.removeValue(forKey: id), cannotRun, ProgramFile.running != nil else {
@@ -287,20 +272,15 @@ struct ClusterShell {
         _ source: AsyncStream<Occurrence>.Continuation,
         ignoresHangup: Bool
     ) -> [any DispatchSourceSignal] {
-        ([SIGINT, SIGTERM] + (ignoresHangup ? [] : [SIGHUP])).map { number in
-            signal(number, SIG_IGN)
-            let watch = DispatchSource.makeSignalSource(signal: number, queue: .global())
+        let signals: [ProcessSignal] = ignoresHangup ? [.interrupt, .terminate] : [.interrupt, .terminate, .hangUp]
+        return signals.map { signal in
+            signal.ignore()
+            let watch = DispatchSource.makeSignalSource(signal: signal.rawValue, queue: .global())
             watch.setEventHandler { source.yield(.event(.stopRequested)) }
             watch.activate()
             return watch
         }
     }
-}
-
-private func isIgnored(_ number: Int32) -> Bool {
-    let handler = signal(number, SIG_IGN)
-    signal(number, handler)
-    return unsafeBitCast(handler, to: Int.self) == unsafeBitCast(SIG_IGN, to: Int.self)
 }
 
 extension Duration {

@@ -1,17 +1,12 @@
 package import ConclaveProgram
 import ConclaveStoreNode
+import ConclaveSystem
 import Dispatch
 import RaftCore
 
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
-#endif
-
 package func runCluster(_ options: ClusterOptions) async throws -> ExitCode {
     do throws(CommandFailure) {
-        sealInheritedDescriptors()
+        CurrentProcess.sealInheritedDescriptors()
         for warning in options.access.warnings { StandardStreams.writeError("conclave: warning: \(warning)\n") }
         try options.access.requireLibrary()
         if let file = options.restoreFile {

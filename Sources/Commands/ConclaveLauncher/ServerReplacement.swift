@@ -3,6 +3,7 @@ import ConclaveNet
 import ConclaveProgram
 import ConclaveRaft
 import ConclaveStoreNode
+import ConclaveSystem
 import Dispatch
 import Foundation
 import RaftCore
@@ -53,7 +54,7 @@ struct ServerReplacement: Sendable {
     func setDataAside() throws(CommandFailure) {
         let old = "\(server.directory).replaced"
         try? FileManager.default.removeItem(atPath: old)
-        guard rename(server.directory, old) == 0 else { throw ioFailure("cannot rename \(server.directory)", errno) }
+        try attempt("rename \(server.directory)", FileSystem.rename(server.directory, to: old))
         try makeDirectory(server.directory)
         try synchronizeDirectory("\(server.directory)/..")
     }

@@ -2,12 +2,7 @@ import ConclaveAdmin
 package import ConclaveProgram
 package import ConclaveRaft
 import ConclaveStoreNode
-
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
-#endif
+import ConclaveSystem
 
 /// Parses the arguments of `conclave` and of `conclave-store`, and runs the verbs of the store.
 package enum StoreCommand {
@@ -20,9 +15,9 @@ package enum StoreCommand {
     @MainActor
     package static func main(probe: (any ServerProbe)?, tools: Tools?) async {
         // Without this, writing to a closed pipe would kill the process without a message.
-        signal(SIGPIPE, SIG_IGN)
+        ProcessSignal.brokenPipe.ignore()
         let code = await run(Array(CommandLine.arguments.dropFirst()), probe, tools)
-        exit(code.rawValue)
+        CurrentProcess.end(code: code.rawValue)
     }
 
     /// Starts on the main thread, because another thread would get its own heap before `limitHeaps` is called.

@@ -1,10 +1,5 @@
+import ConclaveSystem
 package import ConclaveText
-
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
-#endif
 
 /// A file that the user names as an input. `-` is standard input.
 package struct InputFile {
@@ -14,28 +9,26 @@ package struct InputFile {
     package init(_ path: String) {
         self.path = path
         // A file that has this name keeps working.
-        isStandardInput = path == "-" && access(path, F_OK) != 0
+        isStandardInput = path == "-" && !FileSystem.exists(path)
     }
 
     /// For messages.
     package var name: String { isStandardInput ? "standard input" : path.printable }
 
     /// Nil if there is no such file.
-    private var status: stat? {
-        var status = stat()
-        return (isStandardInput ? fstat(STDIN_FILENO, &status) : stat(path, &status)) == 0 ? status : nil
+    private var status: FileStatus? {
+        try? isStandardInput ? FileDescriptor.standardInput.status() : FileStatus(of: path)
     }
 
-    package var isRegular: Bool { status.map { $0.st_mode & S_IFMT == S_IFREG } ?? false }
+    package var isRegular: Bool { status?.isRegular == true }
 
     /// False for standard input, whose permissions say nothing about its source.
-    package var isReadableByAll: Bool { !isStandardInput && (status?.st_mode ?? 0) & S_IROTH != 0 }
+    package var isReadableByAll: Bool { !isStandardInput && status?.isReadableByAll == true }
 
     /// Whether writing to `output` would replace this file, under any of its names.
     package func isReplaced(by output: String) -> Bool {
-        var other = stat()
-        guard isRegular, let status, stat(output, &other) == 0 else { return false }
-        return status.st_dev == other.st_dev && status.st_ino == other.st_ino
+        guard let status, status.isRegular, let other = try? FileStatus(of: output) else { return false }
+        return status.identity == other.identity
     }
 
     /// The failure for an invalid file.
@@ -57,7 +50,7 @@ package struct InputFile {
     /// - Throws: `.ioError` if the file cannot be read; `.dataError` if it is not text, exceeds a limit, or `body`
     ///   throws.
     package func readLines(_ limits: TextLimits, _ body: (TextLine) throws(TextError) -> Void) throws(CommandFailure) {
-        if let status, Int(status.st_size) > limits.fileBytes {
+        if let status, status.sizeBytes > limits.fileBytes {
             throw CommandFailure(code: .dataError, message: "\(name): \(limits.excess)")
         }
         var lines = TextLines(limits)
@@ -82,14 +75,11 @@ package struct InputFile {
     /// Calls `body` until it returns false. An empty chunk marks the end of the file.
     private func readChunks(of size: Int, _ body: (ArraySlice<UInt8>) -> Bool) throws(CommandFailure) {
         if path == "-", !isStandardInput { StandardStreams.warn("reading the file named '-', not standard input") }
-        let descriptor = isStandardInput ? STDIN_FILENO : openFile(path, O_RDONLY | O_CLOEXEC)
-        guard descriptor >= 0 else { throw ioFailure("cannot open \(name)", errno) }
-        defer { if !isStandardInput { close(descriptor) } }
+        let file = isStandardInput ? .standardInput : try attempt("open \(name)", FileDescriptor.open(path, .readOnly))
+        defer { if !isStandardInput { file.close() } }
         var chunk = [UInt8](repeating: 0, count: size)
         while true {
-            let count = read(descriptor, &chunk, size)
-            if count < 0, errno == EINTR { continue }
-            guard count >= 0 else { throw ioFailure("cannot read \(name)", errno) }
+            let count = try attempt("read \(name)", file.read(into: &chunk))
             guard body(chunk[..<count]), count > 0 else { return }
         }
     }

@@ -1,12 +1,8 @@
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
-#endif
+import ConclaveSystem
 
 /// Shows progress on stderr: updated in place up to five times a second on a terminal, otherwise every ten seconds.
 package struct ProgressLine {
-    private let isTerminal = isatty(STDERR_FILENO) == 1
+    private let isTerminal = FileDescriptor.standardError.isTerminal
     private var shownAt = ContinuousClock.now
 
     package init() {}

@@ -1,8 +1,4 @@
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
-#endif
+import ConclaveSystem
 
 /// Writes files that explain a result, but never over `input`. Reports each failure on standard error.
 /// - Returns: whether all files were written. If not, the command must exit with `.ioError`.
@@ -10,7 +6,7 @@ package func writeReports(_ files: [(file: String, text: String)], input: InputF
     var isComplete = true
     for (file, text) in files {
         let isInput = input?.isReplaced(by: file) == true
-        guard let reason = isInput ? "it is the input. Rename it" : write(text, to: file).map(errorText) else {
+        guard let reason = isInput ? "it is the input. Rename it" : write(text, to: file)?.description else {
             continue
         }
         StandardStreams.writeError("conclave: cannot write \(file): \(reason)\n")
@@ -19,11 +15,13 @@ package func writeReports(_ files: [(file: String, text: String)], input: InputF
     return isComplete
 }
 
-/// Returns the error number on failure.
-private func write(_ text: String, to file: String) -> Int32? {
-    let descriptor = open(file, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o666)
-    guard descriptor >= 0 else { return errno }
-    var text = text
-    let fault = text.withUTF8 { writeFully($0.baseAddress, count: $0.count, to: descriptor) ? nil : errno }
-    return close(descriptor) == 0 ? fault : fault ?? errno
+/// Returns the reason for a failure.
+private func write(_ text: String, to path: String) -> Errno? {
+    let file: FileDescriptor
+    do { file = try .open(path, [.writeOnly, .create, .truncate], permissions: 0o666) } catch { return error }
+    do { try file.writeAll(Array(text.utf8)) } catch {
+        file.close()
+        return error
+    }
+    return file.close()
 }

@@ -1,10 +1,5 @@
+import ConclaveSystem
 import Dispatch
-
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
-#endif
 
 package final class StopSignals {
     package let received: AsyncStream<Void>
@@ -14,10 +9,10 @@ package final class StopSignals {
         let (stream, continuation) = AsyncStream.makeStream(of: Void.self)
         received = stream
         let queue = DispatchQueue(label: "conclave.signals")
-        sources = [SIGTERM, SIGINT].map { number in
+        sources = [ProcessSignal.terminate, .interrupt].map { signal in
             // The default action would end the process before the source sees the signal.
-            signal(number, SIG_IGN)
-            let source = DispatchSource.makeSignalSource(signal: number, queue: queue)
+            signal.ignore()
+            let source = DispatchSource.makeSignalSource(signal: signal.rawValue, queue: queue)
             source.setEventHandler { continuation.yield() }
             source.activate()
             return source

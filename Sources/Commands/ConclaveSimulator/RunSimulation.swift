@@ -1,6 +1,7 @@
 import Conclave
 package import ConclaveProgram
 import ConclaveSimulation
+import ConclaveSystem
 import ConclaveText
 import Dispatch
 import Foundation
@@ -91,7 +92,7 @@ private func judge(_ results: AsyncStream<SeedResult>, _ workers: Int, _ seeds: 
     var working = workers
     var failure: RaftRunFailure?
     let start = ContinuousClock.now
-    let processorStart = clock()
+    let processorStart = SystemClock.processorTime
     var progress = ProgressLine()
     for await result in results {
         switch result {
@@ -106,7 +107,7 @@ private func judge(_ results: AsyncStream<SeedResult>, _ workers: Int, _ seeds: 
     }
     progress.clear()
     StandardStreams.writeOutput(tally.line(after: ContinuousClock.now - start) + "\n")
-    let processorTime = Duration.seconds(Double(clock() - processorStart) / Double(CLOCKS_PER_SEC))
+    let processorTime = SystemClock.processorTime - processorStart
     StandardStreams.writeOutput(tally.closingLine(processorTime: processorTime) + "\n")
     return failure
 }

@@ -1,6 +1,7 @@
 import ConclavePlantedBugs
 import ConclaveProgram
 import ConclaveSimulation
+import ConclaveSystem
 import Foundation
 
 /// The directory for the scenarios of planted bugs, one file `BUG.scenario` for each.
@@ -11,13 +12,10 @@ struct ScenarioFolder {
     init(_ path: String) throws(CommandFailure) {
         self.path = path
         try makeDirectory(path, option: "--scenarios")
-        let probe = "\(path)/.conclave-\(getpid())"
-        let descriptor = openFile(probe, O_WRONLY | O_CREAT | O_CLOEXEC)
-        guard descriptor >= 0 else {
-            throw ioFailure("cannot write in \(path) (choose another --scenarios DIR)", errno)
-        }
-        close(descriptor)
-        unlink(probe)
+        let probe = "\(path)/.conclave-\(CurrentProcess.id)"
+        let action = "write in \(path) (choose another --scenarios DIR)"
+        try attempt(action, FileDescriptor.open(probe, [.writeOnly, .create])).close()
+        try? FileSystem.remove(probe)
     }
 
     func file(of trial: PlantedTrial) -> String { "\(path)/\(trial.bug.rawValue).scenario" }
@@ -35,7 +33,7 @@ struct ScenarioFolder {
             do { try Data(text.utf8).write(to: URL(fileURLWithPath: file), options: .atomic) } catch {
                 throw CommandFailure(code: .ioError, message: "cannot write \(file): \(error.localizedDescription)")
             }
-        case .missed: unlink(file)
+        case .missed: try? FileSystem.remove(file)
         case .stopped: break
         }
     }

@@ -1,16 +1,11 @@
 import Conclave
-import ConclavePlatform
 import ConclaveRaft
+import ConclaveSystem
 
 #if canImport(FoundationEssentials)
     import FoundationEssentials
 #else
     import Foundation
-#endif
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
 #endif
 
 /// How much memory this process may use before the system kills it.
@@ -21,8 +16,8 @@ package struct AvailableMemory: Equatable {
 
     package static var current: AvailableMemory {
         let machine = Int(clamping: ProcessInfo.processInfo.physicalMemory)
-        var limits = resourceLimits
-        if let limit = ControlGroups.current.memoryLimitBytes(read: systemFileText) { limits.append(limit) }
+        let groupLimit = ControlGroups.current.memoryLimitBytes(read: FileSystem.text)
+        let limits = [groupLimit, CurrentProcess.remainingMemoryBytes].compactMap { $0 }
         // A limit above the machine's memory has no effect.
         return AvailableMemory(machineBytes: machine, limitBytes: limits.min().flatMap { $0 < machine ? $0 : nil })
     }
@@ -40,25 +35,6 @@ package struct AvailableMemory: Equatable {
     /// By default, each thread gets its own heap and cannot reuse the free blocks of the others. Workers change threads
     /// over time, so each heap grows to the size of the log. That doubled a server's memory in `Scripts/mixed-load`.
     package static func limitHeaps(workers: Int, limitBytes: Int) {
-        #if os(Linux)
-            conclave_limit_heaps(limitBytes < 2 << 30 ? 1 : Int32(clamping: workers))
-        #endif
-    }
-
-    /// What is left of `ulimit -v` and `ulimit -d`.
-    private static var resourceLimits: [Int] {
-        #if canImport(Glibc)
-            // The fields are numbers of pages: total, resident, shared, code, unused, data.
-            let pages = systemFileText("/proc/self/statm").split { $0 == " " || $0 == "\n" }.compactMap { Int($0) }
-            guard pages.count > 5 else { return [] }
-            let pageSize = sysconf(Int32(_SC_PAGESIZE))
-            return [(RLIMIT_AS, pages[0]), (RLIMIT_DATA, pages[5])].compactMap { resource, taken in
-                var limit = rlimit()
-                guard getrlimit(Int32(resource.rawValue), &limit) == 0, limit.rlim_cur != .max else { return nil }
-                return max(0, Int(clamping: limit.rlim_cur) - taken * pageSize)
-            }
-        #else
-            return []
-        #endif
+        Allocator.limitHeaps(to: limitBytes < 2 << 30 ? 1 : workers)
     }
 }

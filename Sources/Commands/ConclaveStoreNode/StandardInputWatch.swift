@@ -1,12 +1,7 @@
 import ConclaveProgram
+import ConclaveSystem
 import Dispatch
 import Synchronization
-
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
-#endif
 
 /// Stops this process as if by SIGTERM when standard input ends. Until then, reads the launcher's requests.
 ///
@@ -23,14 +18,14 @@ package enum StandardInputWatch {
         // This queue's thread blocks in `read` for the life of the process.
         DispatchQueue(label: "conclave.stdin").async {
             var buffer = [UInt8](repeating: 0, count: 4096)
-            while true {
-                let count = read(STDIN_FILENO, &buffer, buffer.count)
-                if count == 0 || (count < 0 && errno != EINTR) { break }
-                guard count > 0, let request = ReportRequest(rawValue: buffer[count - 1]) else { continue }
+            while let count = try? FileDescriptor.standardInput.read(into: &buffer), count > 0 {
+                guard let request = ReportRequest(rawValue: buffer[count - 1]) else { continue }
                 handler.withLock { $0 }?(request)
             }
-            kill(getpid(), SIGTERM)
-            DispatchQueue.global().asyncAfter(deadline: .now() + patience) { _exit(ExitCode.software.rawValue) }
+            ProcessSignal.terminate.send(to: CurrentProcess.id)
+            DispatchQueue.global().asyncAfter(deadline: .now() + patience) {
+                CurrentProcess.endAtOnce(code: ExitCode.software.rawValue)
+            }
         }
     }
 }

@@ -1,7 +1,7 @@
 import ConclaveKeyValue
 import ConclaveLinearizability
 import ConclaveProgram
-import Foundation
+import ConclaveSystem
 import Synchronization
 
 /// Judges each key as soon as its history is complete, and moves that history to a file.
@@ -13,7 +13,7 @@ final class HistoryArchive: Sendable {
     }
 
     let path: String
-    private let descriptor: Int32
+    private let descriptor: FileDescriptor
     private let state = Mutex(State())
 
     private struct State {
@@ -24,13 +24,11 @@ final class HistoryArchive: Sendable {
     }
 
     init(path: String) throws(CommandFailure) {
-        let descriptor = openFile(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC)
-        guard descriptor >= 0 else { throw ioFailure("cannot create \(path)", errno) }
+        descriptor = try attempt("create \(path)", FileDescriptor.open(path, [.readWrite, .createNew]))
         self.path = path
-        self.descriptor = descriptor
     }
 
-    deinit { close(descriptor) }
+    deinit { descriptor.close() }
 
     var judgement: Judgement { state.withLock { $0.judgement } }
     /// The linearizable keys.
@@ -44,10 +42,8 @@ final class HistoryArchive: Sendable {
     /// - Returns: whether the history explains the value.
     func checkFinalValue(_ reply: RESPReply, of entry: Entry, at time: UInt64) throws -> Bool {
         let objection = try entry.expectation.objection(to: reply, at: time) {
-            var bytes = [UInt8](repeating: 0, count: entry.bytes.count)
-            guard pread(descriptor, &bytes, bytes.count, off_t(entry.bytes.lowerBound)) == bytes.count else {
-                throw ioFailure("cannot read \(path)", errno)
-            }
+            let bytes = try attempt("read \(path)", descriptor.read(entry.bytes))
+            guard bytes.count == entry.bytes.count else { throw CommandFailure(cannot: "read \(path)", .ioError) }
             return String(decoding: bytes, as: UTF8.self)
         }
         if let objection { store(objection) }
@@ -60,10 +56,10 @@ final class HistoryArchive: Sendable {
         state.withLock { state in
             state.judgement.add(key.judgement)
             guard state.failure == nil else { return }
-            guard writeFully(bytes, count: bytes.count, to: descriptor) else {
-                state.failure = ioFailure("cannot write \(path)", errno)
+            do throws(Errno) { try descriptor.writeAll(bytes) } catch {
+                state.failure = CommandFailure(cannot: "write \(path)", error)
                 // Half a section could look like a violation.
-                _ = ftruncate(descriptor, off_t(state.sizeBytes))
+                try? descriptor.resize(to: state.sizeBytes)
                 return
             }
             let range = state.sizeBytes..<state.sizeBytes + bytes.count

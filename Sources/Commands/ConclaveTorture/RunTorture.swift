@@ -4,14 +4,15 @@ import ConclaveLauncher
 import ConclaveLinearizability
 package import ConclaveProgram
 import ConclaveStoreNode
+import ConclaveSystem
 import ConclaveText
 import Foundation
 
 /// Runs a cluster under faults, and prints the verdict.
 package func runTorture(_ options: TortureOptions) async throws -> ExitCode {
-    sealInheritedDescriptors()
+    CurrentProcess.sealInheritedDescriptors()
     // If the parent process ignores this signal, `waitpid` would not report how a server ended.
-    signal(SIGCHLD, SIG_DFL)
+    ProcessSignal.childEnded.restoreDefault()
     // The proxy has two sockets for each link.
     _ = try OpenFiles.makeRoom(forClients: options.clients + 2 * options.nodes * options.nodes)
     let signals = StopSignals()
@@ -75,8 +76,11 @@ private func makeRunDirectory(in parent: String, seed: UInt64) throws(CommandFai
     try makeDirectory(parent, option: "--output")
     for number in 1...10_000 {
         let path = "\(parent)/seed-\(seed)" + (number == 1 ? "" : ".\(number)")
-        if mkdir(path, 0o777) == 0 { return path }
-        guard errno == EEXIST else { throw ioFailure("cannot create the directory \(path)", errno) }
+        do { try FileSystem.makeDirectory(path) } catch {
+            if error == .fileExists { continue }
+            throw CommandFailure(cannot: "create the directory \(path)", error)
+        }
+        return path
     }
     throw CommandFailure(code: .ioError, message: "\(parent) has too many runs; pass another --output DIR")
 }

@@ -7,6 +7,7 @@ import ConclaveNet
 import ConclaveProgram
 import ConclaveRaftLog
 import ConclaveStoreNode
+import ConclaveSystem
 import ConclaveText
 import Foundation
 import RaftCore
@@ -61,8 +62,12 @@ final class TortureRun {
 
     private static func makeSecret(at path: String) throws(CommandFailure) -> SecretFile {
         let bytes = Data(Data((0..<24).map { _ in UInt8.random(in: .min ... .max) }).base64EncodedString().utf8)
-        guard FileManager.default.createFile(atPath: path, contents: bytes, attributes: [.posixPermissions: 0o600])
-        else { throw ioFailure("cannot write \(path)", errno) }
+        let file = try ConclaveProgram.attempt(
+            "write \(path)",
+            FileDescriptor.open(path, [.writeOnly, .createNew], permissions: 0o600)
+        )
+        defer { file.close() }
+        try ConclaveProgram.attempt("write \(path)", file.writeAll(Array(bytes)))
         return SecretFile(path: path, secret: Secret(bytes), isReadableByAll: false)
     }
 

@@ -4,6 +4,7 @@ import ConclaveLauncher
 import ConclaveNet
 import ConclaveProgram
 import ConclaveStoreNode
+import ConclaveSystem
 import Foundation
 import RaftCore
 
@@ -48,38 +49,38 @@ final class TortureServer {
     func start(in cluster: ClusterPlan) throws(CommandFailure) {
         guard process == nil else { return }
         // The clients' sockets would otherwise stay open in the child.
-        sealInheritedDescriptors()
+        CurrentProcess.sealInheritedDescriptors()
         let child = try ChildProcess.start(
             ProgramFile.running ?? ProgramFile().path,
             arguments: cluster.arguments(for: plan) + ["--clock-shift-file=\(clockFile)"],
             logFile: logFile,
             ignoresHangup: false
         )
-        _ = fcntl(child.output, F_SETFL, O_NONBLOCK)
+        try? child.output.setBlocking(false)
         process = child
     }
 
-    func pause() { if let process { kill(process.pid, SIGSTOP) } }
-    func resume() { if let process { kill(process.pid, SIGCONT) } }
+    func pause() { if let process { ProcessSignal.pause.send(to: process.pid) } }
+    func resume() { if let process { ProcessSignal.resume.send(to: process.pid) } }
 
     /// Kills the process, even a paused one, and waits for it.
     /// - Returns: how it ended, if it had already ended by itself.
     @discardableResult
     func crash() -> ChildExit? {
-        if let process { kill(process.pid, SIGKILL) }
-        let exit = reap(options: 0)
-        return exit == .signal(SIGKILL) ? nil : exit
+        if let process { ProcessSignal.kill.send(to: process.pid) }
+        let exit = reap(waits: true)
+        return exit == .signal(ProcessSignal.kill.rawValue) ? nil : exit
     }
 
     /// How the process ended, if it has ended since the last call.
-    func takeExit() -> ChildExit? { reap(options: WNOHANG) }
+    func takeExit() -> ChildExit? { reap(waits: false) }
 
     /// What the server has reported since the last call.
     func takeEvents() -> [NodeEvent] {
         guard let process else { return [] }
         var chunk = [UInt8](repeating: 0, count: 16 << 10)
-        let count = read(process.output, &chunk, chunk.count)
-        return lines.append(chunk.prefix(max(count, 0))).compactMap { NodeEvent(jsonLine: $0) }
+        let count = try? process.output.read(into: &chunk)
+        return lines.append(chunk.prefix(count ?? 0)).compactMap { NodeEvent(jsonLine: $0) }
     }
 
     /// Nil after an error or a timeout.
@@ -88,16 +89,10 @@ final class TortureServer {
 
     func deleteData() { try? FileManager.default.removeItem(atPath: plan.directory) }
 
-    private func reap(options: Int32) -> ChildExit? {
-        guard let child = process else { return nil }
-        var status: Int32 = 0
-        var result: pid_t
-        repeat { result = waitpid(child.pid, &status, options) } while result < 0 && errno == EINTR
-        guard result != 0 else { return nil }
-        close(child.output)
-        close(child.lifeline)
+    private func reap(waits: Bool) -> ChildExit? {
+        guard let exit = process?.reap(waits: waits) else { return nil }
         process = nil
-        return ChildExit(waitStatus: status)
+        return exit
     }
 }
 

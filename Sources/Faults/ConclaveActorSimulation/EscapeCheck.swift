@@ -1,11 +1,6 @@
 internal import ConclaveSimulationPlatform
+internal import ConclaveSystem
 internal import Synchronization
-
-#if canImport(Glibc)
-    internal import Glibc
-#elseif canImport(Darwin)
-    internal import Darwin
-#endif
 
 /// The check for Swift tasks that leave a simulation.
 enum EscapeCheck {
@@ -21,6 +16,6 @@ enum EscapeCheck {
     static func start() {
         let isWorking = simulation_watch_tasks { Task.detached {} } != 0
         guard !isWorking, !hasWarned.exchange(true, ordering: .relaxed) else { return }
-        _ = write(STDERR_FILENO, warning, warning.utf8.count)
+        try? FileDescriptor.standardError.writeAll(Array(warning.utf8))
     }
 }

@@ -1,13 +1,8 @@
 internal import Conclave
 internal import ConclaveSimulationPlatform
+internal import ConclaveSystem
 internal import Dispatch
 internal import Synchronization
-
-#if canImport(Glibc)
-    internal import Glibc
-#elseif canImport(Darwin)
-    internal import Darwin
-#endif
 
 /// The loop of a simulation, and all state that its machines share.
 ///
@@ -18,11 +13,11 @@ package final class SimulatedWorld: @unchecked Sendable {
 
     private struct Guarded {
         var state: WorldState
-        var homeThread: pthread_t?
+        var homeThread: SystemThread?
         var isInterferedWith = false
 
         mutating func noteThread() {
-            if let homeThread, pthread_equal(homeThread, pthread_self()) == 0 { isInterferedWith = true }
+            if let homeThread, !homeThread.isCurrent { isInterferedWith = true }
         }
 
         mutating func noteEscape() { if simulation_take_escape() != 0 { isInterferedWith = true } }
@@ -132,7 +127,7 @@ package final class SimulatedWorld: @unchecked Sendable {
         if isExplored, locked({ $0.explored?.story == nil }) { return currentFailure }
         for _ in 0..<20 {
             if let failure = currentFailure { return failure }
-            usleep(5_000)
+            SystemThread.sleep(for: .milliseconds(5))
         }
         return currentFailure
     }
@@ -147,7 +142,7 @@ package final class SimulatedWorld: @unchecked Sendable {
     func onHomeThread<Result>(_ body: () throws -> Result) rethrows -> Result {
         finishInterruptedSteps()
         let outer = lock.withLock { _ in
-            defer { guarded.homeThread = pthread_self() }
+            defer { guarded.homeThread = .current }
             return guarded.homeThread
         }
         let isOutermost = simulation_enter(crashNotice) != 0
@@ -216,7 +211,7 @@ package final class SimulatedWorld: @unchecked Sendable {
         return body()
     }
 
-    func takeOverLoop() { lock.withLock { _ in guarded.homeThread = pthread_self() } }
+    func takeOverLoop() { lock.withLock { _ in guarded.homeThread = .current } }
 
     func noteEscape() { lock.withLock { _ in guarded.noteEscape() } }
 
@@ -254,7 +249,7 @@ package final class SimulatedWorld: @unchecked Sendable {
             helpers.wait()
         }
         return lock.withLock { _ in
-            guarded.homeThread = pthread_self()
+            guarded.homeThread = .current
             guard let run = guarded.state.explored else { return nil }
             run.isFiring = false
             return run.running.take()

@@ -1,8 +1,4 @@
-#if canImport(Glibc)
-    internal import Glibc
-#elseif canImport(Darwin)
-    internal import Darwin
-#endif
+internal import ConclaveSystem
 
 extension Simulation {
     /// Runs `body` in many simulations, each with another seed and another way to order the steps, until one fails.
@@ -126,5 +122,5 @@ extension Simulation {
 
 func printNotice(_ text: String) {
     let line = "Simulation.explore: \(text)\n"
-    _ = write(STDERR_FILENO, line, line.utf8.count)
+    try? FileDescriptor.standardError.writeAll(Array(line.utf8))
 }

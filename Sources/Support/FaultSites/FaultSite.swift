@@ -1,8 +1,4 @@
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
-#endif
+import ConclaveSystem
 
 /// A place in production code where a simulation may cause a fault. Each case of a conforming enum names one fault:
 ///
@@ -18,12 +14,7 @@ extension FaultSite {
 ///
 /// A probe belongs to a thread, as a simulation does. So simulations that run at once do not see each other's faults.
 package final class FaultProbe: Sendable {
-    private static let key: pthread_key_t = {
-        var key = pthread_key_t()
-        let status = pthread_key_create(&key, nil)
-        precondition(status == 0, "cannot create a thread-local key: error \(status)")
-        return key
-    }()
+    private static let slot = ThreadLocalPointer()
 
     fileprivate let decide: @Sendable (any FaultSite) -> Bool
 
@@ -33,15 +24,15 @@ package final class FaultProbe: Sendable {
     /// The probe of the calling thread.
     package static var current: FaultProbe? {
         // SAFETY: only `using` stores a pointer, and it keeps the probe alive until it has removed the pointer.
-        pthread_getspecific(key).map { Unmanaged<FaultProbe>.fromOpaque($0).takeUnretainedValue() }
+        slot.value.map { Unmanaged<FaultProbe>.fromOpaque($0).takeUnretainedValue() }
     }
 
     /// Gives the calling thread a probe while `body` runs. With nil, the thread keeps the probe that it has.
     package static func using<Result>(_ probe: FaultProbe?, _ body: () throws -> Result) rethrows -> Result {
         guard let probe else { return try body() }
-        let outer = pthread_getspecific(key)
-        pthread_setspecific(key, Unmanaged.passUnretained(probe).toOpaque())
-        defer { withExtendedLifetime(probe) { _ = pthread_setspecific(key, outer) } }
+        let outer = slot.value
+        slot.value = Unmanaged.passUnretained(probe).toOpaque()
+        defer { withExtendedLifetime(probe) { slot.value = outer } }
         return try body()
     }
 }

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveSystem
 import Foundation
 import SocketTestSupport
 import Testing
@@ -27,7 +28,7 @@ extension Loopback {
 
         private static func widen(_ socket: Socket) {
             var bytes = Int32(2 * size)
-            setsockopt(socket.descriptor, SOL_SOCKET, SO_SNDBUF, &bytes, socklen_t(MemoryLayout<Int32>.size))
+            setsockopt(socket.descriptor.rawValue, SOL_SOCKET, SO_SNDBUF, &bytes, socklen_t(MemoryLayout<Int32>.size))
         }
 
         @Test("a listener that is the only owner of its socket can be stopped")

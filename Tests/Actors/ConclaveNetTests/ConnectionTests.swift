@@ -1,3 +1,4 @@
+import ConclaveSystem
 import ConclaveTestSupport
 // The public interface: a listener, and connections whose behaviour a user writes.
 
@@ -126,7 +127,7 @@ extension Loopback {
                     answer += receive(1 << 20, on: client.socket).1.count
                 }
             }
-            Foundation.shutdown(client.socket.descriptor, Int32(SHUT_WR))
+            Foundation.shutdown(client.socket.descriptor.rawValue, Int32(SHUT_WR))
             answer += try #require(client.untilClosed()).count
             #expect(answer == request.count)
             await system.shutdown()

@@ -4,6 +4,7 @@
 
 import Conclave
 import ConclaveNet
+import ConclaveSystem
 import ConclaveTestSupport
 import Foundation
 import SocketTestSupport
@@ -69,7 +70,7 @@ private func load(_ clients: [RawClient], depth: Int, requests: Int) -> (perSeco
     let batch = [UInt8](repeating: 7, count: size * depth)
     var buffer = [UInt8](repeating: 0, count: 65536)
     var outstanding = [Int](repeating: 0, count: clients.count)
-    var descriptors = clients.map { pollfd(fd: $0.socket.descriptor, events: Int16(POLLIN), revents: 0) }
+    var descriptors = clients.map { pollfd(fd: $0.socket.descriptor.rawValue, events: Int16(POLLIN), revents: 0) }
     let clock = ContinuousClock()
     let start = clock.now
     let cpu = processorMicroseconds()

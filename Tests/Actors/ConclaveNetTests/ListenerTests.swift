@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveSystem
 import ConclaveTestSupport
 import SocketTestSupport
 import Testing
@@ -169,8 +170,7 @@ extension Loopback {
                     let waiting = socket(AF_INET, streamSocketType, 0)
                     defer { close(waiting) }
                     let limit = exchange(&descriptorLimit.soft, with: 0)
-                    let result = server.address.withSockaddr { connect(waiting, $0, $1) }
-                    try #require(result == 0)
+                    try FileDescriptor(waiting).startConnecting(to: server.address.kernel)
                     let error: SocketError = await server.events.first {
                         if case .acceptFailed(let error) = $0 { error } else { nil }
                     }

@@ -1,4 +1,5 @@
 import ConclaveNet
+import ConclaveSystem
 import SocketTestSupport
 import Testing
 
@@ -62,12 +63,12 @@ extension Loopback {
             for socket in [pair.client, pair.server] {
                 var noDelay: Int32 = 0
                 var size = socklen_t(MemoryLayout<Int32>.size)
-                #expect(getsockopt(socket.descriptor, Int32(IPPROTO_TCP), TCP_NODELAY, &noDelay, &size) == 0)
+                #expect(getsockopt(socket.descriptor.rawValue, Int32(IPPROTO_TCP), TCP_NODELAY, &noDelay, &size) == 0)
                 #expect(noDelay != 0)
             }
             for socket in [pair.client, pair.server, pair.listener] {
-                #expect(fcntl(socket.descriptor, F_GETFL) & O_NONBLOCK != 0)
-                #expect(fcntl(socket.descriptor, F_GETFD) & FD_CLOEXEC != 0)
+                #expect(fcntl(socket.descriptor.rawValue, F_GETFL) & O_NONBLOCK != 0)
+                #expect(fcntl(socket.descriptor.rawValue, F_GETFD) & FD_CLOEXEC != 0)
             }
         }
 

@@ -1,3 +1,4 @@
+import ConclaveSystem
 import ConclaveTestSupport
 import Testing
 
@@ -139,8 +140,8 @@ import Testing
     #if os(Linux)
         @Test("a long file in /proc is read to its end")
         func longFile() {
-            #expect(systemFileText("/proc/self/smaps").utf8.count > 10_000)
-            #expect(systemFileText("/no/such/file").isEmpty)
+            #expect(FileSystem.text(of: "/proc/self/smaps").utf8.count > 10_000)
+            #expect(FileSystem.text(of: "/no/such/file").isEmpty)
         }
     #endif
 }

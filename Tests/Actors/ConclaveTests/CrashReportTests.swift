@@ -10,7 +10,7 @@
         }
 
         /// Runs the program with its output in pipes. Returns when no process holds the other ends.
-        private func run(_ place: String, backtraces: Bool) async throws -> Outcome {
+        private func run(_ place: String, backtraces: Bool, isPortable: Bool = false) async throws -> Outcome {
             let folder = URL(filePath: CommandLine.arguments[0]).resolvingSymlinksInPath().deletingLastPathComponent()
             let process = Process()
             process.executableURL = folder.appending(path: "Trapping")
@@ -18,6 +18,7 @@
             let settings =
                 "enable=\(backtraces ? "yes" : "no"),interactive=no,color=no,output-to=stderr,symbolicate=off"
             process.environment = ProcessInfo.processInfo.environment.merging(["SWIFT_BACKTRACE": settings]) { $1 }
+            process.environment?["CONCLAVE_PORTABLE_PATHS"] = isPortable ? "1" : nil
             let output = Pipe()
             let errors = Pipe()
             process.standardOutput = output
@@ -53,5 +54,17 @@
             #expect(outcome.report.contains("crashed:"))
             #expect(outcome.report.contains("Backtrace took"))
         }
+
+        #if DEBUG
+            @Test("on the paths of macOS, stacks are small, and trap isolation is only a warning")
+            func portablePaths() async throws {
+                let usual = try await run("on a stack of 600 KiB", backtraces: false)
+                #expect(usual.signal == nil)
+                #expect(!usual.report.contains("trap isolation"))
+                let portable = try await run("on a stack of 600 KiB", backtraces: false, isPortable: true)
+                #expect(portable.signal == SIGSEGV)
+                #expect(portable.report.contains("trap isolation works only on Linux"))
+            }
+        #endif
     }
 #endif

@@ -1,3 +1,5 @@
+import ConclaveSystem
+
 #if canImport(Glibc)
 
     import ConclaveTestSupport
@@ -23,7 +25,7 @@
                 allowed = [UInt64](repeating: 0, count: allowed.count)
                 allowed[first] = processor
                 #expect(Self.find("sched_setaffinity")(0, size, &allowed) == 0)
-                #expect(countProcessors() == 1)
+                #expect(CurrentProcess.processorCount == 1)
             }
         }
     }

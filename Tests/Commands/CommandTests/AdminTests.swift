@@ -1,6 +1,7 @@
 import ConclaveKeyValue
 import ConclaveNet
 import ConclaveRaft
+import ConclaveSystem
 import ConclaveTestSupport
 import Dispatch
 import Foundation
@@ -214,7 +215,7 @@ struct AdminTests {
         // The connections close when all four are open. One at a time, the first would wait for ever.
         try await onOwnThread {
             for socket in silent {
-                var descriptor = pollfd(fd: socket.descriptor, events: Int16(POLLIN), revents: 0)
+                var descriptor = pollfd(fd: socket.descriptor.rawValue, events: Int16(POLLIN), revents: 0)
                 #expect(poll(&descriptor, 1, -1) == 1)
             }
             for socket in silent { _ = socket.accept() }

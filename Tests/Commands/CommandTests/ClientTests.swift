@@ -1,5 +1,6 @@
 import ConclaveKeyValue
 import ConclaveNet
+import ConclaveSystem
 import Testing
 
 @testable import ConclaveAdmin
@@ -19,9 +20,9 @@ struct ClientTests {
         var ends: [Int32] = [-1, -1]
         try #require(socketpair(AF_UNIX, streamSocketType, 0, &ends) == 0)
         let bytes = Array(answer.utf8)
-        try #require(bytes.withUnsafeBytes { writeFully($0.baseAddress, count: $0.count, to: ends[1]) })
+        try FileDescriptor(ends[1]).writeAll(bytes)
         shutdown(ends[1], Int32(SHUT_WR))
-        var connection = RESPClient(descriptor: ends[0])
+        var connection = RESPClient(descriptor: FileDescriptor(ends[0]))
         let result = Result<RESPReply, CommandFailure> { () throws(CommandFailure) in
             try connection.ask([Array("GET".utf8), Array("k\r\n".utf8)])
         }
@@ -62,7 +63,7 @@ struct ClientTests {
         try #require(socketpair(AF_UNIX, streamSocketType, 0, &ends) == 0)
         defer { close(ends[1]) }
         if isClosed { shutdown(ends[1], Int32(SHUT_WR)) }
-        var connection = RESPClient(descriptor: ends[0], patienceSeconds: 1)
+        var connection = RESPClient(descriptor: FileDescriptor(ends[0]), patienceSeconds: 1)
         do throws(CommandFailure) {
             _ = try connection.ask(words)
             return nil

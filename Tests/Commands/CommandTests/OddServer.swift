@@ -1,4 +1,5 @@
 import ConclaveNet
+import ConclaveSystem
 import Dispatch
 import Synchronization
 
@@ -18,10 +19,10 @@ final class OddServer: Sendable {
     /// - Parameter reply: the reply to each command except HELLO. Nil closes the connection.
     init(answering reply: String?) throws {
         socket = try Socket.listen(on: .loopback(port: 0))
-        _ = fcntl(socket.descriptor, F_SETFL, 0)
+        _ = fcntl(socket.descriptor.rawValue, F_SETFL, 0)
         DispatchQueue(label: "odd server").async { [self] in
             while case .accepted(let client) = socket.accept(), farewell.withLock({ $0 == nil }) {
-                _ = fcntl(client.descriptor, F_SETFL, 0)
+                _ = fcntl(client.descriptor.rawValue, F_SETFL, 0)
                 serve(client, reply)
             }
         }

@@ -1,17 +1,12 @@
 import ConclaveKeyValue
 import ConclaveNet
 import ConclaveRaft
+import ConclaveSystem
 import RaftCore
 import RaftTestSupport
 import Testing
 
 @testable import ConclaveAdmin
-
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
-#endif
 
 @Suite("Planned restarts", .timeLimit(.minutes(1))) struct PlannedRestartTests {
     @Test("a leader that stops transfers its role first")
@@ -39,19 +34,12 @@ import Testing
         // A listener with a full backlog ignores further connections.
         let silent = try Socket.listen(on: .loopback(port: 0), backlog: 0)
         let working = try Socket.listen(on: .loopback(port: 0))
-        let lists = try [silent, working].map { listener in
-            var hints = addrinfo()
-            var list = UnsafeMutablePointer<addrinfo>?.none
-            hints.ai_socktype = streamSocketType
-            _ = getaddrinfo("127.0.0.1", "\(listener.localAddress?.port ?? 0)", &hints, &list)
-            return try #require(list)
-        }
-        defer { for list in lists { freeaddrinfo(list) } }
-        let connected = [[lists[0]], lists].compactMap { addresses in
+        let both = try [silent, working].map { try $0.descriptor.localAddress() }
+        let connected = [[both[0]], both].compactMap { addresses in
             var attempts = ConnectionAttempts()
-            return attempts.connect(toAnyOf: addresses.map(\.pointee), within: .seconds(3600))
+            return attempts.connect(toAnyOf: addresses, within: .seconds(3600))
         }
-        for descriptor in connected { close(descriptor) }
+        for descriptor in connected { descriptor.close() }
         #expect(connected.count == 2)
         withExtendedLifetime((silent, working)) {}
     }

@@ -1,4 +1,5 @@
 import ConclaveNet
+import ConclaveSystem
 import Testing
 
 @testable import ConclaveAdmin
@@ -42,7 +43,7 @@ final class RawClient: Sendable {
     func send(_ text: String) throws { try send(Array(text.utf8)) }
 
     func send(_ bytes: [UInt8]) throws {
-        try #require(bytes.withUnsafeBytes { writeFully($0.baseAddress, count: $0.count, to: descriptor) })
+        try FileDescriptor(descriptor).writeAll(bytes)
     }
 
     /// Closes the sending side. Replies still arrive.

@@ -1,5 +1,6 @@
 import ConclaveHTTP
 import ConclaveNet
+import ConclaveSystem
 import ConclaveTestSupport
 import Dispatch
 import SocketTestSupport
@@ -260,4 +261,4 @@ struct InspectorSocketTests {
 }
 
 /// An incomplete request then ends at once.
-private func endOutput(of socket: Socket) { shutdown(socket.descriptor, Int32(SHUT_WR)) }
+private func endOutput(of socket: Socket) { shutdown(socket.descriptor.rawValue, Int32(SHUT_WR)) }

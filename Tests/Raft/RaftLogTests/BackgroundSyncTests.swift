@@ -1,5 +1,5 @@
-import ConclavePlatform
 import ConclaveRaftLog
+import ConclaveSystem
 import ConclaveTestSupport
 import Foundation
 import RaftCore
@@ -114,9 +114,9 @@ import Testing
             _ body: (PosixDisk, WriteAheadLog, DirectWriter?) throws -> Result
         ) throws -> Result {
             let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
-            let signal = conclave_eventfd_create()
+            let signal = try EventCounter()
             defer {
-                close(signal)
+                signal.descriptor.close()
                 try? FileManager.default.removeItem(atPath: path)
             }
             let disk = try PosixDisk(directory: path, createIfMissing: true)

@@ -1,6 +1,7 @@
 // Sockets that tests read and write themselves, without actors.
 
 package import ConclaveNet
+import ConclaveSystem
 
 #if canImport(Glibc)
     import Glibc
@@ -16,7 +17,7 @@ package func blockUntilReady(
     timeout: Duration = .seconds(45)
 ) -> Bool {
     let events = Int16(readiness.contains(.readable) ? POLLIN : 0) | Int16(readiness.contains(.writable) ? POLLOUT : 0)
-    var descriptor = pollfd(fd: socket.descriptor, events: events, revents: 0)
+    var descriptor = pollfd(fd: socket.descriptor.rawValue, events: events, revents: 0)
     return poll(&descriptor, 1, Int32(timeout / .milliseconds(1))) == 1
 }
 

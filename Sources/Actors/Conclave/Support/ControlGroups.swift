@@ -1,10 +1,4 @@
-internal import ConclavePlatform
-
-#if canImport(Glibc)
-    internal import Glibc
-#elseif canImport(Darwin)
-    internal import Darwin
-#endif
+internal import ConclaveSystem
 
 /// The Linux control groups that may limit a process: its own and their ancestors, of versions 1 and 2.
 ///
@@ -18,7 +12,10 @@ package struct ControlGroups {
 
     /// The groups of this process. Empty on systems other than Linux.
     package static var current: ControlGroups {
-        ControlGroups(membership: systemFileText("/proc/self/cgroup"), mounts: systemFileText("/proc/self/mountinfo"))
+        ControlGroups(
+            membership: FileSystem.text(of: "/proc/self/cgroup"),
+            mounts: FileSystem.text(of: "/proc/self/mountinfo")
+        )
     }
 
     /// The lowest hard or soft memory limit; nil without one.
@@ -108,27 +105,5 @@ package struct ControlGroups {
             guard part.count >= 3, let code = UInt8(part.prefix(3), radix: 8) else { return path += "\\\(part)" }
             path += "\(Unicode.Scalar(code))\(part.dropFirst(3))"
         }
-    }
-}
-
-/// The processors available to the calling thread. Dispatch sizes Swift's task pool by the same count.
-func countProcessors() -> Int {
-    #if os(Linux)
-        let allowed = Int(conclave_allowed_processors())
-        if allowed > 0 { return allowed }
-    #endif
-    return max(1, sysconf(Int32(_SC_NPROCESSORS_ONLN)))
-}
-
-/// Reads a file to its end, or returns "" if it cannot be opened. Files in /proc and /sys do not report their size.
-package func systemFileText(_ path: String) -> String {
-    guard let file = fopen(path, "r") else { return "" }
-    defer { fclose(file) }
-    var text = [UInt8]()
-    var chunk = [UInt8](repeating: 0, count: 4096)
-    while true {
-        let count = fread(&chunk, 1, chunk.count, file)
-        if count == 0 { return String(decoding: text, as: UTF8.self) }
-        text += chunk[..<count]
     }
 }

@@ -1,13 +1,8 @@
 // A lock for sections of a few instructions. The toolchain's Mutex is slow under contention on Linux.
 
 internal import ConclavePlatform
+internal import ConclaveSystem
 internal import Synchronization
-
-#if canImport(Glibc)
-    internal import Glibc
-#elseif canImport(Darwin)
-    internal import Darwin
-#endif
 
 /// A lock for sections that neither block nor call out. A waiting thread spins briefly, then sleeps: under real-time
 /// priorities the holder may only get a processor if the waiting thread gives up its own.
@@ -72,12 +67,12 @@ struct SpinLock: ~Copyable, Sendable {
     private func sleep() {
         // Relaxed: see `unlock`.
         sleepers.add(1, ordering: .relaxed)
-        withUnsafePointer(to: state) { conclave_sleep_while($0, State.held, Pause.sleep) }
+        withUnsafePointer(to: state) { SystemThread.sleep(while: $0, is: State.held, timeoutNanoseconds: Pause.sleep) }
         sleepers.subtract(1, ordering: .relaxed)
     }
 
     @inline(never)
-    private func wakeSleeper() { withUnsafePointer(to: state) { conclave_wake_sleeper($0) } }
+    private func wakeSleeper() { withUnsafePointer(to: state) { SystemThread.wake(sleeperOn: $0) } }
 }
 
 /// Backs off while another thread finishes a few instructions.
@@ -100,13 +95,12 @@ struct Pause {
     static func standBack() { for _ in 0..<64 { conclave_cpu_relax() } }
 
     /// Lets other threads that wait for this processor run first.
-    static func offerProcessor() { sched_yield() }
+    static func offerProcessor() { SystemThread.yield() }
 
     mutating func wait() {
         rounds += 1
         if rounds <= Self.spins { return conclave_cpu_relax() }
         if rounds <= Self.spins + Self.yields { return Self.offerProcessor() }
-        var time = timespec(tv_sec: 0, tv_nsec: Int(Self.sleep) / 10)
-        nanosleep(&time, nil)
+        SystemThread.sleep(for: .nanoseconds(Self.sleep / 10))
     }
 }

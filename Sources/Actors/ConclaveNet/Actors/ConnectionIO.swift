@@ -1,8 +1,4 @@
-#if canImport(Glibc)
-    import Glibc
-#elseif canImport(Darwin)
-    import Darwin
-#endif
+import ConclaveSystem
 
 package struct ConnectionLimits: Hashable, Sendable {
     /// Bytes to read before yielding to other actors.
@@ -327,7 +323,7 @@ extension ConnectionIO {
         } catch {
             // The alert tells the other side why the connection ends. It is lost if the kernel has no room.
             _ = tls.output.flush(to: stream)
-            return SocketError(.receive, code: EPROTO)
+            return SocketError(.receive, .protocolError)
         }
     }
 
@@ -336,7 +332,9 @@ extension ConnectionIO {
         while true {
             let result = tls.output.flush(to: stream)
             guard result == .drained, !outgoing.isEmpty else { return result }
-            guard let count = try? tls.encrypt(outgoing.bytes) else { return .failed(SocketError(.send, code: EPROTO)) }
+            guard let count = try? tls.encrypt(outgoing.bytes) else {
+                return .failed(SocketError(.send, .protocolError))
+            }
             outgoing.queue.removeFirst(count)
         }
     }

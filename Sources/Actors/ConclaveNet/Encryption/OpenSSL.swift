@@ -1,8 +1,4 @@
-#if canImport(Glibc)
-    import Glibc
-#elseif canImport(Darwin)
-    import Darwin
-#endif
+import ConclaveSystem
 
 /// OpenSSL 3 or 4, set up for TLS 1.3 with shared keys. It is loaded at run time, so a build needs no headers.
 ///
@@ -16,18 +12,7 @@ package final class OpenSSL: @unchecked Sendable {
     static let groupLists = ["X25519:P-256", "P-256"]
 
     /// `SSL_get_ex_data`, for OpenSSL's callbacks. They also run while `shared` is being made.
-    static let dataOfConnection: DataQuery? = try? Library(files).function("SSL_get_ex_data")
-
-    #if canImport(Darwin)
-        // Whole paths, because macOS would look for a bare name in the working directory.
-        static let files = [4, 3].flatMap { version in
-            ["/opt/homebrew/opt/openssl@\(version)", "/usr/local/opt/openssl@\(version)", "/opt/local"].map {
-                "\($0)/lib/libssl.\(version).dylib"
-            }
-        }
-    #else
-        static let files = ["libssl.so.4", "libssl.so.3"]
-    #endif
+    static let dataOfConnection: DataQuery? = try? Library().function("SSL_get_ex_data")
 
     // SAFETY: each type below is the function's prototype in both OpenSSL 3 and 4.
     typealias Object = OpaquePointer
@@ -71,7 +56,7 @@ package final class OpenSSL: @unchecked Sendable {
     private let errors: ErrorQueue
 
     /// Loads the first of `files` that exists.
-    init(from files: [String] = OpenSSL.files, groups: String = OpenSSL.groupLists[0]) throws(TLSError) {
+    init(from files: [String] = Platform.openSSLFiles, groups: String = OpenSSL.groupLists[0]) throws(TLSError) {
         let library = try Library(files)
         newConnection = try library.function("SSL_new")
         freeConnection = try library.function("SSL_free")
@@ -113,7 +98,7 @@ package final class OpenSSL: @unchecked Sendable {
                 }
             }
         }
-        throw .forbidden(firstReason ?? "it has no key exchange", file: try Library(files).configurationFile())
+        throw .forbidden(firstReason ?? "it has no key exchange", file: try Library().configurationFile())
     }
 
     /// Returns the reason for this thread's oldest error, and leaves no error behind.
@@ -209,19 +194,10 @@ private struct ErrorQueue {
 }
 
 private struct Library {
-    // SAFETY: a handle from `dlopen` that is never closed.
-    private let handle: UnsafeMutableRawPointer
+    private let library: DynamicLibrary
 
-    init(_ files: [String]) throws(TLSError) {
-        var reasons: [String] = []
-        for file in files {
-            if let handle = dlopen(file, RTLD_NOW | RTLD_LOCAL) {
-                self.handle = handle
-                return
-            }
-            reasons.append(dlerror().map { String(cString: $0) } ?? "\(file) was not found")
-        }
-        throw .unavailable(reasons.joined(separator: "; "))
+    init(_ files: [String] = Platform.openSSLFiles) throws(TLSError) {
+        do { library = try DynamicLibrary(firstOf: files) } catch { throw .unavailable(error.reason) }
     }
 
     /// The file that `OPENSSL_CONF` names, or else the system's.
@@ -237,7 +213,7 @@ private struct Library {
 
     /// Also finds the functions of libcrypto, on which libssl depends.
     func function<Function>(_ name: String) throws(TLSError) -> Function {
-        guard let address = dlsym(handle, name) else { throw .unavailable("it has no function \(name)") }
+        guard let address = library.address(of: name) else { throw .unavailable("it has no function \(name)") }
         // SAFETY: callers pass the function's C type, which has the size of a pointer.
         return unsafeBitCast(address, to: Function.self)
     }

@@ -1,3 +1,5 @@
+import ConclaveSystem
+
 /// Why an encrypted connection ended, or could not be made.
 package enum TLSError: Error, Equatable, Sendable {
     /// OpenSSL cannot be loaded, for this reason.
@@ -16,7 +18,7 @@ extension TLSError: CustomStringConvertible {
     package var description: String {
         switch self {
         case .unavailable(let reason):
-            "encryption needs OpenSSL 3 or 4, which cannot be used: \(reason). Install it: \(Self.package)"
+            "encryption needs OpenSSL 3 or 4, which cannot be used: \(reason). Install it: \(Platform.openSSLPackage)"
         case .forbidden(let reason, let file):
             "encryption cannot start, because OpenSSL's configuration forbids the handshake: \(reason). In \(file), "
                 + "allow TLS 1.3 with a pre-shared key, AES-128-GCM, and X25519 or P-256. Or set OPENSSL_CONF to a "
@@ -27,10 +29,4 @@ extension TLSError: CustomStringConvertible {
         case .record(let reason): "encrypted bytes were changed on the way, or TLS failed: \(reason)"
         }
     }
-
-    #if canImport(Darwin)
-        private static let package = "brew install openssl@3"
-    #else
-        private static let package = "libssl3 on Debian and Ubuntu, openssl-libs on Fedora"
-    #endif
 }

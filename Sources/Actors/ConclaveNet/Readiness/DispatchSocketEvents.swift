@@ -1,4 +1,4 @@
-import ConclavePlatform
+import ConclaveSystem
 import Dispatch
 import Synchronization
 
@@ -97,7 +97,7 @@ private final class DispatchWatch: SocketWatch {
             fired.resume()
         case .absent:
             let set = makeSet(following: kind)
-            let descriptor = (set ?? socket).descriptor
+            let descriptor = (set ?? socket).descriptor.rawValue
             let made: any DispatchSourceProtocol =
                 kind == .readable || set != nil
                 ? DispatchSource.makeReadSource(fileDescriptor: descriptor, queue: queue)
@@ -112,17 +112,12 @@ private final class DispatchWatch: SocketWatch {
 
     /// An epoll set that is readable while the socket is ready. Nil on macOS, and if no descriptor is left.
     ///
-    /// On Linux, Dispatch may use freed memory when a descriptor of a source hangs up: see issue 949 of
-    /// swift-corelibs-libdispatch. An epoll set never hangs up.
+    /// Unlike a socket, an epoll set never hangs up.
     private func makeSet(following kind: Readiness) -> Socket? {
-        #if os(Linux)
-            guard mayHangUp, let set = try? Socket.epollSet(),
-                conclave_epoll_follow(set.descriptor, socket.descriptor, kind == .writable ? 1 : 0) == 0
-            else { return nil }
-            return set
-        #else
-            return nil
-        #endif
+        guard Platform.dispatchMishandlesHangUps, mayHangUp, let epoll = try? Epoll() else { return nil }
+        let set = Socket(adopting: epoll.descriptor)
+        do { try epoll.follow(socket.descriptor, writing: kind == .writable) } catch { return nil }
+        return set
     }
 
     private func fired(_ kind: Readiness) {

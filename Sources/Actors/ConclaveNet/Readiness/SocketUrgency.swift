@@ -1,4 +1,5 @@
 package import Conclave
+import ConclaveSystem
 
 /// Which sockets are served first if many are ready.
 package enum SocketUrgency: Sendable {
@@ -13,10 +14,13 @@ extension ActorSystem {
     /// On Linux, the system's own workers wait for the sockets. Dispatch watches the sockets on other platforms, and
     /// in simulated systems.
     package func socketEvents(_ urgency: SocketUrgency = .ordinary) throws(SocketError) -> any SocketEvents {
-        #if os(Linux)
-            let poller = try poller { () throws(SocketError) in try EpollPoller() }
-            if let poller { return urgency == .urgent ? poller.urgent : poller.ordinary }
-        #endif
+        do throws(Errno) {
+            if Platform.hasEpoll, let poller = try poller({ () throws(Errno) in try EpollPoller() }) {
+                return urgency == .urgent ? poller.urgent : poller.ordinary
+            }
+        } catch {
+            throw SocketError(.watch, error)
+        }
         return DispatchSocketEvents.shared
     }
 }

@@ -1,10 +1,5 @@
+import ConclaveSystem
 import Dispatch
-
-#if canImport(Glibc)
-    import Glibc
-#elseif canImport(Darwin)
-    import Darwin
-#endif
 
 /// Keeps sockets open after their owners are done, until the other side has received their output.
 ///
@@ -22,7 +17,7 @@ final class ClosingSockets: @unchecked Sendable {
     static let shared = ClosingSockets(
         interval: .seconds(2),
         checks: 15,
-        limit: max(16, sysconf(Int32(_SC_OPEN_MAX)) / 8)
+        limit: max(16, CurrentProcess.descriptorLimit / 8)
     )
 
     private let interval: DispatchTimeInterval
@@ -44,7 +39,7 @@ final class ClosingSockets: @unchecked Sendable {
 
     /// Takes over a connected socket that no watch observes.
     func add(_ socket: Socket) {
-        _ = shutdown(socket.descriptor, Int32(SHUT_WR))
+        socket.descriptor.shutDownOutput()
         guard Self.discardInput(of: socket) else { return }
         queue.async { [self] in
             guard closing.count < limit else { return }
@@ -86,18 +81,5 @@ final class ClosingSockets: @unchecked Sendable {
             }
             return true
         }
-    }
-}
-
-extension Socket {
-    /// Whether the kernel holds output that the other side has not acknowledged.
-    var hasUnacknowledgedOutput: Bool {
-        var bytes: Int32 = 0
-        #if canImport(Darwin)
-            var size = socklen_t(MemoryLayout<Int32>.size)
-            return getsockopt(descriptor, SOL_SOCKET, SO_NWRITE, &bytes, &size) == 0 && bytes > 0
-        #else
-            return ioctl(descriptor, UInt(TIOCOUTQ), &bytes) == 0 && bytes > 0
-        #endif
     }
 }

@@ -1,10 +1,5 @@
+import ConclaveSystem
 import Dispatch
-
-#if canImport(Glibc)
-    import Glibc
-#elseif canImport(Darwin)
-    import Darwin
-#endif
 
 /// Finds the addresses of host names.
 package protocol Resolver: Sendable {
@@ -43,25 +38,14 @@ package struct SystemResolver: Resolver {
     /// Never call this on a worker.
     package static func resolveBlocking(_ name: HostAddress) -> Resolution {
         if let address = name.numeric { return .success([address]) }
-        var hints = addrinfo()
-        hints.ai_family = AF_UNSPEC
-        hints.ai_protocol = Int32(IPPROTO_TCP)
-        var list: UnsafeMutablePointer<addrinfo>?
-        let code = getaddrinfo(name.host, nil, &hints, &list)
-        guard code == 0, let list else {
-            return .failure(UnresolvedName(host: name.host, reason: String(cString: gai_strerror(code))))
+        let found: [KernelAddress]
+        do { found = try KernelAddress.lookUp(host: name.host, port: name.port) } catch {
+            return .failure(UnresolvedName(host: name.host, reason: error.reason))
         }
-        defer { freeaddrinfo(list) }
         var addresses: [SocketAddress] = []
-        for entry in sequence(first: list, next: { $0.pointee.ai_next }) where addresses.count < addressLimit {
-            var storage = sockaddr_storage()
-            // SAFETY: `ai_addr` has `ai_addrlen` bytes until `freeaddrinfo`, and sockaddr_storage holds any address.
-            let bytes = UnsafeRawBufferPointer(start: entry.pointee.ai_addr, count: Int(entry.pointee.ai_addrlen))
-            withUnsafeMutableBytes(of: &storage) { $0.copyMemory(from: bytes) }
+        for entry in found where addresses.count < addressLimit {
             // A connection to a wildcard would reach this machine, and a listener would use all its addresses.
-            guard let address = SocketAddress(kernel: storage)?.with(port: name.port), !address.isWildcard else {
-                continue
-            }
+            guard let address = SocketAddress(kernel: entry), !address.isWildcard else { continue }
             if !addresses.contains(address) { addresses.append(address) }
         }
         guard !addresses.isEmpty else { return .failure(UnresolvedName(host: name.host, reason: "no usable address")) }

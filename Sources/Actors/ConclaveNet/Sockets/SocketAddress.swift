@@ -1,8 +1,4 @@
-#if canImport(Glibc)
-    import Glibc
-#elseif canImport(Darwin)
-    import Darwin
-#endif
+import ConclaveSystem
 
 /// A numeric IPv4 or IPv6 address and a port, with no name lookup except for `localhost`.
 ///
@@ -13,42 +9,47 @@ public struct SocketAddress: Hashable, Sendable {
         case ipv6
     }
 
-    package let family: Family
+    private let ip: IPAddress
     /// The port, or 0 to let the kernel choose one to listen on.
     public let port: UInt16
-    /// The address, big endian, right-aligned in 128 bits. Invariant: `high` is zero for IPv4.
-    private let high: UInt64
-    private let low: UInt64
 
-    private init(family: Family, high: UInt64, low: UInt64, port: UInt16) {
-        self.family = family
-        self.high = high
-        self.low = low
+    private init(ip: IPAddress, port: UInt16) {
+        self.ip = ip
         self.port = port
     }
 
+    /// Nil if the address is of another family.
+    init?(kernel: KernelAddress) {
+        guard let (ip, port) = kernel.parts else { return nil }
+        self.init(ip: ip, port: port)
+    }
+
+    var kernel: KernelAddress { KernelAddress(ip, port: port) }
+
+    package var family: Family { ip.isIPv6 ? .ipv6 : .ipv4 }
+
     /// 127.0.0.1 with the given port.
     public static func loopback(port: UInt16) -> SocketAddress {
-        SocketAddress(family: .ipv4, high: 0, low: 0x7F00_0001, port: port)
+        SocketAddress(ip: .loopback, port: port)
     }
 
     /// ::1 with the given port.
     public static func loopbackIPv6(port: UInt16) -> SocketAddress {
-        SocketAddress(family: .ipv6, high: 0, low: 1, port: port)
+        SocketAddress(ip: .loopbackIPv6, port: port)
     }
 
     package func with(port: UInt16) -> SocketAddress {
-        SocketAddress(family: family, high: high, low: low, port: port)
+        SocketAddress(ip: ip, port: port)
     }
 
     /// Whether this is 127.0.0.1 or ::1. Other addresses of 127.0.0.0/8 do not count.
-    package var isLoopback: Bool { high == 0 && low == (family == .ipv4 ? 0x7F00_0001 : 1) }
+    package var isLoopback: Bool { ip == .loopback || ip == .loopbackIPv6 }
 
     /// Whether this is in 127.0.0.0/8 or is ::1.
-    package var isMachineLocal: Bool { family == .ipv4 ? low >> 24 == 127 : isLoopback }
+    package var isMachineLocal: Bool { family == .ipv4 ? ip.low >> 24 == 127 : isLoopback }
 
     /// Whether this is 0.0.0.0 or ::, which a listener uses for all addresses of its machine.
-    package var isWildcard: Bool { high == 0 && low == 0 }
+    package var isWildcard: Bool { ip.high == 0 && ip.low == 0 }
 }
 
 // MARK: - Text
@@ -94,117 +95,16 @@ extension SocketAddress {
 
     private static func numeric(host: String, port: UInt16) -> SocketAddress? {
         if host == "localhost" { return .loopback(port: port) }
-        var v4 = in_addr()
-        if inet_pton(AF_INET, host, &v4) == 1 {
-            return SocketAddress(family: .ipv4, high: 0, low: UInt64(UInt32(bigEndian: v4.s_addr)), port: port)
-        }
-        var v6 = in6_addr()
-        if inet_pton(AF_INET6, host, &v6) == 1 {
-            let (high, low) = withUnsafeBytes(of: &v6) { bytes in
-                (
-                    UInt64(bigEndian: bytes.loadUnaligned(fromByteOffset: 0, as: UInt64.self)),
-                    UInt64(bigEndian: bytes.loadUnaligned(fromByteOffset: 8, as: UInt64.self))
-                )
-            }
-            return SocketAddress(family: .ipv6, high: high, low: low, port: port)
-        }
-        return nil
+        return IPAddress(host).map { SocketAddress(ip: $0, port: port) }
     }
 }
 
 extension SocketAddress: CustomStringConvertible {
     /// The host without the port: `127.0.0.1` or `::1`.
-    public var host: String {
-        var text = [CChar](repeating: 0, count: Int(INET6_ADDRSTRLEN))
-        switch family {
-        case .ipv4:
-            var address = in_addr(s_addr: UInt32(truncatingIfNeeded: low).bigEndian)
-            inet_ntop(AF_INET, &address, &text, socklen_t(text.count))
-        case .ipv6:
-            var address = ipv6
-            inet_ntop(AF_INET6, &address, &text, socklen_t(text.count))
-        }
-        return String(decoding: text.prefix { $0 != 0 }.map(UInt8.init(truncatingIfNeeded:)), as: UTF8.self)
-    }
+    public var host: String { ip.text }
 
     /// The text that `init(_:loopbackOnly:)` reads.
     public var description: String { family == .ipv4 ? "\(host):\(port)" : "[\(host)]:\(port)" }
-
-    private var ipv6: in6_addr {
-        var address = in6_addr()
-        withUnsafeMutableBytes(of: &address) { bytes in
-            bytes.storeBytes(of: high.bigEndian, toByteOffset: 0, as: UInt64.self)
-            bytes.storeBytes(of: low.bigEndian, toByteOffset: 8, as: UInt64.self)
-        }
-        return address
-    }
-}
-
-// MARK: - The C structures
-
-extension SocketAddress {
-    func withSockaddr(_ body: (UnsafePointer<sockaddr>, socklen_t) -> Int32) -> Int32 {
-        switch family {
-        case .ipv4:
-            var address = sockaddr_in()
-            #if canImport(Darwin)
-                address.sin_len = UInt8(MemoryLayout<sockaddr_in>.size)
-            #endif
-            address.sin_family = sa_family_t(AF_INET)
-            address.sin_port = port.bigEndian
-            address.sin_addr = in_addr(s_addr: UInt32(truncatingIfNeeded: low).bigEndian)
-            return Self.rebound(&address, body)
-        case .ipv6:
-            var address = sockaddr_in6()
-            #if canImport(Darwin)
-                address.sin6_len = UInt8(MemoryLayout<sockaddr_in6>.size)
-            #endif
-            address.sin6_family = sa_family_t(AF_INET6)
-            address.sin6_port = port.bigEndian
-            address.sin6_addr = ipv6
-            return Self.rebound(&address, body)
-        }
-    }
-
-    private static func rebound<Address>(
-        _ address: inout Address,
-        _ body: (UnsafePointer<sockaddr>, socklen_t) -> Int32
-    ) -> Int32 {
-        // SAFETY: both structures begin like sockaddr, and the length passed is that of the real one.
-        withUnsafePointer(to: &address) { pointer in
-            pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
-                body($0, socklen_t(MemoryLayout<Address>.size))
-            }
-        }
-    }
-
-    /// Nil if the address is of another family.
-    init?(kernel storage: sockaddr_storage) {
-        let family = Int32(storage.ss_family)
-        // SAFETY: sockaddr_storage is large enough and aligned for both structures. The family says which one it holds.
-        let address: SocketAddress? = withUnsafeBytes(of: storage) { bytes in
-            switch family {
-            case AF_INET:
-                let v4 = bytes.loadUnaligned(as: sockaddr_in.self)
-                let low = UInt64(UInt32(bigEndian: v4.sin_addr.s_addr))
-                return SocketAddress(family: .ipv4, high: 0, low: low, port: UInt16(bigEndian: v4.sin_port))
-            case AF_INET6:
-                let v6 = bytes.loadUnaligned(as: sockaddr_in6.self)
-                return withUnsafeBytes(of: v6.sin6_addr) { octets in
-                    SocketAddress(
-                        family: .ipv6,
-                        high: UInt64(bigEndian: octets.loadUnaligned(fromByteOffset: 0, as: UInt64.self)),
-                        low: UInt64(bigEndian: octets.loadUnaligned(fromByteOffset: 8, as: UInt64.self)),
-                        port: UInt16(bigEndian: v6.sin6_port)
-                    )
-                }
-            default:
-                return nil
-            }
-        }
-        guard let address else { return nil }
-        self = address
-    }
 }
 
 /// Why a string is not a valid address.

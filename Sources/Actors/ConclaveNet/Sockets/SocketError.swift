@@ -1,8 +1,4 @@
-#if canImport(Glibc)
-    import Glibc
-#elseif canImport(Darwin)
-    import Darwin
-#endif
+import ConclaveSystem
 
 /// The operating system refused an operation on a socket, or a connection is lost.
 public struct SocketError: Error, Hashable, Sendable {
@@ -32,44 +28,42 @@ public struct SocketError: Error, Hashable, Sendable {
         self.address = address
     }
 
-    /// Reads `errno`, so it must be called right after the system call.
-    static func last(_ operation: Operation, _ address: SocketAddress? = nil) -> SocketError {
-        SocketError(operation, code: errno, address: address)
+    init(_ operation: Operation, _ error: Errno, _ address: SocketAddress? = nil) {
+        self.init(operation, code: error.rawValue, address: address)
     }
 
     /// Whether the process or machine ran out of file descriptors or memory, so a later attempt may succeed.
     public var isExhaustion: Bool {
-        code == EMFILE || code == ENFILE || code == ENOBUFS || code == ENOMEM
+        [.tooManyOpenFiles, .tooManyOpenFilesInSystem, .noBufferSpace, .noMemory].contains(Errno(code))
     }
 
     /// Another socket uses the port.
-    public var isAddressInUse: Bool { code == EADDRINUSE }
+    public var isAddressInUse: Bool { Errno(code) == .addressInUse }
 }
 
 extension SocketError: CustomStringConvertible {
     /// Says what failed, why, and what to do if that is known.
     public var description: String {
         let place = address.map { " \($0)" } ?? ""
-        let reason = String(cString: strerror(code))
-        let text = "cannot \(operation.rawValue)\(place): \(reason) (errno \(code))"
+        let text = "cannot \(operation.rawValue)\(place): \(Errno(code)) (errno \(code))"
         return advice.map { "\(text); \($0)" } ?? text
     }
 
     private var advice: String? {
-        switch code {
-        case EADDRINUSE:
+        switch Errno(code) {
+        case .addressInUse:
             "another program uses this port: stop it (`lsof -i :\(address?.port ?? 0)` names it) or choose another port"
-        case EADDRNOTAVAIL:
+        case .addressNotAvailable:
             "this machine has no such address: use 127.0.0.1 or the address of one of its interfaces"
-        case EACCES:
+        case .permissionDenied:
             "ports below 1024 need privileges: choose a higher port"
-        case EMFILE:
+        case .tooManyOpenFiles:
             "this process has too many open files: raise the limit with `ulimit -n`"
-        case ENFILE:
+        case .tooManyOpenFilesInSystem:
             "the machine has too many open files"
-        case ECONNREFUSED:
+        case .connectionRefused:
             "no server listens there: is it running?"
-        case EAFNOSUPPORT:
+        case .addressFamilyNotSupported:
             "this machine has no IPv6: use 127.0.0.1"
         default:
             nil

@@ -1,4 +1,5 @@
 package import Conclave
+import ConclaveSystem
 import Synchronization
 
 /// Shows stored values to people.
@@ -75,9 +76,9 @@ package struct ReadableJSON: Behavior {
         guard failed.count < Self.failureLimit, !failed.contains(value), let read = reader(of: value) else {
             return false
         }
-        #if os(Linux)
-            if guardedSystem == nil { guardedSystem = try? context.startGuardedSystem(cluster.parts) }
-        #endif
+        if guardedSystem == nil, Platform.hasTrapIsolation {
+            guardedSystem = try? context.startGuardedSystem(cluster.parts)
+        }
         let output = Output()
         let behavior = Worker(read: read, output: output)
         guard let worker = try? guardedSystem?.spawn(options: SpawnOptions(restart: .temporary), { behavior }) else {

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveSystem
 import Synchronization
 
 /// What the repairs of one server share.
@@ -29,7 +30,7 @@ extension ActorCluster {
     ) async throws -> Value {
         let resources = repairResources
         guard !resources.coders.withLock({ $0.trapped.contains(input) }) else { throw CoderTrap() }
-        let twin = parts.durable.hasThreads ? system.makeCodingTwin() : nil
+        let twin = parts.durable.hasThreads && Platform.hasTrapIsolation ? system.makeTwin(with: .upTo(1)) : nil
         defer { if let twin { Task { await twin.shutdown() } } }
         let result: Result<Value, any Error>
         do {
@@ -51,16 +52,6 @@ extension ActorCluster {
             throw callError(timedOut: false)
         }
         return try result.get()
-    }
-}
-
-extension ActorSystem {
-    fileprivate func makeCodingTwin() -> ActorSystem? {
-        #if os(Linux)
-            makeTwin(with: .upTo(1))
-        #else
-            nil
-        #endif
     }
 }
 

@@ -1,4 +1,5 @@
 import ConclaveCoding
+import ConclaveSystem
 
 /// Joins the pieces of large messages. A pure value.
 struct Reassembly {

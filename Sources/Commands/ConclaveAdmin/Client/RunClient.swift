@@ -1,26 +1,21 @@
 import ConclaveKeyValue
 package import ConclaveProgram
+import ConclaveSystem
 import ConclaveText
-
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
-#endif
 
 /// Sends the command in the arguments, or those from standard input, and prints the replies.
 /// - Returns: `.errorReply` if a reply was an error, `.unknownOutcome` if a command may have been applied nevertheless.
 ///   At the prompt, always `.success`.
 /// - Throws: `CommandFailure` with `.unavailable` if no server answers, or `.unknownOutcome`.
 package func runClient(_ options: ClientOptions) async throws -> ExitCode {
-    let printer = ReplyPrinter(isRaw: isatty(STDOUT_FILENO) == 0)
+    let printer = ReplyPrinter(isRaw: !FileDescriptor.standardOutput.isTerminal)
     if !options.command.isEmpty {
         var connection = try RESPClient.open(options)
         let reply = try connection.ask(options.command.map { Array($0.utf8) })
         printer.show(reply)
         return reply.exitCode
     }
-    if isatty(STDIN_FILENO) == 1 { return try runPrompt(options, printer) }
+    if FileDescriptor.standardInput.isTerminal { return try runPrompt(options, printer) }
     return try runScript(options, printer)
 }
 

@@ -1,11 +1,6 @@
 import ConclaveProgram
+import ConclaveSystem
 import ConclaveText
-
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
-#endif
 
 /// The lines of standard input as bytes, because values need not be text.
 struct StandardInputLines {
@@ -21,9 +16,7 @@ struct StandardInputLines {
                 throw CommandFailure(code: .dataError, message: "standard input, \(error)")
             }
             if isAtEnd { return nil }
-            let count = read(STDIN_FILENO, &chunk, chunk.count)
-            if count < 0, errno == EINTR { continue }
-            guard count >= 0 else { throw ioFailure("cannot read standard input", errno) }
+            let count = try attempt("read standard input", FileDescriptor.standardInput.read(into: &chunk))
             isAtEnd = count == 0
             if isAtEnd { lines.finish() } else { lines.append(chunk[..<count]) }
         }

@@ -1,17 +1,13 @@
 import ConclaveAdmin
 import ConclaveNet
 import ConclaveProgram
+import ConclaveSystem
 import ConclaveText
 
 #if canImport(FoundationEssentials)
     import FoundationEssentials
 #else
     import Foundation
-#endif
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
 #endif
 
 /// Sends one blocking request at a time to an inspector.
@@ -87,28 +83,25 @@ struct InspectorClient {
             patienceSeconds: seconds,
             advice: Self.advice
         )
-        defer { close(descriptor) }
-        var patience = timeval(tv_sec: seconds, tv_usec: 0)
-        for option in [SO_RCVTIMEO, SO_SNDTIMEO] {
-            setsockopt(descriptor, SOL_SOCKET, option, &patience, socklen_t(MemoryLayout<timeval>.size))
+        defer { descriptor.close() }
+        try? descriptor.set(.blockingTimeout(seconds: seconds))
+        do { try descriptor.writeAll(request) } catch {
+            throw CommandFailure(code: .unavailable, message: "the connection failed: \(error)")
         }
-        guard request.withUnsafeBytes({ writeFully($0.baseAddress, count: $0.count, to: descriptor) }) else {
-            throw CommandFailure(code: .unavailable, message: "the connection failed: \(errorText(errno))")
+        func lost(_ reason: String) -> CommandFailure {
+            guard isChange else { return CommandFailure(code: .unavailable, message: reason) }
+            return CommandFailure(code: .unknownOutcome, message: "\(reason). The change may have been made")
         }
         var response = [UInt8]()
         var chunk = [UInt8](repeating: 0, count: 64 << 10)
         while true {
-            let count = chunk.withUnsafeMutableBytes { read(descriptor, $0.baseAddress, $0.count) }
-            let fault = errno
+            let count: Int
+            do { count = try descriptor.read(into: &chunk) } catch {
+                throw lost(error == .wouldBlock ? "no answer within \(seconds) s" : "the connection failed: \(error)")
+            }
             if count == 0 { return response }
-            if count < 0, fault == EINTR { continue }
-            guard count > 0, response.count + count <= Self.maximumResponseBytes else {
-                let reason =
-                    count > 0
-                    ? "the answer has more than \(Self.maximumResponseBytes) bytes"
-                    : fault == EAGAIN ? "no answer within \(seconds) s" : "the connection failed: \(errorText(fault))"
-                guard isChange else { throw CommandFailure(code: .unavailable, message: reason) }
-                throw CommandFailure(code: .unknownOutcome, message: "\(reason). The change may have been made")
+            guard response.count + count <= Self.maximumResponseBytes else {
+                throw lost("the answer has more than \(Self.maximumResponseBytes) bytes")
             }
             response += chunk[..<count]
         }

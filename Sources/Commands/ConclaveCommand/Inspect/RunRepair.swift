@@ -2,6 +2,7 @@ import ConclaveAdmin
 import ConclaveCluster
 import ConclaveInspector
 import ConclaveProgram
+import ConclaveSystem
 import ConclaveText
 import RaftCore
 
@@ -9,11 +10,6 @@ import RaftCore
     import FoundationEssentials
 #else
     import Foundation
-#endif
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
 #endif
 
 /// Carries out an `InspectRepair`.
@@ -184,7 +180,7 @@ struct RepairRun {
             let report = try client.ask("/api/backup?request=\(requestID)", for: BackupReport.self, body: []).value
             if let id = report.id, let bytes = report.bytes { return (id, bytes) }
             progress.show("the server writes a snapshot")
-            usleep(50_000)
+            SystemThread.sleep(for: .milliseconds(50))
         }
         throw CommandFailure(code: .unavailable, message: "the server has written no snapshot within ten minutes")
     }

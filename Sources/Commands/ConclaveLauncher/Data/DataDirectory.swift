@@ -1,15 +1,11 @@
 package import ConclaveProgram
 package import ConclaveRaftLog
+import ConclaveSystem
 
 #if canImport(FoundationEssentials)
     import FoundationEssentials
 #else
     import Foundation
-#endif
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
 #endif
 
 /// A cluster's directory. Only this launcher can use it while this value lives.
@@ -33,7 +29,7 @@ package final class DataDirectory {
     /// Servers without data in a cluster that had data.
     let serversWithoutData: [Int]
     /// An advisory lock. It ends with the process, even after a crash.
-    private let lock: Int32
+    private let lock: FileDescriptor
 
     /// Opens the directory, or creates it with a new cluster id. A damaged or missing manifest is rebuilt from the
     /// servers' data.
@@ -63,12 +59,12 @@ package final class DataDirectory {
                 )
             }
         } catch {
-            close(lock)
+            lock.close()
             throw error
         }
     }
 
-    deinit { close(lock) }
+    deinit { lock.close() }
 
     var isFounded: Bool { manifest.isFounded == true }
 
@@ -124,13 +120,11 @@ package final class DataDirectory {
         )
     }
 
-    static func acquireLock(_ file: String, directory: String) throws(CommandFailure) -> Int32 {
-        let descriptor = openFile(file, O_RDWR | O_CREAT | O_CLOEXEC)
-        guard descriptor >= 0 else { throw ioFailure("cannot open \(file)", errno) }
-        guard flock(descriptor, LOCK_EX | LOCK_NB) == 0 else {
-            let fault = errno
-            close(descriptor)
-            guard fault == EWOULDBLOCK else { throw ioFailure("cannot lock \(file)", fault) }
+    static func acquireLock(_ file: String, directory: String) throws(CommandFailure) -> FileDescriptor {
+        let descriptor = try attempt("open \(file)", FileDescriptor.open(file, [.readWrite, .create]))
+        do { try descriptor.lock() } catch {
+            descriptor.close()
+            guard error == .wouldBlock else { throw CommandFailure(cannot: "lock \(file)", error) }
             throw CommandFailure(
                 code: .unavailable,
                 message: """

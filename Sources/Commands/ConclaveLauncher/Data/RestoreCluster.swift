@@ -1,17 +1,13 @@
 import ConclaveAdmin
 import ConclaveProgram
 import ConclaveRaftLog
+import ConclaveSystem
 import RaftCore
 
 #if canImport(FoundationEssentials)
     import FoundationEssentials
 #else
     import Foundation
-#endif
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
 #endif
 
 extension DataDirectory {
@@ -32,7 +28,7 @@ extension DataDirectory {
         // Check first, to leave no lock file among other data. Check again under the lock.
         try requireNoData(path)
         let lock = try acquireLock("\(path)/\(lockName)", directory: path)
-        defer { close(lock) }
+        defer { lock.close() }
         try requireNoData(path)
 
         let plan = ClusterPlan(options, clusterID: .random())
@@ -82,7 +78,7 @@ extension DataDirectory {
                 try FileManager.default.removeItem(atPath: "\(path)/\(name)/\(file)")
             }
             // This fails for a mount point, which must stay.
-            rmdir("\(path)/\(name)")
+            try? FileSystem.removeEmptyDirectory("\(path)/\(name)")
         }
     }
 

@@ -1,13 +1,8 @@
 import ConclaveNet
 import ConclaveProgram
 import ConclaveStoreNode
+import ConclaveSystem
 import ConclaveText
-
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
-#endif
 
 /// Prints cluster events to standard output: a live table on a terminal, otherwise one text or JSON line each.
 struct ClusterDisplay {
@@ -24,7 +19,7 @@ struct ClusterDisplay {
 
     init(_ plan: ClusterPlan, options: ClusterOptions, output: LauncherOutput) {
         self.output = output
-        style = options.json ? .json : (isatty(STDOUT_FILENO) == 1 ? .table : .lines)
+        style = options.json ? .json : (FileDescriptor.standardOutput.isTerminal ? .table : .lines)
         introduction = Self.introduction(plan, options, program: ProgramFile.typed)
     }
 

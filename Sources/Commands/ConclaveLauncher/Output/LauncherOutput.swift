@@ -1,12 +1,7 @@
 import ConclaveProgram
+import ConclaveSystem
 import Dispatch
 import Synchronization
-
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
-#endif
 
 /// Writes the launcher's output on its own thread, so that a slow reader does not delay restarts.
 ///
@@ -18,7 +13,7 @@ final class LauncherOutput: Sendable {
     /// How long to wait for queued output on exit.
     private static let patience = DispatchTimeInterval.seconds(1)
 
-    private let descriptor: Int32
+    private let descriptor: FileDescriptor
     private let onClose: @Sendable () -> Void
     private let queue = DispatchQueue(label: "conclave.output")
     private let waiting = Mutex(0)
@@ -26,7 +21,7 @@ final class LauncherOutput: Sendable {
     private let isCut = Mutex(false)
 
     /// - Parameter onClose: called for each text that is written after the reader has closed the pipe.
-    init(_ descriptor: Int32 = STDOUT_FILENO, onClose: @escaping @Sendable () -> Void) {
+    init(_ descriptor: FileDescriptor = .standardOutput, onClose: @escaping @Sendable () -> Void) {
         self.descriptor = descriptor
         self.onClose = onClose
     }
@@ -54,10 +49,13 @@ final class LauncherOutput: Sendable {
 
     private func writeNow(_ text: String) {
         let bytes = Array(((isCut.withLock { $0 } ? "\n" : "") + text).utf8)
-        let (written, fault) = bytes.withUnsafeBytes { (writeAll($0, to: descriptor), errno) }
+        var written = 0
+        do throws(Errno) {
+            while written < bytes.count { written += try descriptor.write(bytes[written...]) }
+        } catch {
+            StandardStreams.noteOutputFault(error)
+            if error == .brokenPipe { onClose() }
+        }
         if written > 0 { isCut.withLock { $0 = written < bytes.count } }
-        guard written < bytes.count else { return }
-        StandardStreams.noteOutputFault(fault)
-        if fault == EPIPE { onClose() }
     }
 }

@@ -4,6 +4,7 @@ import ConclaveNet
 package import ConclaveProgram
 import ConclaveRaft
 import ConclaveRaftLog
+import ConclaveSystem
 import RaftCore
 import Synchronization
 
@@ -11,11 +12,6 @@ import Synchronization
     import FoundationEssentials
 #else
     import Foundation
-#endif
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
 #endif
 
 package struct RecoverOptions: Equatable {
@@ -48,9 +44,8 @@ package func recoverCluster(
     var path = options.dataDirectory
     while path.count > 1, path.hasSuffix("/") { path.removeLast() }
     // A suffix would change the meaning of these names.
-    if [".", ".."].contains(path.split(separator: "/").last), let resolved = realpath(path, nil) {
-        path = String(cString: resolved)
-        free(resolved)
+    if [".", ".."].contains(path.split(separator: "/").last), let resolved = FileSystem.resolve(path) {
+        path = resolved
     }
     let data = RecoveredData(path: path, onStep: onStep)
     try data.checkReplaceable()
@@ -84,7 +79,7 @@ package func recoverCluster(
 
 /// Asks on the terminal. Without a terminal, the answer is no.
 package func askPerson(_ question: String) -> Bool {
-    guard isatty(STDIN_FILENO) == 1 else { return false }
+    guard FileDescriptor.standardInput.isTerminal else { return false }
     StandardStreams.writeError(question)
     return readLine() == "yes"
 }

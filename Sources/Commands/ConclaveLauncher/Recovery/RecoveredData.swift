@@ -1,15 +1,11 @@
 import ConclaveProgram
 import ConclaveRaftLog
+import ConclaveSystem
 
 #if canImport(FoundationEssentials)
     import FoundationEssentials
 #else
     import Foundation
-#endif
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
 #endif
 
 /// Replaces a server's old data with the recovered data. The directory itself stays, with its owner and permissions and
@@ -52,9 +48,9 @@ struct RecoveredData {
 
     /// Opening the old log may create files. If they stayed root's, the server could not use them.
     func handBack(to ownership: FileOwnership) {
-        guard ownership.user != geteuid() else { return }
+        guard ownership.user != CurrentProcess.effectiveUser else { return }
         for name in ((try? dataFiles(in: path)) ?? []) + [PosixDisk.lockName]
-        where FileOwnership(of: "\(path)/\(name)")?.user == geteuid() {
+        where FileOwnership(of: "\(path)/\(name)")?.user == CurrentProcess.effectiveUser {
             try? ownership.give(to: "\(path)/\(name)")
         }
     }
@@ -62,7 +58,7 @@ struct RecoveredData {
     /// Creates `newPath`, which only this user can read. The caller has locked the directory.
     func prepare() throws(CommandFailure) {
         try removeNewPath()
-        guard mkdir(newPath, 0o700) == 0 else { throw ioFailure("cannot create \(newPath)", errno) }
+        try attempt("create \(newPath)", FileSystem.makeDirectory(newPath, permissions: 0o700))
     }
 
     func removeNewPath() throws(CommandFailure) {
@@ -75,19 +71,24 @@ struct RecoveredData {
     /// Creates an empty directory for the old data, and returns its suffix. Moving it there proves that files can move.
     func makeOldDirectory() throws(CommandFailure) -> String {
         let made = "\(newPath)/old"
-        guard mkdir(made, 0o700) == 0 else { throw ioFailure("cannot create \(made)", errno) }
+        try attempt("create \(made)", FileSystem.makeDirectory(made, permissions: 0o700))
         try FileOwnership(of: path)?.give(to: made)
+        var fault = Errno.fileExists
         for stem in [".old", "/recovery.old"] {
             for suffix in (1...).lazy.map({ $0 == 1 ? stem : "\(stem)-\($0)" }) {
                 // This replaces an empty directory, which an interrupted attempt may have left.
-                if rename(made, path + suffix) == 0 {
-                    try synchronizeDirectory(parentDirectory(of: path + suffix))
-                    return suffix
+                do { try FileSystem.rename(made, to: path + suffix) } catch {
+                    fault = error
+                    guard [.directoryNotEmpty, .fileExists, .notDirectory].contains(error), exists(path + suffix) else {
+                        break
+                    }
+                    continue
                 }
-                guard [ENOTEMPTY, EEXIST, ENOTDIR].contains(errno), exists(path + suffix) else { break }
+                try synchronizeDirectory(parentDirectory(of: path + suffix))
+                return suffix
             }
         }
-        throw ioFailure("cannot create a directory for the old data in \(path)", errno)
+        throw CommandFailure(cannot: "create a directory for the old data in \(path)", fault)
     }
 
     /// Swaps in the new data, which must be complete. The caller has locked the directory.
@@ -127,9 +128,8 @@ struct RecoveredData {
     }
 
     func checkReplaceable() throws(CommandFailure) {
-        var own = stat()
         // The link's parent may not be the directory with `cluster.json`.
-        if lstat(path, &own) == 0, own.st_mode & S_IFMT == S_IFLNK {
+        if let own = try? FileStatus(of: path, followsLinks: false), own.isSymbolicLink {
             throw CommandFailure(
                 code: .usage,
                 message: "\(path) is a symbolic link. Pass the directory that it points to"
@@ -171,7 +171,7 @@ struct RecoveredData {
 
     private func move(_ path: String, to newPath: String) throws {
         try onStep()
-        guard rename(path, newPath) == 0 else { throw ioFailure("cannot rename \(path) to \(newPath)", errno) }
+        try attempt("rename \(path) to \(newPath)", FileSystem.rename(path, to: newPath))
         try synchronizeDirectory(parentDirectory(of: newPath))
     }
 }

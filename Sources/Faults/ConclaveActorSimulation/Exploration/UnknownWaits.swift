@@ -5,12 +5,7 @@
 // the task continues while the simulation stands still.
 
 internal import Conclave
-
-#if canImport(Glibc)
-    internal import Glibc
-#elseif canImport(Darwin)
-    internal import Darwin
-#endif
+internal import ConclaveSystem
 
 /// The waits of a run that a cancellation has ended.
 struct UnknownWaits {
@@ -131,7 +126,7 @@ extension SimulatedWorld {
         let end = ContinuousClock.now + limit
         while locked({ $0.readyExamined }) == nil {
             guard ContinuousClock.now < end else { return false }
-            usleep(5_000)
+            SystemThread.sleep(for: .milliseconds(5))
         }
         return true
     }

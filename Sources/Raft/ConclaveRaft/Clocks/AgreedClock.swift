@@ -1,10 +1,5 @@
+import ConclaveSystem
 import Synchronization
-
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
-#endif
 
 /// The time of day that a majority of the voters has reached. Any thread may read it.
 ///
@@ -30,13 +25,9 @@ package final class AgreedClock: Sendable {
         self.monotonic = monotonic
     }
 
-    package static let systemTimeOfDay: Reading = { microseconds(of: CLOCK_REALTIME) }
+    package static let systemTimeOfDay: Reading = { SystemClock.timeOfDayMicroseconds }
     // It also counts the time in which the machine sleeps, which would otherwise look like a step of the time of day.
-    #if os(Linux)
-        package static let systemMonotonic: Reading = { microseconds(of: CLOCK_BOOTTIME) }
-    #else
-        package static let systemMonotonic: Reading = { microseconds(of: CLOCK_MONOTONIC) }
-    #endif
+    package static let systemMonotonic: Reading = { SystemClock.continuousMicroseconds }
 
     /// In microseconds since 1970.
     package var now: Int64 { now(monotonic: monotonic()) }
@@ -105,10 +96,4 @@ package final class AgreedClock: Sendable {
     func report(error: Int64?) -> Bool {
         (reportedError.exchange(error ?? 0, ordering: .relaxed) == 0) != (error == nil)
     }
-}
-
-private func microseconds(of clock: clockid_t) -> Int64 {
-    var time = timespec()
-    clock_gettime(clock, &time)
-    return Int64(time.tv_sec) * 1_000_000 + Int64(time.tv_nsec) / 1000
 }

@@ -1,6 +1,7 @@
 import Conclave
 import ConclaveNet
 import ConclaveRaftLog
+import ConclaveSystem
 
 /// Syncs a log without blocking a thread, and reports when each sync finishes.
 ///
@@ -13,17 +14,14 @@ final class BackgroundSync {
 
     /// Returns nil, and leaves the log as it is, if the disk or the kernel does not support background syncs.
     init?(of log: WriteAheadLog, in system: ActorSystem) {
-        #if os(Linux)
-            // Only epoll reports each signal exactly once.
-            guard log.disk is PosixDisk, let events = try? system.socketEvents(.urgent), events is EpollSocketEvents,
-                let signal = Socket.eventCounter(), let writer = DirectWriter(for: log, signal: signal.descriptor)
-            else { return nil }
-            self.signal = signal
-            self.events = events
-            log.use(writer)
-        #else
-            return nil
-        #endif
+        // Only epoll reports each signal exactly once.
+        guard log.disk is PosixDisk, let events = try? system.socketEvents(.urgent), events is EpollSocketEvents,
+            let counter = try? EventCounter()
+        else { return nil }
+        signal = Socket(adopting: counter.descriptor)
+        self.events = events
+        guard let writer = DirectWriter(for: log, signal: counter) else { return nil }
+        log.use(writer)
     }
 
     deinit { watch?.cancel() }

@@ -1,8 +1,4 @@
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
-#endif
+import ConclaveSystem
 
 /// Received bytes that a parser has not consumed yet, in one contiguous array.
 struct ReceiveBuffer: Sendable {
@@ -50,9 +46,8 @@ struct ReceiveBuffer: Sendable {
     mutating func takeLine(limit: Int) throws(RESPError) -> Range<Int>? {
         let from = max(cursor, scanned)
         let found: Int? = bytes.withUnsafeBytes { all in
-            guard from < all.count, let base = all.baseAddress else { return nil }
-            // SAFETY: the search covers `from ..< count` of the array that `all` borrows.
-            return memchr(base + from, Int32(ASCII.newline), all.count - from).map { UnsafeRawPointer($0) - base }
+            guard from < all.count else { return nil }
+            return UnsafeRawBufferPointer(rebasing: all[from...]).offset(of: ASCII.newline).map { from + $0 }
         }
         guard let found else {
             // One more byte may be the carriage return of a line end that has not arrived yet.

@@ -1,6 +1,7 @@
 import Conclave
 import ConclaveNet
 import ConclaveRaft
+import ConclaveSystem
 import Synchronization
 
 enum ClientConnectionMessage: Sendable {
@@ -117,7 +118,7 @@ struct ClientConnection {
             id: state.id,
             address: state.address,
             localAddress: state.localAddress,
-            descriptor: endpoint.socket?.descriptor ?? -1,
+            descriptor: endpoint.socket?.descriptor.rawValue ?? -1,
             connectedAt: .now,
             activity: activity
         )

@@ -1,11 +1,6 @@
 package import ConclaveRaft
+import ConclaveSystem
 import RaftCore
-
-#if canImport(Glibc)
-    import Glibc
-#elseif canImport(Darwin)
-    import Darwin
-#endif
 
 /// What a server tells its clients about itself: the replies to INFO, CONFIG GET and the RAFT commands.
 package struct ServerInformation: Sendable {
@@ -48,9 +43,8 @@ package struct ServerInformation: Sendable {
     var assuredReplicas: Int { server.status.current.voters.count / 2 }
 
     var timeOfDay: (seconds: Int, microseconds: Int) {
-        var time = timespec()
-        clock_gettime(CLOCK_REALTIME, &time)
-        return (time.tv_sec, time.tv_nsec / 1000)
+        let now = Int(SystemClock.timeOfDayMicroseconds)
+        return (now / 1_000_000, now % 1_000_000)
     }
 
     var clusterFacts: ClusterFacts {
@@ -78,7 +72,7 @@ package struct ServerInformation: Sendable {
         let status = server.status.current
         return ServerFacts(
             conclaveVersion: conclaveVersion,
-            processID: Int(getpid()),
+            processID: Int(CurrentProcess.id),
             clientPort: clientPort,
             uptime: ContinuousClock.now - startedAt,
             clientCount: clientCount,

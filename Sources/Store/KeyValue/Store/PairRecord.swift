@@ -1,8 +1,4 @@
-#if canImport(Glibc)
-    import Glibc
-#else
-    import Darwin
-#endif
+import ConclaveSystem
 
 /// A key and its value in one allocation: the revision (8), the key's length (4), the key, the deadline (8) if there
 /// is or was one, the value. A removed deadline is stored as 0, so that PERSIST need not move the value.
@@ -90,10 +86,7 @@ struct PairRecord: Sendable {
 
     func hasKey(_ key: UnsafeRawBufferPointer) -> Bool {
         bytes.withUnsafeBytes { record in
-            guard keyEnd - Self.headerSizeBytes == key.count else { return false }
-            guard let mine = record.baseAddress, let other = key.baseAddress else { return true }
-            // SAFETY: a record holds its header and as many key bytes as the header says, which was just compared.
-            return memcmp(mine + Self.headerSizeBytes, other, key.count) == 0
+            key.hasSameBytes(as: UnsafeRawBufferPointer(rebasing: record[Self.headerSizeBytes..<keyEnd]))
         }
     }
 

@@ -1,6 +1,6 @@
 // Gives memory back to the operating system after a burst of messages or actors.
 
-internal import ConclavePlatform
+internal import ConclaveSystem
 internal import Dispatch
 internal import Synchronization
 
@@ -71,6 +71,6 @@ enum MemoryReturn {
 
     static func returnNow() {
         NodePool.freeUnusedSlabs()
-        conclave_release_free_pages()
+        Allocator.releaseFreePages()
     }
 }

@@ -1,12 +1,6 @@
-internal import ConclavePlatform
+internal import ConclaveSystem
 internal import Dispatch
 internal import Synchronization
-
-#if canImport(Glibc)
-    internal import Glibc
-#elseif canImport(Darwin)
-    internal import Darwin
-#endif
 
 /// Where a system reports actor failures, restart limits, and messages that children lose when their parent stops.
 /// Unless the program calls `ActorSystem.onLog`, it also gets all errors of a Raft node or a cluster, and the
@@ -116,7 +110,7 @@ final class FailureLog: Sendable {
     private static var patience: DispatchTimeInterval { .seconds(1) }
 
     static let shared: FailureLog = {
-        atexit { FailureLog.shared.finish() }
+        CurrentProcess.atEnd { FailureLog.shared.finish() }
         return FailureLog()
     }()
 
@@ -179,11 +173,5 @@ final class FailureLog: Sendable {
         return isDone.wait(timeout: .now() + Self.patience) == .success
     }
 
-    private static func write(_ line: String) {
-        var line = line + "\n"
-        line.withUTF8 { bytes in
-            // SAFETY: `CChar` has the layout of `UInt8`, and the call does not keep the pointer.
-            bytes.withMemoryRebound(to: CChar.self) { conclave_write_error($0.baseAddress, $0.count) }
-        }
-    }
+    private static func write(_ line: String) { CurrentProcess.writeErrorWithoutSignal(line + "\n") }
 }

@@ -1,6 +1,7 @@
 // The boundary between an actor's code and the runtime, at which another thread can take the actor over.
 
-public import ConclavePlatform
+internal import ConclavePlatform
+public import ConclaveSystem
 public import Synchronization
 
 extension UnsafeMutablePointer where Pointee == ThreadState {
@@ -16,7 +17,7 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
     @inlinable @inline(__always)
     func leaveCode() {
         pointee.runsCode.store(false, ordering: .relaxed)
-        conclave_free_fence()
+        Fence.free()
         // Acquiring: this thread sees what the other one did to the actor.
         if pointee.isHeld.load(ordering: .acquiring) { waitWhileHeld() }
     }
@@ -29,7 +30,7 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
             var pause = Pause()
             while pointee.isHeld.load(ordering: .acquiring) { pause.wait() }
             pointee.runsCode.store(false, ordering: .relaxed)
-            conclave_free_fence()
+            Fence.free()
         } while pointee.isHeld.load(ordering: .acquiring)
     }
 

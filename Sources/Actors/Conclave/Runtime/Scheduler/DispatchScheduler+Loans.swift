@@ -1,6 +1,6 @@
 // The watchdog for handlers that run on an asking task's thread.
 
-internal import ConclavePlatform
+internal import ConclaveSystem
 internal import Dispatch
 internal import Synchronization
 
@@ -44,7 +44,7 @@ extension DispatchScheduler {
     /// Called on a task's thread after it has noted the loan.
     package func watchLoan() {
         // Either we see that no check is scheduled, or the last check sees our loan.
-        conclave_light_fence()
+        Fence.light()
         if !loans.isOn.load(ordering: .relaxed), let loanLimit { scheduleLoanCheck(after: loanLimit) }
     }
 
@@ -61,7 +61,7 @@ extension DispatchScheduler {
     private func reportLoans() {
         guard let loanLimit else { return }
         loans.isOn.store(false, ordering: .relaxed)
-        conclave_heavy_fence()
+        Fence.heavy()
         let open = ThreadState.loans(of: UInt(bitPattern: ObjectIdentifier(self)))
         let starts = Dictionary(uniqueKeysWithValues: open.map { ($0.thread, $0.start) })
         let (long, next) = loans.detector.withLock { $0.check(starts, limit: loanLimit, now: MonotonicClock.now) }

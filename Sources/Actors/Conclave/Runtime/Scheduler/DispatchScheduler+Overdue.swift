@@ -1,6 +1,7 @@
 // Finds actor code that has overrun its deadline, and takes the actors away from the threads that run it.
 
 internal import ConclavePlatform
+internal import ConclaveSystem
 internal import Dispatch
 internal import Synchronization
 
@@ -56,7 +57,7 @@ extension DispatchScheduler {
         _ = Self.canObserveThreads  // prepares the process for the fence
         for (address, running) in suspects where ThreadState.hold(address, running: running) {
             guard let thread = ThreadPointer(bitPattern: address) else { continue }
-            conclave_patient_fence()
+            Fence.patient()
             if isInCode(thread) {
                 next = min(next, abandonIfOverdue(thread, now, &found))
             } else {
@@ -142,7 +143,7 @@ extension DispatchScheduler {
                 return false
             }
             lock.unlock()
-            conclave_patient_fence()  // see `wakeNext`
+            Fence.patient()  // see `wakeNext`
             lock.lock()
             shareItems(of: seat.worker)
         } else if incarnation.pointee.header.pointee.runsOnOwnThread || thread.pointee.role.isStandby,

@@ -1,6 +1,6 @@
 // The watchdog: finds handlers that hold their worker for too long without declaring it.
 
-internal import ConclavePlatform
+internal import ConclaveSystem
 internal import Dispatch
 internal import Synchronization
 
@@ -99,7 +99,7 @@ extension DispatchScheduler {
     /// Shared by all systems, since a check is short.
     static let watchQueue = DispatchQueue(label: "conclave.watchdog")
     /// Whether the kernel lets another thread safely read what a thread runs.
-    static let canObserveThreads = conclave_heavy_fence_prepare() != 0
+    static let canObserveThreads = Fence.prepareHeavy()
 
     func check() { if checkWorkers() { visitorLeft() } }
 

@@ -1,6 +1,6 @@
 // What other threads read from the states of all threads.
 
-internal import ConclavePlatform
+internal import ConclaveSystem
 internal import Synchronization
 
 extension ThreadState {
@@ -58,7 +58,7 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
         guard DispatchScheduler.canObserveThreads else { return body(nil) }
         // See `leave`: the thread does not release its actor until `isObserved` is cleared.
         pointee.isObserved.store(true, ordering: .sequentiallyConsistent)
-        conclave_heavy_fence()
+        Fence.heavy()
         let address = pointee.running.load(ordering: .acquiring)
         if address != 0 {
             body(address == ThreadState.job ? nil : IncarnationPointer(bitPattern: address)?.pointee.cell)

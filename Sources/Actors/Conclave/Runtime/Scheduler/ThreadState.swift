@@ -1,11 +1,6 @@
 public import ConclavePlatform
+public import ConclaveSystem
 public import Synchronization
-
-#if canImport(Glibc)
-    internal import Glibc
-#elseif canImport(Darwin)
-    internal import Darwin
-#endif
 
 /// Thread-local runtime state. Only the owning thread accesses the non-atomic fields.
 ///
@@ -68,22 +63,14 @@ struct ThreadState: ~Copyable {
         all.withLock { _ = $0.insert(address) }
         conclave_set_thread_state(state)
         state.restoreDelivery()
-        pthread_setspecific(endOfThread, state)
+        endOfThread.value = UnsafeMutableRawPointer(state)
         return state
     }
 
-    /// A thread-specific key whose destructor frees the thread's state and returns its mailbox nodes to the pool.
-    private static let endOfThread: pthread_key_t = {
-        var key = pthread_key_t()
-        let status = pthread_key_create(&key) { state in
-            #if canImport(Glibc)
-                guard let state else { return }
-            #endif
-            ThreadState.release(state.assumingMemoryBound(to: ThreadState.self))
-        }
-        precondition(status == 0, "pthread_key_create failed: \(status)")
-        return key
-    }()
+    /// Its destructor frees the thread's state and returns its mailbox nodes to the pool.
+    private static let endOfThread = ThreadLocalPointer {
+        ThreadState.release($0.assumingMemoryBound(to: ThreadState.self))
+    }
 
     static let all = Guarded<Set<UInt>>([])
 
@@ -134,7 +121,7 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
     @inlinable
     func leave() {
         pointee.running.store(0, ordering: .relaxed)
-        conclave_light_fence()
+        Fence.light()
         // Acquiring: the observer is done with the actor before it can be freed.
         if pointee.isObserved.load(ordering: .acquiring) { waitForObserver() }
     }

@@ -1,85 +1,63 @@
-internal import ConclavePlatform
+internal import ConclaveSystem
 internal import Dispatch
 internal import Synchronization
 
-#if canImport(Glibc)
-    internal import Glibc
-#elseif canImport(Darwin)
-    internal import Darwin
-#endif
-
 extension TrapSignal: CustomStringConvertible {
     /// The signal's name.
-    public var description: String {
-        switch number {
-        case SIGILL: "SIGILL"
-        case SIGTRAP: "SIGTRAP"
-        case SIGSEGV: "SIGSEGV"
-        case SIGBUS: "SIGBUS"
-        case SIGFPE: "SIGFPE"
-        default: "signal \(number)"
-        }
-    }
+    public var description: String { ProcessSignal(number).trapName ?? "signal \(number)" }
 }
 
 /// Receives the traps of a system's threads. Isolates nothing without a limit, or on platforms other than Linux.
 final class TrapWatch: @unchecked Sendable {
-    #if os(Linux)
-        // SAFETY: the domain's entries are only taken on `queue`. The domain is freed with the source, at the end of
-        // the scheduler. `source` is set before the first trap can happen.
-        private let domain: OpaquePointer?
-        private var source: (any DispatchSourceRead)?
-        /// Shared with the search for overdue code, which must not run while a trapped thread is given up.
-        private let queue = DispatchScheduler.watchQueue
+    // SAFETY: the domain's traps are only taken on `queue`. The domain is freed with the source, at the end of the
+    // scheduler. `source` is set before the first trap can happen.
+    private let domain: TrapDomain?
+    private var source: (any DispatchSourceRead)?
+    /// Shared with the search for overdue code, which must not run while a trapped thread is given up.
+    private let queue = DispatchScheduler.watchQueue
+    /// The program has asked for isolation, and the platform has none.
+    let isUnavailable: Bool
 
-        init(_ isolation: TrapIsolation) {
-            domain = isolation.limit > 0 ? conclave_trap_domain_create(Int32(isolation.limit)) : nil
-            precondition(domain != nil || isolation.limit <= 0, "no memory or descriptor for trap isolation")
-        }
+    init(_ isolation: TrapIsolation) {
+        domain = isolation != .off && Platform.hasTrapIsolation ? TrapDomain(limit: isolation.limit) : nil
+        isUnavailable = isolation != .off && domain == nil
+    }
 
-        var areSurvived: Bool { domain != nil }
+    var areSurvived: Bool { domain != nil }
 
-        /// Calls `handler` for each thread that trapped. Such a thread never runs again.
-        func begin(_ handler: @escaping @Sendable (ThreadPointer, IncarnationPointer, TrapSignal) -> Void) {
-            guard let domain else { return }
-            let descriptor = conclave_trap_domain_descriptor(domain)
-            let source = DispatchSource.makeReadSource(fileDescriptor: descriptor, queue: queue)
-            source.setEventHandler { [self] in
-                conclave_eventfd_clear(descriptor)
-                var trap = conclave_trap()
-                while conclave_trap_domain_take(self.domain, &trap) != 0 {
-                    guard let state = trap.thread_state, let actor = IncarnationPointer(bitPattern: UInt(trap.actor))
-                    else {
-                        preconditionFailure("a trap without a thread or an actor")
-                    }
-                    handler(state.assumingMemoryBound(to: ThreadState.self), actor, TrapSignal(number: trap.signal))
+    /// Calls `handler` for each thread that trapped. Such a thread never runs again.
+    func begin(_ handler: @escaping @Sendable (ThreadPointer, IncarnationPointer, TrapSignal) -> Void) {
+        guard let domain else { return }
+        let source = DispatchSource.makeReadSource(fileDescriptor: domain.descriptor.rawValue, queue: queue)
+        source.setEventHandler {
+            domain.takeTraps { trap in
+                guard let state = trap.threadState, let actor = IncarnationPointer(bitPattern: trap.actor) else {
+                    preconditionFailure("a trap without a thread or an actor")
                 }
+                handler(
+                    state.assumingMemoryBound(to: ThreadState.self),
+                    actor,
+                    TrapSignal(number: trap.signal.rawValue)
+                )
             }
-            source.setCancelHandler { [self] in conclave_trap_domain_destroy(self.domain) }
-            self.source = source
-            source.activate()
         }
+        // The reference to `self` keeps the source alive until `end`.
+        source.setCancelHandler { self.domain?.destroy() }
+        self.source = source
+        source.activate()
+    }
 
-        /// Called when the system has no thread left that could trap.
-        func end() {
-            source?.cancel()
-            source = nil
-        }
+    /// Called when the system has no thread left that could trap.
+    func end() {
+        source?.cancel()
+        source = nil
+    }
 
-        /// Runs `body` with trap isolation.
-        func isolate(_ body: () -> Void) {
-            guard let domain else { return body() }
-            precondition(conclave_trap_domain_enter(domain) != 0, "no memory for a signal stack")
-            body()
-            conclave_trap_domain_leave()
-        }
-    #else
-        init(_ isolation: TrapIsolation) {}
-        var areSurvived: Bool { false }
-        func begin(_ handler: @escaping @Sendable (ThreadPointer, IncarnationPointer, TrapSignal) -> Void) {}
-        func end() {}
-        func isolate(_ body: () -> Void) { body() }
-    #endif
+    /// Runs `body` with trap isolation.
+    func isolate(_ body: () -> Void) {
+        guard let domain else { return body() }
+        domain.isolate(body)
+    }
 }
 
 extension DispatchScheduler {

@@ -1,4 +1,5 @@
-public import ConclavePlatform
+internal import ConclavePlatform
+public import ConclaveSystem
 public import Synchronization
 
 /// A worker's queues. Its own thread adds and takes items. Other workers steal from the run queue and, if the worker is
@@ -60,7 +61,7 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
         }
         // A replaced worker may never finish its batch. `giveUp` sets the flag, runs the patient fence and empties the
         // slot. Either `giveUp` sees our store, or we see the flag.
-        conclave_free_fence()
+        Fence.free()
         if pointee.needsCheckIn.load(ordering: .relaxed) { shareItems() }
     }
 

@@ -2,8 +2,6 @@
 #ifndef CONCLAVE_TRAPS_H
 #define CONCLAVE_TRAPS_H
 
-#if defined(__linux__)
-
 #include <stdint.h>
 
 // The traps that one system survives, and the descriptor that wakes its watcher.
@@ -15,6 +13,8 @@ typedef struct {
     uintptr_t actor;
     int signal;
 } conclave_trap;
+
+#if defined(__linux__)
 
 // Creates a domain for `limit` traps. Returns null if there is no memory or descriptor. The first call installs the
 // process's signal handlers.

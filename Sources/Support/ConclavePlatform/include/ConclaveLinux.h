@@ -2,8 +2,6 @@
 #ifndef CONCLAVE_LINUX_H
 #define CONCLAVE_LINUX_H
 
-#if defined(__linux__)
-
 #include <stdint.h>
 
 // An event of a watched descriptor: its registered token and what it is ready for.
@@ -19,6 +17,8 @@ enum {
     // The maximum number of events that one wait returns.
     CONCLAVE_EPOLL_BATCH = 128
 };
+
+#if defined(__linux__)
 
 // Accepts a connection as a non-blocking socket that is closed on exec. Does not return the peer's address.
 int conclave_accept(int descriptor);

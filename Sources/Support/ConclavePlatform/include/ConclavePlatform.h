@@ -11,6 +11,7 @@
 #include "ConclaveLinux.h"
 #include "ConclaveMemory.h"
 #include "ConclaveOutput.h"
+#include "ConclavePortable.h"
 #include "ConclaveTasks.h"
 #include "ConclaveTraps.h"
 #include "ConclaveWaiting.h"

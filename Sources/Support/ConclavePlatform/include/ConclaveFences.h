@@ -4,6 +4,8 @@
 
 #include <stdatomic.h>
 
+static inline void conclave_full_fence(void) { atomic_thread_fence(memory_order_seq_cst); }
+
 // Prepares the process for heavy fences. Returns 0 if the kernel has none (it is old or restricted).
 int conclave_heavy_fence_prepare(void);
 
@@ -16,7 +18,7 @@ static inline void conclave_light_fence(void) {
     // The kernel's membarrier interrupts this thread with a full fence, so only the compiler must not reorder.
     atomic_signal_fence(memory_order_seq_cst);
 #else
-    atomic_thread_fence(memory_order_seq_cst);
+    conclave_full_fence();
 #endif
 }
 

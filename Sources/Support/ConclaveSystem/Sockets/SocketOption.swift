@@ -1,0 +1,76 @@
+#if os(Linux)
+    import Glibc
+#else
+    import Darwin
+#endif
+
+package enum SocketOption {
+    case reuseAddress
+    case onlyIPv6
+    /// Turns off Nagle's algorithm, which can delay small writes by 40 ms.
+    case noDelay
+    /// Probes an idle connection, and ends it after `count` probes without an answer. The times count whole seconds.
+    case keepAlive(after: Duration, every: Duration, count: Int32)
+    /// Ends the connection if sent data is not acknowledged for this time, at most an hour. Has no effect on macOS.
+    case userTimeout(Duration)
+    /// A blocking read or write throws `wouldBlock` after this time.
+    case blockingTimeout(seconds: Int)
+}
+
+extension FileDescriptor {
+    package func set(_ option: SocketOption) throws(Errno) {
+        let tcp = Int32(IPPROTO_TCP)
+        switch option {
+        case .reuseAddress: try turnOn(SOL_SOCKET, SO_REUSEADDR)
+        case .onlyIPv6: try turnOn(Int32(IPPROTO_IPV6), IPV6_V6ONLY)
+        case .noDelay: try turnOn(tcp, TCP_NODELAY)
+        case .keepAlive(let idle, let interval, let count):
+            try turnOn(SOL_SOCKET, SO_KEEPALIVE)
+            #if os(Linux)
+                try set(tcp, TCP_KEEPIDLE, to: Int32(idle.components.seconds))
+            #else
+                try set(tcp, TCP_KEEPALIVE, to: Int32(idle.components.seconds))
+            #endif
+            try set(tcp, TCP_KEEPINTVL, to: Int32(interval.components.seconds))
+            try set(tcp, TCP_KEEPCNT, to: count)
+        case .userTimeout(let patience): try setUserTimeout(patience)
+        case .blockingTimeout(let seconds):
+            let patience = timeval(tv_sec: seconds, tv_usec: 0)
+            try set(SOL_SOCKET, SO_RCVTIMEO, to: patience)
+            try set(SOL_SOCKET, SO_SNDTIMEO, to: patience)
+        }
+    }
+
+    /// Whether the kernel holds output that the other side has not acknowledged.
+    package var hasUnacknowledgedOutput: Bool {
+        #if os(Linux)
+            var bytes: Int32 = 0
+            return ioctl(rawValue, UInt(TIOCOUTQ), &bytes) == 0 && bytes > 0
+        #else
+            return (try? option(SO_NWRITE)) ?? 0 > 0
+        #endif
+    }
+
+    func option(_ name: Int32) throws(Errno) -> Int32 {
+        var value: Int32 = 0
+        var size = socklen_t(MemoryLayout<Int32>.size)
+        try checked { getsockopt(rawValue, SOL_SOCKET, name, &value, &size) }
+        return value
+    }
+
+    func turnOn(_ level: Int32, _ name: Int32) throws(Errno) { try set(level, name, to: Int32(1)) }
+
+    private func setUserTimeout(_ patience: Duration) throws(Errno) {
+        #if os(Linux)
+            guard Platform.usesLinuxFeatures else { return }
+            let milliseconds = Int32(max(1, min(patience / .milliseconds(1), 3_600_000)))
+            try set(Int32(IPPROTO_TCP), TCP_USER_TIMEOUT, to: milliseconds)
+        #endif
+    }
+
+    private func set(_ level: Int32, _ name: Int32, to value: some BitwiseCopyable) throws(Errno) {
+        try checked {
+            withUnsafeBytes(of: value) { setsockopt(rawValue, level, name, $0.baseAddress, socklen_t($0.count)) }
+        }
+    }
+}

@@ -1,0 +1,43 @@
+#if os(Linux)
+    public import Glibc
+#else
+    public import Darwin
+#endif
+
+/// The clocks of the operating system.
+@usableFromInline
+package enum SystemClock {
+    /// Nanoseconds since a fixed moment, without the time in which the machine sleeps. Dispatch's timers and
+    /// `KernelTimer` run on the same clock.
+    @inlinable
+    package static var uptimeNanoseconds: UInt64 {
+        var time = timespec()
+        #if os(Linux)
+            clock_gettime(CLOCK_MONOTONIC, &time)
+        #else
+            clock_gettime(CLOCK_UPTIME_RAW, &time)
+        #endif
+        return UInt64(time.tv_sec) &* 1_000_000_000 &+ UInt64(time.tv_nsec)
+    }
+
+    /// Since a fixed moment, with the time in which the machine sleeps.
+    package static var continuousMicroseconds: Int64 {
+        #if os(Linux)
+            microseconds(of: CLOCK_BOOTTIME)
+        #else
+            microseconds(of: CLOCK_MONOTONIC)
+        #endif
+    }
+
+    /// Since 1970.
+    package static var timeOfDayMicroseconds: Int64 { microseconds(of: CLOCK_REALTIME) }
+
+    /// What all threads of this process have used.
+    package static var processorTime: Duration { .microseconds(microseconds(of: CLOCK_PROCESS_CPUTIME_ID)) }
+
+    private static func microseconds(of clock: clockid_t) -> Int64 {
+        var time = timespec()
+        clock_gettime(clock, &time)
+        return Int64(time.tv_sec) * 1_000_000 + Int64(time.tv_nsec) / 1000
+    }
+}
