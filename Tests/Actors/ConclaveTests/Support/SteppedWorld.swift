@@ -54,6 +54,14 @@ final class SteppedScheduler: Scheduler {
         }
     }
 
+    /// Like `settle`, but in a random order.
+    func settle(using random: inout some RandomNumberGenerator) {
+        while let index = state.withLock({ $0.ready.indices }).randomElement(using: &random) {
+            let step = state.withLock { $0.ready.remove(at: index) }
+            step()
+        }
+    }
+
     /// Runs one batch of the newest ready actor.
     func stepNewest() {
         guard let step = state.withLock({ $0.ready.popLast() }) else { return }

@@ -64,6 +64,7 @@ extension ActorCell {
         var isSuspended = life.willRestart(after: reason)
         let isThrown =
             parentReference == nil || (life.incarnation == 1 && !incarnation.pointee.hasBehavior && life.isFinal)
+        var trapsExits = false
         let thread = ThreadState.current
         thread.withAskFailure(isSuspended ? .restarted(by: reason) : .stopped(by: reason)) {
             if incarnation.pointee.hasBehavior {
@@ -80,6 +81,7 @@ extension ActorCell {
             }
             // After the `stopping` hook, which may have started timers and monitors.
             guard let relations else { return }
+            trapsExits = relations.exitTrap != nil
             relations.endActivities()
             restoreStash()
             restoreSentAhead()
@@ -104,7 +106,7 @@ extension ActorCell {
         if isSuspended, let parent {
             life.suspend()
             reportDroppedMail()
-            relations?.endLinks(of: self, reason)
+            relations?.endLinks(of: self, reason, keepsRenewed: !trapsExits)
             if life.isEndOrdered {
                 parent.header.post(.childStopped(self))
             } else {

@@ -117,10 +117,17 @@ final class CellRelations {
         _ = left.isEmpty ? links.remove(id) : links.set(left, for: id)
     }
 
-    func endLinks(of end: ActorCell, _ reason: ExitReason) {
+    /// - Parameter keepsRenewed: the actor will restart, and has not trapped exits. If another actor's exit has been
+    ///   sent to it, newer links to that actor pass to the next incarnation. Otherwise the exit would return to its
+    ///   sender's next incarnation, and the two would restart without end.
+    func endLinks(of end: ActorCell, _ reason: ExitReason, keepsRenewed: Bool = false) {
         let ended = links.all
         links = OrderedEntries()
         for links in ended {
+            if keepsRenewed, links.contains(where: \.hasFatalExit) {
+                for link in links where link.isActive { add(link, of: end) }
+                continue
+            }
             // End all links to the other actor, but notify that actor only once.
             let active = links.filter { $0.end() }
             // A proxy's server keeps each link until it is told of its end.

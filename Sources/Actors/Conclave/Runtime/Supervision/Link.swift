@@ -4,10 +4,11 @@ internal import Synchronization
 ///
 /// If both link at the same moment, the pair has two links and treats them as one.
 final class Link: @unchecked Sendable {
-    // SAFETY: the ends are constant. `isOver` is atomic.
+    // SAFETY: the ends are constant. The flags are atomic.
     let maker: ActorCell
     let target: ActorCell
     private let isOver = Atomic<Bool>(false)
+    private let isExitFatal = Atomic<Bool>(false)
 
     init(from maker: ActorCell, to target: ActorCell) {
         self.maker = maker
@@ -21,6 +22,10 @@ final class Link: @unchecked Sendable {
     func end() -> Bool { !isOver.exchange(true, ordering: .relaxed) }
     var isActive: Bool { !isOver.load(ordering: .relaxed) }
 
+    /// Whether an exit is on its way, or has arrived, that ends a receiver that does not trap exits. Relaxed: the flag
+    /// matters only beside a link to the sender's next incarnation, and system mail orders the two.
+    var hasFatalExit: Bool { isExitFatal.load(ordering: .relaxed) }
+
     /// Notifies `receiver` that the other end has ended.
     ///
     /// The exit follows everything that the other end sent. A failure that the receiver does not trap overtakes it.
@@ -28,6 +33,7 @@ final class Link: @unchecked Sendable {
         if let proxy = receiver.proxy {
             return proxy.outlet.exit(LinkHandle(self, at: receiver), of: ActorHandle(other(than: receiver)), reason)
         }
+        if case .normal = reason {} else { isExitFatal.store(true, ordering: .relaxed) }
         if !reason.isNormal { receiver.header.post(.linkFailed(self, reason)) }
         receiver.deliver { self.receiveExit(reason, by: receiver, at: $0) }
     }
@@ -37,15 +43,16 @@ final class Link: @unchecked Sendable {
     {
         let other = other(than: receiver)
         guard receiver.has(self), let relations = receiver.relations else { return false }
+        if hasFatalExit, relations.exitTrap == nil {
+            // The link stays, so that `endLinks` finds it.
+            receiver.requestEnd(reason)
+            return false
+        }
         // Keeps an active link to the other actor's next incarnation.
         relations.removeLinks(to: other) { !$0.isActive }
-        if let trap = relations.exitTrap {
-            trap(Exit(cell: other, reason: reason), destination)
-            return true
-        }
-        if case .normal = reason { return false }
-        receiver.requestEnd(reason)
-        return false
+        guard let trap = relations.exitTrap else { return false }
+        trap(Exit(cell: other, reason: reason), destination)
+        return true
     }
 }
 
@@ -71,6 +78,9 @@ extension Context {
     ///
     /// Two actors have at most one link. A link is between incarnations, so a restart counts as an end. If `other` had
     /// already ended, that counts as a failure with the reason `noProcess`.
+    ///
+    /// If this actor restarts and links again while its exit is still ending `other`, the link belongs to the next
+    /// incarnation of `other`. So one failure restarts each of them once.
     public func link<Other>(_ other: ActorRef<Other>) {
         call { cell in
             let other = other.cell.resolved
