@@ -9,6 +9,9 @@ package enum Platform {
     /// Whether a `TrapDomain` can be made.
     package static var hasTrapIsolation: Bool { usesLinuxFeatures }
 
+    /// Whether `SystemClock.monotonicNanoseconds` may advance while the machine sleeps. `DispatchTime` never does.
+    package static var monotonicClockCountsSleep: Bool { !usesLinuxFeatures }
+
     /// False on macOS, and in tests of its paths: see ConclavePortable.h.
     static var usesLinuxFeatures: Bool { conclave_uses_linux_features() != 0 }
 

@@ -7,15 +7,16 @@
 /// The clocks of the operating system.
 @usableFromInline
 package enum SystemClock {
-    /// Nanoseconds since a fixed moment, without the time in which the machine sleeps. Dispatch's timers and
-    /// `KernelTimer` run on the same clock.
+    /// Since a fixed moment. See `Platform.monotonicClockCountsSleep`.
     @inlinable
-    package static var uptimeNanoseconds: UInt64 {
+    package static var monotonicNanoseconds: UInt64 {
         var time = timespec()
         #if os(Linux)
             clock_gettime(CLOCK_MONOTONIC, &time)
         #else
-            clock_gettime(CLOCK_UPTIME_RAW, &time)
+            // Here CLOCK_MONOTONIC has only microseconds, which is too coarse to time a handler. With Dispatch's
+            // CLOCK_UPTIME_RAW, a laptop that wakes up would still trust a lease that the cluster has ended.
+            clock_gettime(CLOCK_MONOTONIC_RAW, &time)
         #endif
         return UInt64(time.tv_sec) &* 1_000_000_000 &+ UInt64(time.tv_nsec)
     }

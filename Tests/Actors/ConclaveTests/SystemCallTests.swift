@@ -23,14 +23,10 @@ import Testing
         #expect(throws: Errno.noSpace) { try ifSupported { failing(with: ENOSPC) } }
     }
 
-    @Test("the clock of the timers is that of Dispatch")
-    func clock() {
-        let before = DispatchTime.now().uptimeNanoseconds
-        let now = SystemClock.uptimeNanoseconds
-        #expect((before...DispatchTime.now().uptimeNanoseconds).contains(now))
-    }
-
-    @Test("an address has the same form as the system's resolver gives it", arguments: ["127.0.0.2", "::1", "1:2::3:4"])
+    @Test(
+        "an address has the same form as the system's resolver gives it",
+        arguments: ["127.0.0.2", "::1", "1:2::3:4"]
+    )
     func addresses(_ text: String) throws {
         let ip = try #require(IPAddress(text))
         #expect(ip.text == text)

@@ -2,7 +2,7 @@ public import ConclaveSystem
 
 @usableFromInline
 enum MonotonicClock {
-    /// Nanoseconds since a fixed moment. Never decreases. Time while the machine sleeps does not count.
+    /// Nanoseconds since a fixed moment. Never decreases. Time while the machine sleeps may or may not count.
     @inlinable
-    static var now: UInt64 { SystemClock.uptimeNanoseconds }
+    static var now: UInt64 { SystemClock.monotonicNanoseconds }
 }

@@ -71,7 +71,7 @@ package struct KernelTimer: Sendable {
 
     package init() throws(Errno) { descriptor = FileDescriptor(try checked { conclave_timerfd_create() }) }
 
-    /// - Parameter deadline: a value of `SystemClock.uptimeNanoseconds`. Nil cancels the timer.
+    /// - Parameter deadline: a value of `SystemClock.monotonicNanoseconds`. Nil cancels the timer.
     package func set(to deadline: UInt64?) { conclave_timerfd_set(descriptor.rawValue, deadline ?? .max) }
 
     /// Whether the timer has expired since it was set or taken.

@@ -1,3 +1,4 @@
+internal import ConclaveSystem
 internal import Dispatch
 
 /// Calls a handler at a point in monotonic time, in nanoseconds.
@@ -25,15 +26,18 @@ extension TimeSource {
 
 /// Uses one Dispatch timer for the earliest deadline, until the system has a poller with a cheaper alarm.
 package final class DispatchTimeSource: TimeSource, @unchecked Sendable {
-    // SAFETY: `timer` and `polledAlarm` are only accessed under `lock`.
+    // SAFETY: the timers and `polledAlarm` are only accessed under `lock`.
     private let lock = SpinLock()
     private var timer: (any DispatchSourceTimer)?
+    /// Rings after a sleep of the machine that `now` has counted and `timer` has not. It cannot replace `timer`,
+    /// because it is late if the time of day steps back.
+    private var wallTimer: (any DispatchSourceTimer)?
     private var polledAlarm: (any Alarm)?
     private let queue = DispatchQueue(label: "conclave.timers", qos: .userInteractive)
 
     package init() {}
 
-    deinit { timer?.cancel() }
+    deinit { cancelTimers() }
 
     package var now: UInt64 { MonotonicClock.now }
 
@@ -44,8 +48,7 @@ package final class DispatchTimeSource: TimeSource, @unchecked Sendable {
         lock.lock()
         defer { lock.unlock() }
         guard let deadline else {
-            timer?.cancel()
-            timer = nil
+            cancelTimers()
             polledAlarm.take()?.setAlarm(at: nil, handler)
             return
         }
@@ -56,15 +59,27 @@ package final class DispatchTimeSource: TimeSource, @unchecked Sendable {
         let timer = self.timer ?? makeTimer(handler)
         self.timer = timer
         let now = now  // once: the deadline may pass between two readings
-        let wait = deadline > now ? deadline - now : 0
-        timer.schedule(deadline: .now() + .nanoseconds(Int(clamping: wait)), leeway: .microseconds(100))
+        let wait = DispatchTimeInterval.nanoseconds(Int(clamping: deadline > now ? deadline - now : 0))
+        timer.schedule(deadline: .now() + wait, leeway: .microseconds(100))
+        timer.activate()
+        guard Platform.monotonicClockCountsSleep else { return }
+        if wallTimer == nil { wallTimer = makeTimer(handler) }
+        // Later than `timer`, whose handler usually sets the next alarm first.
+        wallTimer?.schedule(wallDeadline: .now() + wait + .milliseconds(10), leeway: .milliseconds(1))
+        wallTimer?.activate()
     }
 
+    /// The caller schedules the timer first, because an active timer cannot change its clock. Only the first
+    /// `activate` has an effect.
     private func makeTimer(_ handler: @escaping @Sendable () -> Void) -> any DispatchSourceTimer {
         let timer = DispatchSource.makeTimerSource(queue: queue)
         timer.setEventHandler(handler: handler)
-        timer.schedule(deadline: .distantFuture)
-        timer.activate()
         return timer
     }
+
+    private func cancelTimers() {
+        timer.take()?.cancel()
+        wallTimer.take()?.cancel()
+    }
+
 }
