@@ -61,19 +61,17 @@ package final class DispatchTimeSource: TimeSource, @unchecked Sendable {
         let now = now  // once: the deadline may pass between two readings
         let wait = DispatchTimeInterval.nanoseconds(Int(clamping: deadline > now ? deadline - now : 0))
         timer.schedule(deadline: .now() + wait, leeway: .microseconds(100))
-        timer.activate()
         guard Platform.monotonicClockCountsSleep else { return }
         if wallTimer == nil { wallTimer = makeTimer(handler) }
         // Later than `timer`, whose handler usually sets the next alarm first.
         wallTimer?.schedule(wallDeadline: .now() + wait + .milliseconds(10), leeway: .milliseconds(1))
-        wallTimer?.activate()
     }
 
-    /// The caller schedules the timer first, because an active timer cannot change its clock. Only the first
-    /// `activate` has an effect.
     private func makeTimer(_ handler: @escaping @Sendable () -> Void) -> any DispatchSourceTimer {
         let timer = DispatchSource.makeTimerSource(queue: queue)
         timer.setEventHandler(handler: handler)
+        timer.schedule(deadline: .distantFuture)
+        timer.activate()
         return timer
     }
 
@@ -81,5 +79,4 @@ package final class DispatchTimeSource: TimeSource, @unchecked Sendable {
         timer.take()?.cancel()
         wallTimer.take()?.cancel()
     }
-
 }
