@@ -97,6 +97,10 @@ class DebianSwift:
             if not (folder / "extracted").exists():
                 self._install(folder / "apt")
                 (folder / "extracted").touch()
+            # A test that imports Foundation links this library, which Debian leaves out. It has only attachments,
+            # which no test uses, so an empty archive stands in.
+            for system in [self.root, self.root / "arm"]:
+                write(system / "usr/libexec/swift/lib/swift/linux/lib_Testing_Foundation.a", "!<arch>\n")
 
     def _install(self, apt: Path) -> None:
         download(apt)
