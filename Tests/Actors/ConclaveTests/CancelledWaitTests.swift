@@ -103,15 +103,16 @@ import Testing
             })
         }
         world.settle()
-        let ready = world.scheduler.becameReady.count
-        let end = Task { await world.system.shutdown(within: .seconds(3)) }
-        _ = await world.scheduler.becameReady.first(ready + 1)
+        // The shutdown posts to the root twice. On another thread, its second post could change the order of the steps.
+        let executor = SteppedExecutor()
+        let end = Task(executorPreference: executor) { await world.system.shutdown(within: .seconds(3)) }
+        executor.runTasks()
         for _ in 0..<2 { world.scheduler.step() }
         world.time.advance(by: .seconds(2))
         #expect(journal.entries == [])
         world.time.advance(by: .seconds(1))
         world.scheduler.runNewestFirst()
-        world.scheduler.release()
+        executor.settle(world)
         await end.value
         #expect(journal.entries == ["/parent/child killed", "/parent killed", "/ killed"])
     }

@@ -3,24 +3,6 @@ import Testing
 
 @testable import Conclave
 
-/// Runs tasks on the test's thread, where their allocations are counted.
-private final class SteppedExecutor: TaskExecutor {
-    private let jobs = Guarded(Ring<UnownedJob>())
-
-    func enqueue(_ job: consuming ExecutorJob) {
-        let job = UnownedJob(job)
-        jobs.withLock { $0.append(job) }
-    }
-
-    /// Returns when neither a task nor an actor is ready.
-    func settle(_ world: SteppedWorld) {
-        repeat {
-            while let job = jobs.withLock({ $0.popFirst() }) { job.runSynchronously(on: asUnownedTaskExecutor()) }
-            world.settle()
-        } while jobs.withLock({ !$0.isEmpty })
-    }
-}
-
 // The limits leave no room for one more allocation. Unoptimized code makes more of them than a release build.
 extension CostTests {
     /// Many tasks ask at a time, so that what they share hardly counts.
