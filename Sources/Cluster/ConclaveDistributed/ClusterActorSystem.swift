@@ -21,7 +21,7 @@ import Synchronization
 /// - A call is identified by its mangled name. Renaming a module, type, method or label breaks a rolling upgrade.
 /// - A timeout or a cancellation ends only the caller's wait.
 /// - Generic actors and methods, calls through `@Resolvable` protocols, and private or local types are refused.
-public final class ClusterActorSystem: Sendable {
+public final class ClusterActorSystem: DistributedActorSystem, Sendable {
     let cluster: ActorCluster
     private let callTimeout: Duration
     /// The actors between `assignID` and `resignID`.
@@ -90,7 +90,8 @@ public final class ClusterActorSystem: Sendable {
     }
 }
 
-extension ClusterActorSystem: DistributedActorSystem {
+// The requirements of `DistributedActorSystem`. Swift 6.2 crashes if an extension declares that conformance.
+extension ClusterActorSystem {
     /// What arguments and results must conform to.
     public typealias SerializationRequirement = any Codable
 

@@ -172,7 +172,10 @@ struct LogRefusalTests {
         while !isFull {
             index += 1
             try log.append(hardState: vote(1), entries: [entry(index, payloadBytes: 200)])
-            do { try log.sync() } catch LogError.diskFull { isFull = true }
+            do { try log.sync() } catch {
+                guard case .diskFull = error else { throw error }
+                isFull = true
+            }
         }
         for term in 2...5 {
             try log.append(hardState: vote(term, 3), entries: [])

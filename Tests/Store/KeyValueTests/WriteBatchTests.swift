@@ -26,9 +26,11 @@ struct WriteBatchTests {
             .set(key: "k", value: "", .init(.ifPresent)), .delete(keys: ["a", "bc"]), .add(key: "n", amount: -300),
             .setAll([.init(key: "a", value: "1")]), .append(key: "k", suffix: "s"), .deleteAll,
         ])
-        let expected: [UInt8] =
-            [1] + [0x10, 1, 0x6B, 1, 0x76] + [0x15, 1, 0x6B, 0] + [0x12, 1, 0x6B, 0] + [1, 2, 1, 0x61, 2, 0x62, 0x63]
-            + [2, 1, 0x6E, 0xD7, 0x04] + [3, 1, 1, 0x61, 1, 0x31] + [4, 1, 0x6B, 1, 0x73] + [5]
+        let parts: [[UInt8]] = [
+            [1], [0x10, 1, 0x6B, 1, 0x76], [0x15, 1, 0x6B, 0], [0x12, 1, 0x6B, 0], [1, 2, 1, 0x61, 2, 0x62, 0x63],
+            [2, 1, 0x6E, 0xD7, 0x04], [3, 1, 1, 0x61, 1, 0x31], [4, 1, 0x6B, 1, 0x73], [5],
+        ]
+        let expected = Array(parts.joined())
         let header: [UInt8] = [2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]
         #expect(batch.bytes == header + expected.dropFirst())
         #expect(try WriteBatchReader.all(expected[...]) == WriteBatchReader.all(batch.bytes[...]))

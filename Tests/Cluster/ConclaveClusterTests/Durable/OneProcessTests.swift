@@ -52,7 +52,8 @@ import Testing
 
     @Test("a directory keeps its state in 2 MiB, and only its first start is announced", .proves("cluster-12"))
     func restart() async throws {
-        #expect(try await [runAlone(adding: 5), runAlone(adding: 2)] == [5, 7])
+        #expect(try await runAlone(adding: 5) == 5)
+        #expect(try await runAlone(adding: 2) == 7)
         #expect(try usedBytes() < 2_200_000)
         #expect(warnings.withLock { $0.count { $0.contains("\(directory) had no data") } } == 1)
     }
