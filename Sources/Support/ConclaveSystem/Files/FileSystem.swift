@@ -27,7 +27,7 @@ package enum FileSystem {
         try checked { renameat(directory.rawValue, path, directory.rawValue, newPath) }
     }
 
-    /// The absolute path without symbolic links. Nil if there is none, or if it is not UTF-8.
+    /// The absolute path without symbolic links. Nil if the file cannot be reached, or if the path is not UTF-8.
     package static func resolve(_ path: String) -> String? {
         guard let resolved = realpath(path, nil) else { return nil }
         defer { free(resolved) }
