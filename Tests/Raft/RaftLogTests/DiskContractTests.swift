@@ -161,18 +161,11 @@ struct DiskContractTests {
         #expect(throws: DiskError.self) { try disk.sync(file) }
         // Only the source shows which call is used on each platform. On Darwin, fsync leaves the data in the drive's
         // cache.
-        let source = repositoryRoot.appending(path: "Sources/Raft/RaftLog/Disks/PosixDisk.swift")
-        let text = try String(contentsOf: source, encoding: .utf8)
-        let body = try #require(
-            text.components(separatedBy: "func sync(_ file").last?.components(separatedBy: "#endif").first
-        )
-        let branches = body.components(separatedBy: "#else")
-        try #require(branches.count == 2)
-        #expect(
-            branches[0].contains("canImport(Darwin)") && branches[0].contains("fcntl(file.number, F_FULLFSYNC) != -1")
-        )
-        #expect(branches[1].contains("fdatasync(file.number) == 0"))
-        #expect(!body.contains("fsync(file.number)") || body.contains("fdatasync(file.number)"))
+        let source = repositoryRoot.appending(path: "Sources/Support/ConclaveSystem/Files/FileDescriptor+Storage.swift")
+        let lines = try String(contentsOf: source, encoding: .utf8).split(separator: "\n")
+        let code = lines.map { $0.drop(while: \.isWhitespace) }.filter { !$0.hasPrefix("//") }.joined(separator: " ")
+        #expect(code.contains("func sync() throws(Errno) { #if !os(Linux) if try ifSupported({ fcntl(rawValue, F_FULL"))
+        #expect(code.contains("#if os(Linux) try checked { fdatasync(rawValue) } #else try sync() #endif"))
     }
 
     @Test("opening a missing directory fails unless it may be created")
