@@ -126,6 +126,10 @@ public final class ActorSystem: @unchecked Sendable {
             seed: .random(in: .min ... .max)
         )
         scheduler.report(blocked: { [weak self] in self?.publish(.workerBlocked($0)) })
+        scheduler.report(shortage: { [weak self] warning in
+            self?.logLines.publish(warning)
+            self?.defaultLog.print(warning)
+        })
         if let warning = trapIsolationWarning { defaultLog.print(warning) }
     }
 

@@ -14,8 +14,6 @@
 
 enum { ALTERNATE_STACK_BYTES = 64 * 1024 };
 
-// The most traps that all domains survive together. Each costs one of the 352 threads that actors may have.
-enum { PROCESS_LIMIT = 256 };
 // Atomic. Relaxed: no other data depends on the count.
 static int process_count;
 
@@ -26,6 +24,7 @@ typedef struct {
 
 struct conclave_trap_domain {
     int limit;
+    int total;
     int wakeup;
     // The number of traps so far, including those beyond the limit. Atomic.
     int count;
@@ -88,7 +87,7 @@ static void on_trap(int signal, siginfo_t *info, void *context) {
         return;
     }
     int number = __atomic_fetch_add(&domain->count, 1, __ATOMIC_RELAXED);
-    if (number >= domain->limit || __atomic_fetch_add(&process_count, 1, __ATOMIC_RELAXED) >= PROCESS_LIMIT) {
+    if (number >= domain->limit || __atomic_fetch_add(&process_count, 1, __ATOMIC_RELAXED) >= domain->total) {
         pass_on(signal, info, context);
         return;
     }
@@ -112,11 +111,12 @@ static void install(void) {
     }
 }
 
-conclave_trap_domain *conclave_trap_domain_create(int limit) {
+conclave_trap_domain *conclave_trap_domain_create(int limit, int total) {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     conclave_trap_domain *domain = calloc(1, sizeof *domain + (size_t)limit * sizeof(entry));
     if (!domain) return NULL;
     domain->limit = limit;
+    domain->total = total;
     domain->wakeup = conclave_eventfd_create();
     if (domain->wakeup < 0) {
         free(domain);

@@ -41,6 +41,16 @@ package struct ControlGroups {
         }.min()
     }
 
+    /// How many more threads the groups allow; nil without a limit.
+    ///
+    /// - Parameter read: returns the content of a file, or "" if it does not exist.
+    func remainingThreads(read: (String) -> String) -> Int? {
+        directories(of: "pids").compactMap { group -> Int? in
+            guard let limit = Self.numbers(read("\(group.path)/pids.max"))?.first else { return nil }
+            return max(0, limit - (Self.numbers(read("\(group.path)/pids.current"))?.first ?? 0))
+        }.min()
+    }
+
     /// The directories of the groups that may have files of `controller`, innermost first.
     private func directories(of controller: Substring) -> [(path: String, isUnified: Bool)] {
         typealias Mount = (point: String, groups: [Substring]?, isUnified: Bool)

@@ -17,8 +17,8 @@ typedef struct {
 #if defined(__linux__)
 
 // Creates a domain for `limit` traps. Returns null if there is no memory or descriptor. The first call installs the
-// process's signal handlers.
-conclave_trap_domain *conclave_trap_domain_create(int limit);
+// process's signal handlers. The domain survives no trap after all domains together have had `total`.
+conclave_trap_domain *conclave_trap_domain_create(int limit, int total);
 
 // A descriptor that is readable when there is a trap to take.
 int conclave_trap_domain_descriptor(const conclave_trap_domain *domain);

@@ -12,8 +12,10 @@ package struct TrapDomain: @unchecked Sendable {
     private let domain: OpaquePointer
 
     /// The first call installs the process's signal handlers.
-    package init(limit: Int) {
-        guard let domain = conclave_trap_domain_create(Int32(limit)) else {
+    ///
+    /// - Parameter total: the limit for the traps of all domains together.
+    package init(limit: Int, total: Int) {
+        guard let domain = conclave_trap_domain_create(Int32(limit), Int32(total)) else {
             preconditionFailure("no memory or descriptor for trap isolation")
         }
         self.domain = domain

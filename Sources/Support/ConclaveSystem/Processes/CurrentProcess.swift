@@ -87,6 +87,15 @@ extension CurrentProcess {
         #endif
     }
 
+    /// `ulimit -u`, which on Linux limits the threads of a user's processes. Nil on macOS, where it counts no threads.
+    package static var threadLimit: Int? {
+        #if os(Linux)
+            Int(clamping: limits(of: Int32(__RLIMIT_NPROC.rawValue)).rlim_cur)
+        #else
+            nil
+        #endif
+    }
+
     private static var openFiles: Int32 {
         #if os(Linux)
             Int32(RLIMIT_NOFILE.rawValue)

@@ -36,6 +36,16 @@ package struct SystemThread: @unchecked Sendable {
         }
     }
 
+    /// Whether a thread that the caller starts would inherit a higher nice value than the main thread has.
+    package static var passesOnLowPriority: Bool {
+        #if os(Linux)
+            let kind = Int32(PRIO_PROCESS.rawValue)
+            return getpriority(kind, 0) > getpriority(kind, id_t(getpid()))
+        #else
+            return false
+        #endif
+    }
+
     /// Lets other threads that wait for this processor run first.
     package static func yield() { sched_yield() }
 

@@ -62,7 +62,7 @@ private final class LateReplacement: @unchecked Sendable {
         self.worker = worker
         let scheduler = worker.pointee.scheduler
         let thread = UInt(bitPattern: ThreadState.current)
-        ticket = ThreadBudget.whenTaken { [self] in
+        ticket = scheduler.whenThreadIsTaken { [self] in
             mutex.withLock { _ in
                 // After a trap in the blocking code, the seat belongs to another thread.
                 guard let worker = self.worker, scheduler.isSeat(of: worker, heldBy: thread) else {

@@ -31,6 +31,7 @@ extension DispatchScheduler {
         /// Whether a check is scheduled. Checks run only while a worker is busy, so that an idle system uses no CPU.
         private(set) var isOn = false
         var onBlocked: @Sendable (BlockedWorker) -> Void = { _ in }
+        var onShortage: (@Sendable (LogLine) -> Void)?
         /// How many more checks may be cancelled before `renewedAt`.
         private var cancellations = (left: 0, renewedAt: UInt64(0))
         /// Limited because each cancellation costs two system calls.

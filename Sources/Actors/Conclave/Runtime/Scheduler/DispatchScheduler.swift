@@ -63,6 +63,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         traps = TrapWatch(trapIsolation)
         for _ in 0..<workerCount { addSeat() }
         runCheck = { [weak self] in self?.check() }
+        _ = PriorityRelay.shared
         traps.begin { [weak self] in self?.handleTrap($0, $1, $2) }
     }
 
@@ -223,7 +224,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
                 reportIfStopped()
             }
         }
-        if isCounted { ThreadBudget.whenTaken(start) } else { start() }
+        if isCounted { whenThreadIsTaken(start) } else { start() }
     }
 
     // MARK: Shutdown

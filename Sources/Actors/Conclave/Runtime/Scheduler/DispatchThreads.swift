@@ -1,3 +1,4 @@
+internal import ConclaveSystem
 internal import Dispatch
 internal import Synchronization
 
@@ -10,7 +11,38 @@ package enum DispatchThreads {
         let code: @Sendable () -> Void
     }
 
+    /// A work item that runs one request after another.
+    ///
+    /// Dispatch starts a thread for each item that finds none asleep, even if a returning thread then takes that item.
+    /// So many short items would exceed a low limit of threads, however few of them run at a time.
+    private final class Carrier: @unchecked Sendable {
+        // SAFETY: another thread sets `code` only while the carrier is in `State.idle`, and then signals.
+        var code: (@Sendable () -> Void)?
+        let wakeUp = DispatchSemaphore(value: 0)
+
+        func run() { repeat { code.take()?() } while awaitCode() }
+
+        /// Returns false if no request comes within 200 ms.
+        private func awaitCode() -> Bool {
+            let hasCode = state.withLock { state in
+                code = state.waiting.popFirst()?.code
+                hasWaiting.store(!state.waiting.isEmpty, ordering: .relaxed)
+                if code == nil { state.idle.append(self) }
+                return code != nil
+            }
+            if hasCode || wakeUp.wait(timeout: .now() + .milliseconds(200)) == .success { return true }
+            let isWoken = state.withLock { state in
+                state.idle.removeAll { $0 === self }
+                return code != nil
+            }
+            if isWoken { wakeUp.wait() }
+            return isWoken
+        }
+    }
+
     private struct State {
+        /// Empty unless threads are scarce. Each keeps its share.
+        var idle: [Carrier] = []
         var shares = ThreadShares()
         /// Oldest first. Invariant: empty while a share is free.
         var waiting = Ring<Request>()
@@ -31,20 +63,31 @@ package enum DispatchThreads {
     ///   - mayWait: false exceeds the limit instead.
     static func run(on queue: DispatchQueue, mayWait: Bool = true, _ code: @escaping @Sendable () -> Void) {
         let request = Request(queue: queue, code: code)
+        var woken: Carrier?
         let pool: ThreadShares.Pool? = state.withLock { state in
+            woken = state.idle.popLast()
+            woken?.code = code
+            if woken != nil { return nil }
             if let pool = state.shares.take() { return pool }
             guard mayWait else { return state.shares.takeBeyondLimit() }
             state.waiting.append(request)
             hasWaiting.store(true, ordering: .relaxed)
             return nil
         }
+        woken?.wakeUp.signal()
         if let pool { submit(request, to: pool) }
     }
 
     /// Code that traps never returns, and so keeps its share.
     private static func submit(_ request: Request, to pool: ThreadShares.Pool) {
+        var request = request
+        if ThreadShares.areScarce {
+            let carrier = Carrier()
+            carrier.code = request.code
+            request = Request(queue: DispatchQueue(label: "conclave.carrier"), code: carrier.run)
+        }
         let queue = pool == .ordinary ? request.queue : DispatchQueue(label: request.queue.label, qos: .userInitiated)
-        queue.async { [code = request.code] in
+        PriorityRelay.shared.submit(to: queue) { [code = request.code] in
             code()
             giveBack(pool)
         }
@@ -76,20 +119,29 @@ package struct ThreadShares {
 
     static var ordinaryLimit: Int { 128 }
     static var overflowLimit: Int { 224 }
-    package static var limit: Int { ordinaryLimit + overflowLimit }
+    static var mostThreads: Int { ordinaryLimit + overflowLimit }
+
+    /// Half of the threads that the operating system allows. The others are for the host, for timers, and for the idle
+    /// threads that Dispatch keeps. If Dispatch cannot start a thread, it blocks the caller until it can.
+    package static let limit: Int = {
+        let limits = [CurrentProcess.threadLimit, ControlGroups.current.remainingThreads(read: FileSystem.text)]
+        return limits.compactMap(\.self).reduce(mostThreads) { min($0, max(4, $1 / 2)) }
+    }()
+
+    static var areScarce: Bool { limit < mostThreads }
 
     private var ordinary = 0
     private var overflow = 0
 
     var taken: Int { ordinary + overflow }
 
-    /// Returns nil if both pools are at their limit.
+    /// Returns nil at the limit.
     mutating func take() -> Pool? {
+        guard taken < Self.limit else { return nil }
         if ordinary < Self.ordinaryLimit {
             ordinary += 1
             return .ordinary
         }
-        guard overflow < Self.overflowLimit else { return nil }
         overflow += 1
         return .overflow
     }

@@ -20,8 +20,10 @@ package enum ThreadBudget {
     }
     private static let state = Guarded(State())
 
-    /// Leaves a worker for each processor, and 128 more for other systems and for standby threads.
-    package static let limit = max(32, ThreadShares.limit - 128 - ActorSystem.allowedProcessors)
+    /// Leaves a worker for each processor, and 128 more for other systems and for standby threads. It shrinks in
+    /// proportion if the operating system allows fewer threads.
+    package static let limit = max(2, usualLimit * ThreadShares.limit / ThreadShares.mostThreads)
+    private static var usualLimit: Int { max(32, ThreadShares.mostThreads - 128 - ActorSystem.allowedProcessors) }
 
     /// Reserves one thread. Returns false if none is left.
     package static func take() -> Bool {
@@ -52,10 +54,35 @@ package enum ThreadBudget {
             return nil
         }
         // Run `next` on another thread, because the caller may hold a lock.
-        if let next { turns.async(execute: next) }
+        if let next { PriorityRelay.shared.submit(to: turns, next) }
     }
 
     private static let turns = DispatchQueue(label: "conclave.threads")
 
     package static var inUse: Int { state.withLock { $0.taken } }
+}
+
+extension DispatchScheduler {
+    /// Sets the handler for the one warning of `whenThreadIsTaken`.
+    func report(shortage handler: @escaping @Sendable (LogLine) -> Void) {
+        lock.withLock { watch.onShortage = handler }
+    }
+
+    /// `ThreadBudget.whenTaken`, with a warning if `body` waits because of a limit of the operating system.
+    @discardableResult
+    func whenThreadIsTaken(_ body: @escaping @Sendable () -> Void) -> ThreadBudget.Ticket? {
+        guard let ticket = ThreadBudget.whenTaken(body) else { return nil }
+        guard ThreadShares.areScarce else { return ticket }
+        lock.lock()
+        let warn = watch.onShortage.take()
+        lock.unlock()
+        guard let warn else { return ticket }
+        let text =
+            "blocking code waits for threads: the limits of this process leave it only \(ThreadBudget.limit). "
+            + "Raise `ulimit -u` or the container's limit of pids."
+        let line = LogLine(.warning, text, event: "threadsLimited", ["count": "\(ThreadBudget.limit)"])
+        // Not here, because the caller may be in the middle of a send.
+        PriorityRelay.shared.submit(to: Self.watchQueue) { warn(line) }
+        return ticket
+    }
 }

@@ -19,7 +19,9 @@ final class TrapWatch: @unchecked Sendable {
     let isUnavailable: Bool
 
     init(_ isolation: TrapIsolation) {
-        domain = isolation != .off && Platform.hasTrapIsolation ? TrapDomain(limit: isolation.limit) : nil
+        // Each trap costs one of the threads that actors may have.
+        let total = ThreadShares.areScarce ? ThreadBudget.limit / 2 : 256
+        domain = isolation != .off && Platform.hasTrapIsolation ? TrapDomain(limit: isolation.limit, total: total) : nil
         isUnavailable = isolation != .off && domain == nil
     }
 
