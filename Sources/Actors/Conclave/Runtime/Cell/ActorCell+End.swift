@@ -43,7 +43,9 @@ extension ActorCell {
             last = children.last
         }
         guard let last else {
+            // Each child retains this actor.
             children.stoppingChild = nil
+            children.pace?.reset()
             return true
         }
         if children.stopTogether ? children.pace != nil : children.stoppingChild !== last { stopNextChildren() }
