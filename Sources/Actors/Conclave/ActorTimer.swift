@@ -7,7 +7,7 @@ public struct ActorTimer: @unchecked Sendable {
 }
 
 final class MessageTimer: TimerEntry, @unchecked Sendable {
-    // SAFETY: the flags are atomic. Only the owning actor uses `place` and calls `write`, which changes in `deinit`.
+    // SAFETY: the flags are atomic. Only the owning actor uses `place` and `write`, until `deinit`.
     let target: ActorCell
     private let name: String?
     /// Nanoseconds between two messages; nil for a single message.
@@ -25,8 +25,10 @@ final class MessageTimer: TimerEntry, @unchecked Sendable {
         self.write = write
     }
 
+    deinit { releaseMessage() }
+
     /// Avoids recursive release, because the closure may own another timer.
-    deinit { ThreadState.current.release(write as Any) { write = nil } }
+    func releaseMessage() { ThreadState.current.release(write as Any) { write = nil } }
 
     func start(after delay: Duration) {
         let relations = target.require()

@@ -69,10 +69,14 @@ extension Context {
         _ request: (Reply<Value>) -> sending Other,
         _ message: @escaping (Result<Value, any Error>) -> Message
     ) -> PendingAsk {
-        let promise = PipedAsk(from: incarnation, asking: target.cell, holds: holds) { outcome, destination in
-            let result = outcome.map { NodePool.take(Value.self, $0) }
-            destination?.initializeMemory(as: Message.self, to: message(result))
-        }
+        let write = PipedAsk.writer(message)
+        let promise = PipedAsk(
+            from: incarnation,
+            asking: target.cell,
+            holds: holds,
+            valueType: Value.self,
+            write: write
+        )
         if promise.begin(timeout: timeout) { promise.send(target.makeRequest(promise, request)) }
         return PendingAsk(promise: promise)
     }

@@ -45,6 +45,8 @@ public struct ActorSnapshot: Sendable {
     public let current: CurrentMessage?
     /// The number of queued messages, timers, replies and DOWNs.
     ///
+    /// It includes the waiting jobs of a pool, and the messages that wait for room in a key's mailbox.
+    ///
     /// For an unbounded mailbox, it is capped at `countLimit`, and is nil if the actor did not answer in time.
     public let mailboxDepth: Int?
     /// The capacity of its mailbox; nil if unbounded.
@@ -84,6 +86,8 @@ public struct ActorSnapshot: Sendable {
         public let monitoring: [String]
         /// The paths of the actors that it is linked with.
         public let links: [String]
+        /// The error of an agent that has failed, and waits for `Agent.restart`.
+        public let failure: (any Error)?
         /// For how long a handler or hook has awaited, or an ask has held the mailbox. Nil if none does.
         package let waitTime: Duration?
     }
@@ -103,7 +107,7 @@ public struct ActorSnapshot: Sendable {
         case waitingForWorker
         /// Its incarnation is ending, once its children have stopped.
         case ending
-        /// Its incarnation has ended, and the next one has not started.
+        /// Its incarnation has ended, and the next one has not started. Also an agent that has failed.
         case suspended
     }
 

@@ -366,31 +366,26 @@ import Testing
         #expect(action == nil)
     }
 
-    /// Notes each message that an agent has received.
-    private struct Received: Instrument {
-        let journal = Journal<String>()
-        func handlerEnded(in actor: ActorInfo, error: (any Error)?) { if actor.path == "/agent" { journal.note("") } }
-    }
-
     @Test("when an agent ends, held actions become dead letters and asks fail at once", .proves("mail-4"))
     func heldAtTheEnd() async throws {
-        let received = Received()
-        let system = ActorSystem("agents", instrument: received)
+        let system = ActorSystem("agents")
         let gate = DispatchSemaphore(value: 0)
         let agent = try Agent(0, in: system, name: "agent")
         agent.sendBlocking { _ in gate.wait() }
         agent.send { $0 += 1 }
         async let settled = agent.settled()
         async let found = askFailure { try await agent.get(timeout: .seconds(60)) }
-        #expect(await received.journal.first(4).count == 4)
+        try await waitUntil {
+            let actor = await system.snapshot()["/agent"]
+            return actor?.state == .handling && actor?.mailboxDepth == 3
+        }
         agent.stop()
         gate.signal()
         _ = try await agent.terminated()  // the reason is unknown if it has already ended
         #expect(await !settled)
         #expect(await found == "noProcess")
         await system.shutdown()
-        // The three held actions, and the late result of the blocking action.
-        #expect(system.deadLetterCount == 4)
+        #expect(system.deadLetterCount == 3)
     }
 
     @Test("a blocking action of an earlier incarnation does not change the next one")
@@ -419,7 +414,9 @@ import Testing
         }
         #expect(await journal.first(2) == ["started", "first"])
         failing.entries.first?.act { _ in throw Planned() }
-        try await waitUntil { await system.snapshot()["/parent/agent"]?.state == .ending }
+        try await waitUntil { await system.snapshot()["/parent/witness"]?.state == .suspended }
+        // When the parent answers, it has told the agent to stop.
+        try await waitUntil { await system.snapshot()["/parent"]?.details != nil }
         agent.sendBlocking { state in
             journal.note("second")
             second.wait()

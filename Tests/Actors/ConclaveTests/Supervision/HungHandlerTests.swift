@@ -463,8 +463,7 @@ import Testing
         actor.kill()
         agent.sendBlocking { _ in inAction.hangIfReady() }
         agent.send { $0 += 1 }
-        // The agent never holds `restart`, so its reply shows that the increment was received and held.
-        _ = try await actor.ask(timeout: .seconds(60)) { .restart(0, discardingHeld: false, $0) }
+        try #require(await inAction.begun.first(1, within: 60).count == 1)
         weak var abandoned: AbandonedCode?
         abandoned = hung.pointee.abandoned
         try #require(abandoned != nil)

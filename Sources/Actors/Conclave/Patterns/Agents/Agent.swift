@@ -14,9 +14,9 @@ public struct Agent<State: Sendable>: Sendable {
     /// Makes an agent under the root of `system`, or one that has already ended if the system is shut down.
     @inlinable
     public init(_ state: State, in system: ActorSystem, onError mode: AgentErrorMode<State> = .fail) {
-        let recipe = AgentRecipe(state, mode, restart: .temporary, AgentLoop())
+        let recipe = AgentRecipe(state, AgentRules(onError: mode), restart: .temporary, AgentLoop())
         // Without a name, spawning fails only if the system is stopping.
-        self.init(try? system.spawn(nil, recipe.behavior), recipe, system)
+        self.init(try? system.spawn(nil, options: SpawnOptions().forAgent, recipe.behavior), recipe, system)
     }
 
     /// Makes an agent with a name, or one that its supervisor restarts.
@@ -38,7 +38,22 @@ public struct Agent<State: Sendable>: Sendable {
         options: SpawnOptions = SpawnOptions(),
         onError mode: AgentErrorMode<State> = .fail
     ) throws {
-        let recipe = AgentRecipe(state, mode, restart: options.restart, AgentLoop())
+        try self.init(state, in: system, name: name, options: options, rules: AgentRules(onError: mode))
+    }
+
+    /// Makes an agent with a validator, an error handler or other rules.
+    ///
+    /// - Throws: `SpawnError`, or the validator's error for `state`.
+    @inlinable
+    public init(
+        _ state: State,
+        in system: ActorSystem,
+        name: String? = nil,
+        options: SpawnOptions = SpawnOptions(),
+        rules: AgentRules<State>
+    ) throws {
+        try rules.validator?(state)
+        let recipe = AgentRecipe(state, rules, restart: options.restart, AgentLoop())
         self.init(try system.spawn(name, options: options.forAgent, recipe.behavior), recipe, system)
     }
 
@@ -60,17 +75,31 @@ extension Context {
         options: SpawnOptions = SpawnOptions(),
         onError mode: AgentErrorMode<State> = .fail
     ) throws -> Agent<State> {
-        let recipe = AgentRecipe(state, mode, restart: options.restart, AgentLoop())
+        try spawnAgent(state, name: name, options: options, rules: AgentRules(onError: mode))
+    }
+
+    /// Makes an agent with a validator, an error handler or other rules, as a child of this actor.
+    /// - Throws: `SpawnError`, or the validator's error for `state`.
+    @inlinable
+    public func spawnAgent<State: Sendable>(
+        _ state: State,
+        name: String? = nil,
+        options: SpawnOptions = SpawnOptions(),
+        rules: AgentRules<State>
+    ) throws -> Agent<State> {
+        try rules.validator?(state)
+        let recipe = AgentRecipe(state, rules, restart: options.restart, AgentLoop())
         return Agent(try spawn(name, options: options.forAgent, recipe.behavior), recipe, system)
     }
 }
 
 extension SpawnOptions {
-    /// An agent that has thrown cannot continue, because it waits for a restart.
     @usableFromInline var forAgent: SpawnOptions {
-        guard let onFailure else { return self }
         var options = self
-        options.onFailure = { onFailure($0) == .stop ? .stop : .restart }
+        // A blocking action cannot be cancelled, so its state and its sends count.
+        options.onStop = .finishHandler
+        // An agent that has thrown cannot continue, because it waits for a restart.
+        if let onFailure { options.onFailure = { onFailure($0) == .stop ? .stop : .restart } }
         return options
     }
 }
@@ -102,7 +131,9 @@ extension Agent {
     /// The old state is kept until the action succeeds, so the first change copies the storage of a large array.
     public func send(_ action: @escaping @Sendable (inout State) throws -> Void) { submit(.attempt(action)) }
 
-    /// Like `send`, but runs `action` on a thread that may block, while later actions wait.
+    /// Like `send`, but runs `action` on a thread that may block, while later actions wait in the mailbox.
+    ///
+    /// `snapshot` returns the old state meanwhile, so the first change copies the storage of a large array.
     public func sendBlocking(_ action: @escaping @Sendable (inout State) throws -> Void) { submit(.block(action)) }
 
     @inlinable
@@ -115,7 +146,9 @@ extension Agent {
     /// Sends `action` when the running action has succeeded.
     @usableFromInline
     func hold(_ action: AgentAction<State>) {
-        ThreadState.current.pointee.sends.held?.takeUnretainedValue().hold { [ref] in ref?.send(action) }
+        guard let ref else { return }
+        let baggage = ref.cell.packBaggage()
+        ThreadState.current.pointee.sends.held?.takeUnretainedValue().hold { ref.send(action, with: baggage) }
     }
 
     @usableFromInline
@@ -127,18 +160,26 @@ extension Agent {
 // MARK: - Observing
 
 extension Agent {
-    /// The state after a recent batch, read without waiting and never in the middle of an action.
+    /// A recent state, read without a message and never in the middle of an action.
     ///
-    /// A batch ends when no more actions wait, or after 0.5 ms and the current action. After `settled` or `get`
-    /// returns, the snapshot contains everything they waited for.
-    public var snapshot: State { shared.published.value }
+    /// It never waits for a blocking action, but may wait for a running action of `send`: see
+    /// `AgentRules.copiesForSnapshots`. After `settled` or `get` returns, it contains everything they waited for.
+    public var snapshot: State { shared.store.snapshot }
 
     /// The state after everything that this sender has sent so far.
     ///
     /// - Throws: `AskError`, like `ActorRef.ask`. `AgentError.failed` if the agent has failed.
     public func get(timeout: Duration = .seconds(5)) async throws -> State {
+        try await ask(.get, timeout: timeout)
+    }
+
+    /// Like `get`, but blocks the calling thread. The rules of `ActorRef.askBlocking` apply.
+    @available(*, noasync, message: "use get, which does not block the thread")
+    public func getBlocking(timeout: Duration = .seconds(5)) throws -> State {
         guard let ref else { throw AskError.noProcess }
-        return try await ref.ask(timeout: timeout) { .get($0) }.get()
+        let ask = BlockingAsk.begin(asking: ref.cell, timeout: timeout)
+        shared.submit(.get, ask)
+        return NodePool.take(State.self, try ask.wait())
     }
 
     /// Waits until everything that this sender has sent so far has run.
@@ -146,13 +187,30 @@ extension Agent {
     /// Returns false if the agent has failed or ended, or if the task is cancelled.
     @discardableResult
     public func settled() async -> Bool {
-        guard let ref else { return false }
-        let answer = try? await ref.ask(timeout: .seconds(3_000_000_000)) { .settled($0) }  // a hundred years
-        return answer ?? false
+        let century = Duration.seconds(3_000_000_000)
+        do { _ = try await get(timeout: century) } catch { return false }
+        return true
+    }
+
+    /// Returns the changes of later actions and restarts, in order. The sequence ends when the agent ends.
+    ///
+    /// While an agent is watched, each action works on a copy of the state.
+    ///
+    /// - Parameter limit: the maximum number of waiting changes. Beyond it the oldest are dropped and counted.
+    public func changes(limit: Int = 1024) -> TopicEvents<(old: State, new: State)> {
+        shared.watch(ref?.cell).events(limit: limit)
+    }
+
+    private func ask(_ kind: AgentRequest<State>.Kind, timeout: Duration) async throws -> State {
+        guard let ref else { throw AskError.noProcess }
+        let ask = try AwaitedAsk.begin(asking: ref.cell)
+        ask.timeoutBeforeTimer = timeout
+        await ask.wait(isSent: false) { shared.submit(kind, $0) }
+        return try ask.take(State.self)
     }
 
     /// The error of the last action, if the agent has failed and was not restarted.
-    public var failure: (any Error)? { shared.failure.value }
+    public var failure: (any Error)? { shared.failure }
 }
 
 // MARK: - After a failure, and the end
@@ -162,11 +220,11 @@ extension Agent {
     ///
     /// - Parameters:
     ///   - state: the new state.
-    ///   - discardingHeld: whether to discard the waiting actions instead of running them.
-    /// - Throws: `AgentError.notFailed` if the agent has not failed; `AskError` if it has ended.
+    ///   - discardingHeld: whether the waiting actions become dead letters instead of running.
+    /// - Throws: `AgentError.notFailed` if the agent has not failed; `AskError` if it has ended; the validator's error.
     public func restart(with state: State, discardingHeld: Bool = false) async throws {
-        guard let ref else { throw AskError.noProcess }
-        try await ref.ask { .restart(state, discardingHeld: discardingHeld, $0) }.get()
+        try shared.rules.validator?(state)
+        _ = try await ask(.restart(state, discardsMail: discardingHeld), timeout: .seconds(5))
     }
 
     /// Stops the agent permanently, turning actions that have not run into dead letters.

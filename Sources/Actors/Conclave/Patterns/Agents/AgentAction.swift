@@ -5,14 +5,10 @@ enum AgentAction<State: Sendable>: Sendable {
     case apply(@Sendable (inout State, InlineArgument) -> Void, InlineArgument)
     case attempt(@Sendable (inout State) throws -> Void)
     case block(@Sendable (inout State) throws -> Void)
-    case get(Reply<Result<State, AgentError>>)
-    case settled(Reply<Bool>)
-    case restart(State, discardingHeld: Bool, Reply<Result<Void, AgentError>>)
-    /// The blocking action with this number has ended.
-    case returned(Result<State, any Error>, turn: Int)
-    case runnerEnded(ExitReason)
-    /// Run more of the held actions.
-    case resume
+    /// The blocking action has ended. Like the next case, it ends a hold, so the mailbox does not count it.
+    case returned(Result<BlockingResult<State>, any Error>)
+    /// A restart of the failed agent was requested.
+    case wake
 }
 
 /// The bytes of a small value without references.

@@ -16,10 +16,10 @@ struct AgentRecipe<State: Sendable>: Sendable {
     @usableFromInline let behavior: @Sendable () -> AgentBehavior<State>
 
     @usableFromInline
-    init(_ state: State, _ mode: AgentErrorMode<State>, restart: RestartType, _ loop: AgentLoop<State>) {
-        shared = AgentShared(state)
+    init(_ state: State, _ rules: AgentRules<State>, restart: RestartType, _ loop: AgentLoop<State>) {
+        shared = AgentShared(state, rules)
         behavior = { [shared] in
-            AgentBehavior(state: state, shared: shared, loop: loop, mode: mode, isSupervised: restart != .temporary)
+            AgentBehavior(state: state, shared: shared, loop: loop, isSupervised: restart != .temporary)
         }
     }
 }
@@ -29,34 +29,29 @@ extension RunnableCell {
     var hasBehaviorThatReceives: Bool { header.pointee.isReceiving && !incarnation.pointee.needsAttention }
 }
 
+/// Runs actions. It holds its mailbox during a blocking action and after a failure, so actions wait nowhere else.
 @usableFromInline
 struct AgentBehavior<State: Sendable>: Behavior {
     @usableFromInline typealias Message = AgentAction<State>
 
-    fileprivate enum Condition {
-        case ready
-        /// A blocking action runs on another thread. Later actions wait.
-        case blocked
-        /// An action threw. Later actions wait until the agent is restarted.
-        case failed(any Error)
+    @usableFromInline let store: AgentStore<State>
+    @usableFromInline let shared: AgentShared<State>
+    private let loop: AgentLoop<State>
+    private let isSupervised: Bool
+    /// A failed agent receives actions only to discard them, until it reaches the restart that has asked for that.
+    private var failure: (any Error)? { didSet { updateRunsInPlace() } }
+    /// Whether an action that cannot throw needs no copy of the state, unless the agent is watched.
+    @usableFromInline var runsInPlace = false
+
+    fileprivate init(state: State, shared: AgentShared<State>, loop: AgentLoop<State>, isSupervised: Bool) {
+        store = AgentStore(state, copiesEachBatch: shared.rules.copiesForSnapshots)
+        self.shared = shared
+        self.loop = loop
+        self.isSupervised = isSupervised
+        updateRunsInPlace()
     }
 
-    @usableFromInline var state: State
-    @usableFromInline let shared: AgentShared<State>
-    /// Holds the running action's sends to agents. Not shared between incarnations, because an action that hangs may
-    /// still use the old buffer.
-    @usableFromInline let nested = HeldSends()
-    fileprivate let loop: AgentLoop<State>
-    fileprivate let mode: AgentErrorMode<State>
-    fileprivate let isSupervised: Bool
-    fileprivate var condition = Condition.ready
-    /// The child that runs blocking actions. Spawned on first use.
-    fileprivate var runner: ActorRef<BlockingAction<State>>?
-    /// Whether `condition` is ready and nothing is held.
-    @usableFromInline var isOpen = false
-
-    /// How many held actions run before yielding to other messages.
-    private static var resumedPerTurn: Int { 64 }
+    private mutating func updateRunsInPlace() { runsInPlace = failure == nil && shared.rules.validator == nil }
 
     @usableFromInline
     static func runBatch(_ runnable: RunnableCell) -> BatchEnd {
@@ -66,8 +61,10 @@ struct AgentBehavior<State: Sendable>: Behavior {
 
     @usableFromInline
     mutating func started(_ context: borrowing Context<Message>) {
-        shared.published.publish(state)
-        openOrResumeLater(context)
+        // A simulated reader cannot wait for an action.
+        if context.system.onOutsider != nil { store.copiesEachBatch = true }
+        guard let old = context.call({ _ in shared.beginIncarnation(with: store) }) else { return }
+        shared.watchers?.publish((old.lastCopy, store.state))
     }
 
     @inlinable
@@ -78,163 +75,134 @@ struct AgentBehavior<State: Sendable>: Behavior {
     /// Not inlined: the compiler would then retain and release the function, which costs more than a call.
     @inlinable @inline(never)
     mutating func runIfPlain(_ message: Message) -> Bool {
-        guard isOpen else { return false }
+        guard runsInPlace, !shared.isWatched else { return false }
         switch message {
-        case .run(let action): run(action)
-        case .apply(let action, let argument): run { action(&$0, argument) }
+        case .run(let action): store.change(action)
+        case .apply(let action, let argument): store.change { action(&$0, argument) }
         default: return false
         }
         return true
     }
 
-    @inlinable
-    mutating func run(_ action: (inout State) -> Void) {
-        let thread = ThreadState.current
-        let before = thread.pointee.sends.held
-        thread.pointee.sends.held = .passUnretained(nested)
-        action(&state)
-        thread.pointee.sends.held = before
-        if !nested.isEmpty { nested.release() }
-    }
-
-    /// Publishes only once per batch, because the action after a publication has to copy the state's storage.
     @usableFromInline
-    mutating func batchEnded(_ context: borrowing Context<Message>) { shared.published.publish(state) }
+    mutating func batchEnded(_ context: borrowing Context<Message>) { if store.copiesEachBatch { store.publish() } }
 
-    // MARK: The slow path
+    @usableFromInline
+    mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) { store.publish() }
+
+    // MARK: Actions on a copy
 
     @usableFromInline
     mutating func receiveOther(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
         switch consume message {
-        case .restart(let state, let discardingHeld, let reply):
-            guard case .failed = condition else { return reply(.failure(.notFailed)) }
-            // Each action is destroyed as actor code, so that a deinitialiser that hangs has a deadline.
-            while discardingHeld, nextHeld(context) != nil {}
-            self.state = state
-            shared.published.publish(state)
-            shared.failure.publish(nil)
-            reply(.success(()))
-            // The held actions must run on a worker. This handler may be on the asking task's thread.
-            condition = .ready
-            openOrResumeLater(context)
-        case .returned(let result, let turn):
-            // Ignores an action of an earlier incarnation.
-            guard case .blocked = condition, turn == context.call({ _ in shared.turn }) else { return }
-            switch result {
-            case .success(let state): self.state = state
-            case .failure(let error): try fail(error, context)
-            }
-            if case .blocked = condition { try resume(context) }
-        case .runnerEnded(let reason):
-            runner = nil
-            guard case .blocked = condition else { return }
-            try fail(AgentError.runnerEnded(reason), context)
-            if case .blocked = condition { try resume(context) }
-        case .resume:
-            if case .ready = condition { try resume(context) }
-        case let action: if isOpen { try perform(action, context) } else { hold(action, context) }
-        }
-    }
-
-    /// Requires that no earlier action is held.
-    private mutating func perform(_ action: consuming Message, _ context: borrowing Context<Message>) throws {
-        switch consume action {
-        case .run(let action): run(action)
-        case .apply(let action, let argument): run { action(&$0, argument) }
-        case .attempt(let action):
-            do { try nested.attempt(action, on: &state) } catch { try fail(error, context) }
+        case .wake: awaitRestart(context)
+        case _ where failure != nil: context.cell.publishDeadLetter(sender: nil, .recipientRestarted)
+        case .run(let action): try attempt(action, context)
+        case .apply(let action, let argument): try attempt({ action(&$0, argument) }, context)
+        case .attempt(let action): try attempt(action, context)
         case .block(let action): try block(action, context)
-        case .get(let reply):
-            shared.published.publish(state)
-            reply(.success(state))
-        case .settled(let reply):
-            // Publish before replying, so that the asker finds its changes in the snapshot.
-            shared.published.publish(state)
-            reply(true)
-        case .restart, .returned, .runnerEnded, .resume: preconditionFailure("an agent's order does not wait")
+        case .returned(.success(let result)): commit(result.state, result.sends)
+        case .returned(.failure(let error)): try fail(error, context)
         }
     }
 
-    private mutating func hold(_ action: Message, _ context: borrowing Context<Message>) {
-        if case .failed(let error) = condition, action.answer(.failed(error)) { return }
-        context.call { _ in shared.hold(action, for: context.cell) }
-    }
-
-    private func nextHeld(_ context: borrowing Context<Message>) -> Message? {
-        context.call { _ in shared.held.popFirst() } ?? nil
-    }
-
-    private mutating func resume(_ context: borrowing Context<Message>) throws {
-        condition = .ready
-        for _ in 0..<Self.resumedPerTurn {
-            guard case .ready = condition, let action = nextHeld(context) else { break }
-            try perform(action, context)
-        }
-        if case .ready = condition { openOrResumeLater(context) }
-    }
-
-    private mutating func openOrResumeLater(_ context: borrowing Context<Message>) {
-        isOpen = context.call { _ in shared.held.isEmpty } ?? true
-        if !isOpen { context.myself.send(.resume) }
-    }
-
-    private mutating func fail(_ error: any Error, _ context: borrowing Context<Message>) throws {
-        if ThreadState.current.isDiscarding { throw error }  // the next incarnation owns `shared`
-        if case .continue(let handler) = mode { return handler(error, &state) }
-        if isSupervised { throw error }
-        condition = .failed(error)
-        isOpen = false
-        // Publish the state first, so that a reader that sees the failure also sees all earlier changes.
-        shared.published.publish(state)
-        shared.failure.publish(error)
-        context.system.publishFailure(of: context.myself.cell, error)
-        // Held actions may include asks, which must not wait for a failed agent.
-        context.call { _ in
-            var actions: Ring<Message> = Ring()
-            while let action = shared.held.popFirst() {
-                if !action.answer(.failed(error)) { actions.append(action) }
-            }
-            shared.held = actions
+    private mutating func attempt(_ action: (inout State) throws -> Void, _ context: borrowing Context<Message>) throws
+    {
+        do {
+            commit(try shared.rules.attempt(action, on: store.state, holding: store.sends), store.sends)
+        } catch {
+            try fail(error, context)
         }
     }
 
-    // MARK: Blocking
+    /// The state can be read before watchers or other agents learn of it.
+    private func commit(_ state: State, _ sends: HeldSends? = nil) {
+        let old = store.state
+        store.publish(state)
+        shared.watchers?.publish((old, state))
+        sends?.release()
+    }
 
     private mutating func block(
         _ action: @escaping @Sendable (inout State) throws -> Void,
         _ context: borrowing Context<Message>
     ) throws {
-        let runner = try self.runner ?? startRunner(context)
-        condition = .blocked
-        isOpen = false
-        // Publishes finished actions now, because a blocking action may take long.
-        shared.published.publish(state)
-        let turn = context.call { _ in
-            shared.turn += 1
-            return shared.turn
-        }
-        if let turn { runner.send(BlockingAction(state: state, turn: turn, run: action)) }
+        let runner = try shared.runner ?? startRunner(context)
+        store.publish()
+        let reply = context.holdMailbox { .returned($0) }
+        context.call { _ in shared.beginBlocking(reply.token.promise) }
+        runner.send(BlockingAction(state: store.state, run: action, reply: reply))
     }
 
     private mutating func startRunner(_ context: borrowing Context<Message>) throws -> ActorRef<BlockingAction<State>> {
-        let agent = context.myself
-        let runner = try context.spawn("blocking", options: SpawnOptions(runsOn: .ownThread)) {
-            BlockingRunner(agent: agent)
+        let runner = try context.spawn("blocking", options: SpawnOptions(runsOn: .ownThread)) { [shared] in
+            BlockingRunner(rules: shared.rules)
         }
-        context.monitor(runner) { .runnerEnded($0) }
-        self.runner = runner
+        context.call { _ in shared.adopt(runner) }
         return runner
     }
-}
 
-extension AgentAction {
-    /// Replies with an error. Returns false if this is not an ask.
-    fileprivate func answer(_ error: AgentError) -> Bool {
-        switch self {
-        case .get(let reply): reply(.failure(error))
-        case .settled(let reply): reply(false)
-        default: return false
+    // MARK: Failures and requests
+
+    private mutating func fail(_ error: any Error, _ context: borrowing Context<Message>) throws {
+        if ThreadState.current.isDiscarding { throw error }
+        store.publish()
+        if case .continue(let handler) = shared.rules.onError { return repair(after: error, handler, context) }
+        if !isSupervised { setFailure(error, context) }
+        shared.rules.errorHandler?(error, store.state)
+        if isSupervised { throw error }
+        context.system.publishFailure(of: context.cell, error)
+        awaitRestart(context)
+    }
+
+    private func repair(
+        after error: any Error,
+        _ handler: (any Error, inout State) -> Void,
+        _ context: borrowing Context<Message>
+    ) {
+        shared.rules.errorHandler?(error, store.state)
+        do {
+            commit(
+                try shared.rules.attempt({ handler(error, &$0) }, on: store.state, holding: store.sends),
+                store.sends
+            )
+        } catch {
+            context.system.publishFailure(of: context.cell, error)
         }
-        return true
+    }
+
+    private mutating func setFailure(_ error: (any Error)?, _ context: borrowing Context<Message>) {
+        // Kept until the end, so that no lock is held when it is released.
+        let earlier = exchange(&failure, with: error)
+        defer { withExtendedLifetime(earlier) {} }
+        context.call { cell in
+            cell.require().agentFailure = error
+            shared.failure = error
+        }
+    }
+
+    /// Answers the open requests up to the first restart. Without one, holds the mailbox or, if told to stop, stops.
+    private mutating func awaitRestart(_ context: borrowing Context<Message>) {
+        while failure != nil {
+            switch shared.takeRequestAfterFailure() {
+            case .answer(let request): if request.isOpen { answer(request, context) }
+            case .discardMail: return
+            case .wait:
+                context.call { if $0.life.isEndOrdered { $0.requestEnd(.shutdown) } }
+                return shared.awaitRequest(context.holdMailbox { _ in .wake })
+            }
+        }
+    }
+
+    mutating func answer(_ request: AgentRequest<State>, _ context: borrowing Context<Message>) {
+        switch (request.kind, failure) {
+        case (.get, let error?): return request.reply(throwing: AgentError.failed(error))
+        case (.restart, nil): return request.reply(throwing: AgentError.notFailed)
+        case (.get, nil): store.publish()
+        case (.restart(let state, _), .some):
+            commit(state)
+            setFailure(nil, context)
+        }
+        request.reply(store.state)
     }
 }

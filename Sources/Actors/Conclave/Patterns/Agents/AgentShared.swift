@@ -1,60 +1,136 @@
-/// The parts of an agent that its incarnations share and that can be read from outside.
+public import Synchronization
+
+/// The parts of an agent that its incarnations and its callers share.
 @usableFromInline
 final class AgentShared<State: Sendable>: Unreflected, @unchecked Sendable {
-    // SAFETY: the agent's scheduling right guards `held`, `isEndWatched` and `turn`: see `Context.call`. The others
-    // have their own locks.
+    // SAFETY: `lock` guards the variables.
+    typealias Watchers = Topic<(old: State, new: State)>
 
-    let published: Published<State>
-    let failure = Published<(any Error)?>(nil)
-    /// Actions received during a blocking action or after a failure.
-    var held: Ring<AgentAction<State>> = Ring()
-    private var isEndWatched = false
-    /// The number of the last blocking action, over all incarnations.
-    var turn = 0
-
-    init(_ state: State) { published = Published(state) }
-
-    /// Avoids recursive release, because the actions may own other agents.
-    deinit { ThreadState.current.release(held) { held = Ring() } }
-
-    /// Keeps an action until the agent can run it. If the agent ends first, the action becomes a dead letter.
-    func hold(_ action: consuming AgentAction<State>, for agent: ActorCell) {
-        if !isEndWatched {
-            isEndWatched = true
-            // It comes first, so that monitors are notified after the held actions are gone.
-            CallbackWatch(target: agent, comesFirst: true) { self.discardHeld(of: agent, $0) }.begin()
-        }
-        held.append(action)
-    }
-
-    private func discardHeld(of agent: ActorCell, _ reason: ExitReason) {
-        ThreadState.current.withAskFailure(.afterEnd(reason)) {
-            while held.popFirst() != nil { agent.publishDeadLetter(sender: nil, .ended(reason)) }
-        }
-    }
-}
-
-/// A value that one thread at a time sets and any thread reads.
-final class Published<Value: Sendable>: @unchecked Sendable {
-    // SAFETY: `current` is only accessed under `lock`.
+    let rules: AgentRules<State>
+    /// Whether `topic` is set. Relaxed: an action that is sent after the store sees it.
+    @usableFromInline let hasTopic = Atomic(false)
     private let lock = SpinLock()
-    /// Nil in `deinit` only.
-    private var current: Value?
+    private var currentStore: AgentStore<State>
+    private var currentFailure: (any Error)?
+    private var topic: Watchers?
+    /// The requests whose `RequestSignal` has not been received.
+    private var requests = WaitingLine<AgentRequest<State>>()
+    /// The child that runs blocking actions. Nil before the first one, and after that child's end.
+    private var currentRunner: ActorRef<BlockingAction<State>>?
+    /// The hold of the last blocking action.
+    private var blocking: AskPromise?
+    /// Ends the hold of the failed agent.
+    private var wake: Reply<Void>?
 
-    init(_ value: Value) { current = value }
+    init(_ state: State, _ rules: AgentRules<State>) {
+        self.rules = rules
+        currentStore = AgentStore(state, copiesEachBatch: true)
+    }
 
-    /// Avoids recursive release, because an agent's state may own other agents.
-    deinit { ThreadState.current.release(current as Any) { current = nil } }
+    /// Avoids recursive release, because the error may own other agents.
+    deinit { ThreadState.current.release(currentFailure as Any) { currentFailure = nil } }
 
-    var value: Value { lock.withLock { current.unsafelyUnwrapped } }
+    var store: AgentStore<State> { lock.withLock { currentStore } }
 
-    func publish(_ value: Value) {
-        var previous: Value? = value
-        let thread = ThreadState.current
+    var failure: (any Error)? {
+        get { lock.withLock { currentFailure } }
+        set { lock.withLock { currentFailure = newValue } }
+    }
+
+    /// Returns the previous store.
+    func beginIncarnation(with store: AgentStore<State>) -> AgentStore<State> {
+        lock.withLock { exchange(&currentStore, with: store) }
+    }
+
+    // MARK: Watchers
+
+    @inlinable var isWatched: Bool { hasTopic.load(ordering: .relaxed) && hasWatchers }
+
+    @usableFromInline var hasWatchers: Bool { watchers?.hasSubscribers == true }
+
+    var watchers: Watchers? { hasTopic.load(ordering: .relaxed) ? lock.withLock { topic } : nil }
+
+    /// Returns a topic that is finished when `agent` ends.
+    func watch(_ agent: ActorCell?) -> Watchers {
+        let made = Watchers()
+        let existing: Watchers? = lock.withLock {
+            if let topic { return topic }
+            topic = made
+            hasTopic.store(true, ordering: .relaxed)
+            return nil
+        }
+        if let existing { return existing }
+        if let agent { CallbackWatch(target: agent) { _ in made.finish() }.begin() } else { made.finish() }
+        return made
+    }
+
+    // MARK: Blocking actions
+
+    var runner: ActorRef<BlockingAction<State>>? { lock.withLock { currentRunner } }
+
+    func adopt(_ runner: ActorRef<BlockingAction<State>>) {
+        lock.withLock { currentRunner = runner }
+        // An action that traps never releases its token, and a DOWN would wait behind the hold.
+        CallbackWatch(target: runner.cell) { [self] reason in
+            let (_, hold) = lock.withLock { (currentRunner.take(), blocking.take()) }
+            hold?.end(throwing: AgentError.runnerEnded(reason))
+        }.begin()
+    }
+
+    func beginBlocking(_ hold: AskPromise) { _ = lock.withLock { exchange(&blocking, with: hold) } }
+
+    // MARK: Requests
+
+    func submit(_ kind: AgentRequest<State>.Kind, _ ask: AskPromise) {
+        if ThreadState.current.isDiscarding { return ask.fail(.unanswered) }
+        defer { SimulatedEffect.note(.shares) }
         lock.lock()
-        // Checked under the lock, so that a thread that is cut off cannot overwrite the next incarnation's value.
-        if !thread.isDiscarding { swap(&current, &previous) }
+        if let refusal = refusal(of: kind) {
+            lock.unlock()
+            ask.end(throwing: refusal)
+            return
+        }
+        let ticket = requests.join(AgentRequest(kind: kind, reply: Reply(ask)))
+        let wake = wake.take()
         lock.unlock()
-        // The previous value is destroyed here, outside the lock: its `deinit` may run any code.
+        // The mailbox must have the only reference: see `ActorRef.makeRequest`.
+        let node = RequestSignal(self, ticket: ticket).makeNode(ThreadState.current)
+        if !ask.asked.addSignal(node, ThreadState.current) { ask.asked.refuseAfterEnd(node) }
+        if let wake, wake.token.promise.isPending { wake() }
+    }
+
+    /// The answer that a request gets at once, because the agent holds its mailbox. The caller holds the lock.
+    private func refusal(of kind: AgentRequest<State>.Kind) -> AgentError? {
+        switch kind {
+        case .get: wake?.token.promise.isPending == true ? currentFailure.map(AgentError.failed) : nil
+        case .restart: blocking?.isPending == true ? .notFailed : nil
+        }
+    }
+
+    /// Nil if the request was answered ahead of its place.
+    func takeRequest(_ ticket: UInt64) -> AgentRequest<State>? { lock.withLock { requests.leave(ticket) } }
+
+    enum StepAfterFailure {
+        case answer(AgentRequest<State>)
+        /// The oldest request is a restart that discards the actions before its place.
+        case discardMail
+        case wait
+    }
+
+    func takeRequestAfterFailure() -> StepAfterFailure {
+        lock.withLock {
+            let oldest = requests.places.first?.waiter
+            if case .restart(_, discardsMail: true) = oldest?.kind, oldest?.isOpen == true { return .discardMail }
+            return requests.popFirst().map(StepAfterFailure.answer) ?? .wait
+        }
+    }
+
+    /// Calls `reply` when there is a request.
+    func awaitRequest(_ reply: Reply<Void>) {
+        let waits = lock.withLock {
+            if requests.isEmpty { wake = reply }
+            return requests.isEmpty
+        }
+        if !waits { reply() }
     }
 }

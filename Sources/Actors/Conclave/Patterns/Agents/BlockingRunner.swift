@@ -1,24 +1,31 @@
 struct BlockingAction<State: Sendable>: Sendable {
-    var state: State
-    /// Identifies the action in the reply.
-    let turn: Int
+    let state: State
     let run: @Sendable (inout State) throws -> Void
+    let reply: Reply<BlockingResult<State>>
+}
+
+@usableFromInline
+struct BlockingResult<State: Sendable>: @unchecked Sendable {
+    // SAFETY: the runner no longer uses `sends` when it replies.
+    let state: State
+    /// The agent releases them, after the state can be read.
+    let sends: HeldSends
 }
 
 /// Runs one blocking action at a time on a thread of its own, and returns the state to the agent.
 struct BlockingRunner<State: Sendable>: Behavior {
-    let agent: ActorRef<AgentAction<State>>
-    private let nested = HeldSends()
+    let rules: AgentRules<State>
 
     mutating func receive(
-        _ message: consuming BlockingAction<State>,
+        _ action: consuming BlockingAction<State>,
         _ context: borrowing Context<BlockingAction<State>>
     ) {
+        let sends = HeldSends()
         do {
-            try nested.attempt(message.run, on: &message.state)
-            agent.send(.returned(.success(message.state), turn: message.turn))
+            let state = try rules.attempt(action.run, on: action.state, holding: sends)
+            action.reply(BlockingResult(state: state, sends: sends))
         } catch {
-            agent.send(.returned(.failure(error), turn: message.turn))
+            action.reply(throwing: error)
         }
     }
 }

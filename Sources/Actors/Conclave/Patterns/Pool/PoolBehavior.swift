@@ -18,6 +18,10 @@ enum PoolMessage: Sendable {
     /// The pool seemed stuck for this many nanoseconds. It is stuck if no job has started or ended since.
     case seemedStuck(nanoseconds: UInt64)
     case drain
+    /// The pool must stop after the jobs that it has accepted.
+    case endOfMail
+    /// Those jobs have had their time.
+    case endOfTime
 }
 
 /// Starts a worker, as a child of the pool.
@@ -26,7 +30,7 @@ typealias WorkerStart =
         PoolSeat, SpawnOptions, borrowing Context<PoolMessage>
     ) throws -> ActorRef<PoolWorkerMessage>
 
-struct PoolBehavior: Behavior {
+struct PoolBehavior: Behavior, QueueingBehavior {
     typealias Message = PoolMessage
 
     /// How long a job may take to return after its time limit, before its worker is killed.
@@ -42,7 +46,8 @@ struct PoolBehavior: Behavior {
     private var graceTimers: [Int: ActorTimer] = [:]
     /// When the pool last seemed stuck, until `seemedStuck` confirms the suspicion. Reset when a job ends.
     private var suspectedAt: UInt64?
-    private var isDraining = false
+    /// The reason with which the pool ends when it is drained. Nil while it accepts jobs.
+    private var endWhenDrained: ExitReason?
 
     private var interruptsJobs: Bool { options.jobTimeLimit != nil || options.cancelsJobWhenCallerGivesUp }
 
@@ -99,11 +104,31 @@ struct PoolBehavior: Behavior {
             guard let time = suspectedAt.take() else { break }
             board.withLock { $0.stall.noteReport(at: time) }
             warnOfStall(nanoseconds, context)
-        case .drain:
-            isDraining = true
-            board.withLock { $0.queue.drain() }
+        case .drain: drain(then: .normal)
+        case .endOfMail:
+            drain(then: .shutdown)
+            switch options.shutdown {
+            case .brutalKill: context.call { $0.requestEnd(.shutdown) }
+            case .timeout(let time): context.after(time, send: .endOfTime)
+            case .infinite: break
+            }
+        case .endOfTime:
+            context.call { $0.requestEnd(.shutdown) }
+            for worker in workers { worker.cell.orderEnd(isFinal: true, kills: true) }
         }
-        if isDraining, board.withLock({ $0.queue.isDrained }) { context.stop() }
+        if let endWhenDrained, board.withLock({ $0.queue.isDrained }) { context.call { $0.requestEnd(endWhenDrained) } }
+    }
+
+    static func makeEndOfMail() -> Signal { MessageSignal(Message.endOfMail) }
+
+    static func queueLength(in cell: ActorCell) -> Int {
+        guard cell.incarnation.pointee.hasBehavior else { return 0 }
+        return cell.incarnation.behavior(Self.self).pointee.board.withLock { $0.queue.waitingCount }
+    }
+
+    private mutating func drain(then reason: ExitReason) {
+        endWhenDrained = reason
+        board.withLock { $0.queue.drain() }
     }
 
     /// Fails the unfinished jobs. An abandoned worker may still hold their reply tokens.

@@ -182,6 +182,8 @@ public struct PoolOptions: Sendable {
     /// How often workers that ended may be restarted. Jobs that throw do not count.
     public var intensity: RestartIntensity
     /// How long running jobs may take after the pool or its system is told to stop. Then their tasks are cancelled.
+    ///
+    /// In `ActorSystem.shutdownAfterMail`, the waiting jobs also run within this time.
     public var shutdown: Shutdown
     /// How long each attempt at a job may run, not counting its time in the queue. Above zero, or nil for no limit,
     /// which is the default.

@@ -10,6 +10,17 @@ extension ActorRef {
         timeout: Duration = .seconds(5),
         _ request: (Reply<Value>) -> sending Message
     ) throws -> sending Value {
+        let ask = BlockingAsk.begin(asking: cell, timeout: timeout)
+        ask.send(makeRequest(ask, request))
+        return Transferred(NodePool.take(Value.self, try ask.wait())).value
+    }
+}
+
+final class BlockingAsk: AskPromise, @unchecked Sendable {
+    // SAFETY: constant.
+    private let isOver = DispatchSemaphore(value: 0)
+
+    static func begin(asking cell: ActorCell, timeout: Duration) -> BlockingAsk {
         if let caller = ThreadState.current.pointee.current?.pointee.cell {
             preconditionFailure("\(caller.path) must use context.ask: askBlocking would block its thread")
         }
@@ -17,14 +28,8 @@ extension ActorRef {
         let ask = BlockingAsk(asking: cell)
         ask.allowWaiting()
         ask.startTimer(timeout)
-        ask.send(makeRequest(ask, request))
-        return Transferred(NodePool.take(Value.self, try ask.wait())).value
+        return ask
     }
-}
-
-private final class BlockingAsk: AskPromise, @unchecked Sendable {
-    // SAFETY: constant.
-    private let isOver = DispatchSemaphore(value: 0)
 
     override func conclude(isAwaited: Bool) { isOver.signal() }
 

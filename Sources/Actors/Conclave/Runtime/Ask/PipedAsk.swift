@@ -3,11 +3,10 @@
 /// Not generic, because looking up generic metadata would take a third of an ask's time.
 @usableFromInline
 final class PipedAsk: AskPromise, @unchecked Sendable {
-    // SAFETY: only the asking actor uses the links of its list. `write` changes only in `deinit`, and in a `withdraw`
-    // after which there is no answer. The rest is constant.
+    // SAFETY: only the asking actor uses `write` and the links of its list, until `deinit`. The rest is constant.
 
-    /// Takes the value out of the outcome, and writes the asker's message. Without a destination, destroys the value.
-    @usableFromInline typealias Writer = (AskOutcome, _ destination: UnsafeMutableRawPointer?) -> Void
+    /// Takes the value out of the outcome, and writes the asker's message.
+    @usableFromInline typealias Writer = (AskOutcome, _ destination: UnsafeMutableRawPointer) -> Void
 
     private let asker: ActorCell
     /// The asking incarnation was already over, so the ask has no effect on the actor.
@@ -15,6 +14,8 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
     /// The asker receives no message before the answer, which therefore travels as system mail.
     private let holdsMailbox: Bool
     @exclusivity(unchecked) private var write: Writer?
+    /// The type of the reply, to destroy one that is not received.
+    private let valueType: Any.Type
     /// Whether the asker still wants the result.
     @exclusivity(unchecked) private var isListed = false
     /// The ask holds the mailbox, and the asker has taken its answer from the system mail.
@@ -24,15 +25,23 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
     /// The asker's, for the handler of the reply.
     private let baggage: Baggage?
 
+    /// - Parameter isFollowed: false if no keyed actor can get the token.
     @usableFromInline
-    init(from incarnation: IncarnationPointer, asking asked: borrowing ActorCell, holds: Bool, write: @escaping Writer)
-    {
+    init(
+        from incarnation: IncarnationPointer,
+        asking asked: borrowing ActorCell,
+        holds: Bool,
+        isFollowed: Bool = true,
+        valueType: Any.Type,
+        write: @escaping Writer
+    ) {
         asker = incarnation.pointee.cell
         holdsMailbox = holds
+        self.valueType = valueType
         self.write = write
         isAbandoned = incarnation.call { _ in true } == nil
         baggage = asker.packBaggage()
-        super.init(asking: asked)
+        super.init(asking: asked, isFollowed: isFollowed)
         allowWaiting()
         incarnation.call { cell in
             // The result of an ask in `stopping` is never received. Such an ask is a last request, and must not be
@@ -40,6 +49,13 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
             if cell.life.phase == .ending { return }
             if holds { cell.beginHold() }
             cell.require().asks.insert(self)
+        }
+    }
+
+    @inlinable @inline(__always)
+    static func writer<Value, Message>(_ message: @escaping (Result<Value, any Error>) -> Message) -> Writer {
+        { outcome, destination in
+            destination.initializeMemory(as: Message.self, to: message(outcome.map { NodePool.take(Value.self, $0) }))
         }
     }
 
@@ -72,11 +88,12 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
     /// - Parameter isChosen: the actor has called `cancel`. Otherwise a request that waits for room is a dead letter.
     func withdraw(isChosen: Bool) {
         unlist()
+        // The closure may own a reply token, whose error depends on why it is dropped. So it must not stay with an
+        // answer in the mailbox. Avoids recursive release, as in `deinit`.
+        defer { ThreadState.current.release(write as Any) { write = nil } }
         guard cancel() else { return }
         cancelTimer()
         if withdrawRequest(), !isChosen { asked.publishDeadLetter(sender: nil, .mailboxFull(.suspendSender)) }
-        // Avoids recursive release, as in `deinit`.
-        ThreadState.current.release(write as Any) { write = nil }
     }
 
     /// Returns false if the ask was not in the asker's list.
@@ -135,7 +152,9 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
 
         deinit {
             ask.cancelTimer()
-            if let outcome = ask.outcome.take() { ask.write?(outcome, nil) }
+            guard case .success(let node) = ask.outcome.take() else { return }
+            func destroy<Value>(_ type: Value.Type) { _ = NodePool.take(type, node) }
+            destroy(ask.valueType)
         }
 
         /// For an ask that holds the mailbox. Returns false if the asker no longer wants the result.

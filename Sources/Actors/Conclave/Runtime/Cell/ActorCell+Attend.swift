@@ -142,7 +142,9 @@ extension ActorCell {
         switch mail {
         case .stop: take(finishesHold ? .finishHold : life.receiveExit(.shutdown))
         case .kill: take(life.receiveExit(.killed))
-        case .end(let order): take(life.receiveOrder(order, finishesHold: finishesHold), deadline: order.deadline)
+        case .end(var order):
+            if awaitsRestart { order.finishesMail = false }
+            take(life.receiveOrder(order, finishesHold: finishesHold), deadline: order.deadline)
         case .endTimeOver(let entry): if relations?.endTimer === entry { take(life.receiveTimeout()) }
         case .watch(let watch):
             if exitReason != nil { watch.deliverDown(.noProcess) } else { require().add(watch) }

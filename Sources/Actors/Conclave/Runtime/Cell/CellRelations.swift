@@ -45,6 +45,8 @@ final class CellRelations {
     @exclusivity(unchecked) var heldAnswers = NodeChain()
     /// Set if the actor was told to stop during a hold: how many answers it must still receive first.
     @exclusivity(unchecked) var answersBeforeStop: Int?
+    /// The error of an agent that waits for `Agent.restart`.
+    var agentFailure: (any Error)?
     /// Nil until the actor first awaits or holds its mailbox.
     @exclusivity(unchecked) var waitWatch: WaitWatch?
     /// What `started` has sent to its own actor. Held until the running code returns.
@@ -80,14 +82,22 @@ final class CellRelations {
     /// Whether timers, background work, asks or stashed messages are pending.
     var isBusy: Bool { !timers.isEmpty || !work.isEmpty || !asks.isEmpty || !stash.isEmpty || !unstashed.isEmpty }
 
+    /// Also releases their messages now, so that a reply token in one fails with the reason for this end.
     func endActivities() {
         idleTimer?.cancel()
-        while let timer = timers.popFirst() { timer.cancel() }
+        while let timer = timers.popFirst() {
+            timer.cancel()
+            timer.releaseMessage()
+        }
         while let job = work.popFirst() { job.cancel() }
-        while let watch = monitoring.popFirst() { watch.cancel() }
+        while let watch = monitoring.popFirst() {
+            watch.cancel()
+            watch.releaseMessage()
+        }
         while let ask = asks.newest { ask.withdraw(isChosen: false) }
         exitTrap = nil
         answersBeforeStop = nil
+        agentFailure = nil
     }
 
     func add(_ watch: Watch) {

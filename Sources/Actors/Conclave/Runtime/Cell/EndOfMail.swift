@@ -1,10 +1,19 @@
 internal import Synchronization
 
+/// A behaviour that queues work for its children. That work counts as its mail.
+protocol QueueingBehavior {
+    /// The caller has the scheduling right.
+    static func queueLength(in cell: ActorCell) -> Int
+    /// A signal that makes the actor finish its queue and stop.
+    static func makeEndOfMail() -> Signal
+}
+
 extension ActorCell {
     /// Sends a stop that waits in the mailbox, behind the messages that the actor must still receive.
     ///
     /// - Parameter isFinal: the parent has ordered the stop, so not even a permanent actor restarts.
     func sendEndOfMail(isFinal: Bool) {
+        if let kind = header.pointee.runtime as? any QueueingBehavior.Type { return deliver(kind.makeEndOfMail()) }
         let keeper = lane?.keeper
         let keepsMail = !isFinal && restart == .permanent && onRestart != .discardMailbox
         // Whether messages behind the signal are lost, because no other actor or incarnation receives them.

@@ -16,6 +16,8 @@ final class BoundedLane: @unchecked Sendable {
     let overflow: Mailbox.Overflow
     /// See `ActorHandle.issueRoomTickets`. Relaxed: set before the actor's reference is passed on.
     let issuesTickets = Atomic(false)
+    /// How many messages `started` has sent ahead of this queue. Relaxed: it guards no other data.
+    let aheadCount = Atomic(0)
     let capacity: Int
     private var storedKeeper: MailboxKeeper?
 
@@ -158,6 +160,9 @@ final class BoundedLane: @unchecked Sendable {
 
     /// Whether nothing waits here.
     var isQuiet: Bool { counts.waiting == 0 }
+
+    /// How many messages wait for room.
+    var waiterCount: Int { lock.withLock { queue.waiters.count } }
 
     var isFull: Bool { lock.withLock { queue.messageCount >= queue.capacity } }
 

@@ -17,7 +17,7 @@ struct BoundedQueue {
     /// How the actor ended. Nothing is added after that.
     private(set) var end: ExitReason?
     /// Invariant: empty while `messageCount` is below both capacities.
-    private var waiters = RoomWaiterList()
+    private(set) var waiters = RoomWaiterList()
 
     private(set) var first: NodePointer?
     private var last: NodePointer?

@@ -36,11 +36,13 @@ final class RoomWaiter: @unchecked Sendable {
 struct RoomWaiterList {
     private var first: RoomWaiter?
     private unowned(unsafe) var last: RoomWaiter?
+    private(set) var count = 0
     /// New signals wait behind this waiter. Invariant: no later waiter holds signals or has a running sender.
     private(set) unowned(unsafe) var holderOfSignals: RoomWaiter?
 
     mutating func append(_ waiter: RoomWaiter) {
         waiter.isWaiting = true
+        count += 1
         if waiter.isSenderRunning { holderOfSignals = waiter }
         waiter.previous = last
         if let last { last.next = waiter } else { first = waiter }
@@ -58,6 +60,7 @@ struct RoomWaiterList {
     mutating func remove(_ waiter: RoomWaiter) -> Bool {
         guard waiter.isWaiting else { return false }
         waiter.isWaiting = false
+        count -= 1
         if holderOfSignals === waiter { holderOfSignals = waiter.previous }
         let next = waiter.next
         next?.previous = waiter.previous

@@ -13,6 +13,7 @@ extension ActorCell {
         // Relaxed: the caller has the scheduling right.
         case .starting where isStarting.load(ordering: .relaxed), .running where isStarting.load(ordering: .relaxed):
             .starting
+        case .running where awaitsRestart: .suspended
         case .starting, .running: isWaitingInHandler ? .handling : .receiving
         case .ending: .ending
         case .suspended: .suspended
@@ -26,7 +27,7 @@ extension ActorCell {
     }
 
     /// In nanoseconds: see `ActorSnapshot.Details.waitTime`. The caller has the scheduling right.
-    var waitTime: UInt64? { isWaitingInHandler ? relations?.waitWatch?.age ?? 0 : nil }
+    var waitTime: UInt64? { isWaitingInHandler && !awaitsRestart ? relations?.waitWatch?.age ?? 0 : nil }
 
     /// Nil if the actor has ended. The caller has the scheduling right.
     var snapshotFromInside: ActorSnapshot? {
@@ -39,6 +40,7 @@ extension ActorCell {
             watcherCount: relations.map { $0.listings.count + $0.watches.count } ?? 0,
             monitoring: relations?.monitoring.all.map(\.target.path) ?? [],
             links: relations?.links.all.compactMap { $0.first(where: \.isActive)?.other(than: self).path } ?? [],
+            failure: relations?.agentFailure,
             waitTime: waitTime.map { .nanoseconds(Int64(clamping: $0)) }
         )
         let current = state == .handling ? currentMessage(age: waitTime ?? 0) : nil
@@ -75,9 +77,12 @@ extension ActorCell {
 
     /// Walks an unbounded mailbox, so that sending and receiving need not update a counter.
     func countWaitingMail() -> Int {
-        if let lane { return lane.counts.waiting }
-        let waiting = header.pointee.nodes.lazy.filter { $0.pointee.kind != .hollow }
-        return waiting.prefix(ActorSnapshot.countLimit).count { _ in true }
+        let listed = header.pointee.nodes.lazy.filter { $0.pointee.kind == .message || $0.pointee.kind == .signal }
+        var count = listed.prefix(ActorSnapshot.countLimit).count { _ in true }
+        count += lane?.counts.waiting ?? 0
+        // A key's parent has accepted these messages, so their senders no longer have them.
+        if header.pointee.keyedRole == .key { count += bounded.waiterCount }
+        return count + ((header.pointee.runtime as? any QueueingBehavior.Type)?.queueLength(in: self) ?? 0)
     }
 }
 

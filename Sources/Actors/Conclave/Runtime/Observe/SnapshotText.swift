@@ -46,6 +46,7 @@ extension ActorSnapshot: CustomStringConvertible {
         facts.append("mailbox \(depth)" + (mailboxCapacity.map { " of \($0)" } ?? ""))
         if overflowCount > 0 { facts.append(counted(overflowCount, "overflow")) }
         if let details {
+            if let failure = details.failure { facts.append("failed: " + "\(failure)".forLog) }
             if details.stashDepth > 0 { facts.append("\(details.stashDepth) stashed") }
             if details.restartCount > 0 { facts.append(counted(details.restartCount, "restart")) }
             if details.timerCount > 0 { facts.append(counted(details.timerCount, "timer")) }

@@ -70,7 +70,8 @@ final class WaitWatch: TimerEntry, @unchecked Sendable {
 
     private func warn(seconds: UInt64, _ waiting: Int) {
         let path = cell.path
-        let text = "\(path.forLog) has been busy with one message for \(seconds) s, and has \(waiting) in its mailbox"
+        let wait = cell.awaitsRestart ? "has failed and waited for a restart" : "has been busy with one message"
+        let text = "\(path.forLog) \(wait) for \(seconds) s, and has \(waiting) in its mailbox"
         let fields = ["actor": path, "count": "\(waiting)", "milliseconds": "\(seconds * 1000)"]
         cell.system.logLines.publish(LogLine(.warning, text, event: "actorBusy", fields))
     }

@@ -1,4 +1,4 @@
-/// What an action sends to agents, held until it succeeds. Only used by the thread that runs the action.
+/// What an action sends to agents, held until it succeeds. One thread at a time uses it.
 @usableFromInline
 final class HeldSends {
     private var sends: [() -> Void] = [] { didSet { isEmpty = sends.isEmpty } }
@@ -13,20 +13,19 @@ final class HeldSends {
         for send in exchange(&sends, with: []) { send() }
     }
 
-    /// Runs an action. If it throws, `state` is unchanged and nothing is sent.
-    func attempt<State>(_ action: (inout State) throws -> Void, on state: inout State) throws {
+    /// Runs an action on a copy of `state`, and returns that copy. If the action throws, its sends are discarded.
+    func attempt<State>(on state: State, _ action: (inout State) throws -> Void) throws -> State {
         var attempted = state
         let thread = ThreadState.current
         let before = thread.pointee.sends.held
         thread.pointee.sends.held = .passUnretained(self)
         defer { thread.pointee.sends.held = before }
         do { try action(&attempted) } catch {
+            thread.pointee.sends.held = before
             sends = []
             throw error
         }
-        thread.pointee.sends.held = before
-        state = attempted
-        release()
+        return attempted
     }
 }
 

@@ -33,7 +33,7 @@ class Watch: @unchecked Sendable {
 
 /// An actor's monitor of another. The DOWN arrives after all messages that the other sent.
 final class ActorWatch: Watch, @unchecked Sendable {
-    // SAFETY: only the watcher uses `placeAtWatcher` and calls `write`, which changes only in `deinit`.
+    // SAFETY: only the watcher uses `placeAtWatcher` and `write`, until `deinit`.
     let watcher: ActorCell
     /// The place among the watcher's monitors.
     var placeAtWatcher: WaitingLine<ActorWatch>.Ticket = 0
@@ -45,8 +45,10 @@ final class ActorWatch: Watch, @unchecked Sendable {
         super.init(target: target)
     }
 
+    deinit { releaseMessage() }
+
     /// Avoids recursive release, because the closure may own another monitor.
-    deinit { ThreadState.current.release(write as Any) { write = nil } }
+    func releaseMessage() { ThreadState.current.release(write as Any) { write = nil } }
 
     override func deliverDown(_ reason: ExitReason) {
         guard isActive else { return }

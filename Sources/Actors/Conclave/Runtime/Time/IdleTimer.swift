@@ -61,6 +61,7 @@ final class IdleTimer: TimerEntry, @unchecked Sendable {
         target.system.timers.cancel(self)
         target.relations?.idleTimer = nil
         target.incarnation.pointee.notesActivity = false
+        ThreadState.current.release(write as Any) { write = nil }
     }
 
     private func receive(at destination: UnsafeMutableRawPointer) -> Bool {

@@ -1,0 +1,41 @@
+/// Which states an agent accepts, what follows an error, and how the state is read.
+public struct AgentRules<State: Sendable>: Sendable {
+    /// What happens after an action that throws.
+    public var onError: AgentErrorMode<State>
+
+    /// Checks each new state, and throws to refuse it. That counts as an error of the action.
+    ///
+    /// It also checks the first state, that of a restart, and a repair in the mode `continue`. A refused repair is
+    /// reported and changes nothing. With a validator, each action works on a copy of the state.
+    public var validator: (@Sendable (State) throws -> Void)?
+
+    /// Gets an action's error and the unchanged state, in either mode. It runs in the agent, and must not block.
+    public var errorHandler: (@Sendable (any Error, State) -> Void)?
+
+    /// Whether the state is copied after each batch and before an action's sends, so that `snapshot` never waits.
+    ///
+    /// Otherwise actions change the state in place, and `snapshot` waits for the one that runs. If that action is the
+    /// caller or takes another second, `snapshot` returns the state of the last read, and turns this rule on.
+    public var copiesForSnapshots: Bool
+
+    /// All rules have defaults.
+    public init(
+        onError: AgentErrorMode<State> = .fail,
+        copiesForSnapshots: Bool = false,
+        validator: (@Sendable (State) throws -> Void)? = nil,
+        errorHandler: (@Sendable (any Error, State) -> Void)? = nil
+    ) {
+        self.onError = onError
+        self.copiesForSnapshots = copiesForSnapshots
+        self.validator = validator
+        self.errorHandler = errorHandler
+    }
+
+    /// Returns the valid state that `action` makes of a copy of `state`.
+    func attempt(_ action: (inout State) throws -> Void, on state: State, holding sends: HeldSends) throws -> State {
+        try sends.attempt(on: state) { state in
+            try action(&state)
+            try validator?(state)
+        }
+    }
+}
