@@ -49,7 +49,9 @@ final class Mapping: @unchecked Sendable {
 
     fileprivate init(to original: ActorCell, _ convert: @escaping Convert) {
         self.original = original
-        maker = ThreadState.current.incarnationInCode?.call { ($0, $0.life.incarnation) }
+        maker =
+            ThreadState.current.incarnationInCode?.call { ($0, $0.life.incarnation) }
+            ?? HandlerTask.current.map { ($0.actor, $0.executor.incarnation) }
         self.convert = convert
     }
 

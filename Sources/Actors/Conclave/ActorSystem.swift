@@ -295,7 +295,7 @@ public final class ActorSystem: @unchecked Sendable {
     }
 
     private func checkCallerIsOutside() {
-        guard let caller = ThreadState.current.pointee.current?.pointee.cell, caller.system === self else { return }
+        guard let caller = HandlerTask.current?.actor, caller.system === self else { return }
         preconditionFailure(
             "\(caller.path) waits for its own system to end and would wait forever. Start a Task and do not await it."
         )

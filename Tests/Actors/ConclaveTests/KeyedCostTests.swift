@@ -72,6 +72,14 @@ struct KeyedCostTests {
         world.settle()
         #expect(measure() < limit, "a handler awaits, and its key has no ask")
 
+        // While any abandoned task lives, a sender checks that it is not that task.
+        let killed = try world.system.spawn { AsyncPuppet() }
+        killed.act { _ in await gate.wait() }
+        world.settle()
+        killed.kill()
+        world.settle()
+        let limitAfterKill = measure() + 0.5
+
         try ask(3, of: keyed, in: world) { reply, myself in
             replies.note(reply)
             keys.note(myself)
@@ -80,7 +88,7 @@ struct KeyedCostTests {
         keys.entries[0].kill()
         world.settle()
         world.advance(by: .seconds(1))
-        #expect(measure() < limit, "the handler of an ask was abandoned")
+        #expect(measure() < limitAfterKill, "the handler of an ask was abandoned")
 
         gate.open()
         await other.shutdown()

@@ -31,7 +31,10 @@ final class SteppedScheduler: Scheduler {
 
     func scheduleOnOwnThread(_ cell: RunnableCell) { schedule(cell) }
 
-    func schedule(_ job: RunnableJob) { queue.async { job.run() } }
+    func schedule(_ job: RunnableJob) {
+        // A handler's `Task.yield` is a step. The test's own tasks run freely.
+        if ActorHandle.current == nil { queue.async { job.run() } } else { add { job.run() } }
+    }
 
     /// Returns when the last batch is over. All actors have ended.
     func shutdown() async { queue.sync {} }

@@ -11,7 +11,8 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
     @exclusivity(unchecked) private(set) var globalPriority: TaskPriority?
     /// The asking task runs as an actor's code.
     @exclusivity(unchecked) @usableFromInline private(set) var isFromActor = false
-    @exclusivity(unchecked) var handlerWait: HandlerWait?
+    /// Set if the ask may be a part of a cycle.
+    @exclusivity(unchecked) @usableFromInline var handlerWait: HandlerWait?
     /// The same, for the timer's thread. Guarded by the lock of `HandlerWait`'s table.
     @exclusivity(unchecked) var listedWait: HandlerWait?
     /// The timeout. Its timer is added only when the task is suspended.
@@ -20,12 +21,15 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
     /// - Throws: `AskError.selfCall`, or `CancellationError` if the task is already cancelled.
     @usableFromInline
     static func begin(asking asked: ActorCell) throws -> AwaitedAsk {
-        // Only an asynchronous handler can ask its own actor here. The actor's mailbox waits for that handler.
-        let current = ThreadState.current.pointee.current
-        if let current, current.pointee.header == asked.resolved.header { throw AskError.selfCall }
+        let target = asked.header.pointee.isMapped ? asked.resolved.header : asked.header
+        let mayAwait = target.pointee.runtime.runsHandlersInTasks || target.pointee.keyedRole == .parent
+        let handler = mayAwait ? HandlerTask.current : nil
+        // The actor's mailbox waits for its handler.
+        if handler?.executor.header == target { throw AskError.selfCall }
         if Task.isCancelled { throw CancellationError() }
         let promise = AwaitedAsk(asking: asked)
-        promise.isFromActor = current != nil
+        promise.isFromActor = handler != nil || ThreadState.current.pointee.current != nil
+        if let handler, handler.executor.abandonedCode == nil { promise.handlerWait = HandlerWait(handler, promise) }
         return promise
     }
 

@@ -32,22 +32,10 @@ final class HandlerWait: @unchecked Sendable {
     /// One table for the process, because a cycle may span systems.
     private static let table = Guarded(Table())
 
-    /// Nil unless the calling task is a handler's own task or a child of it, and the request can reach an
-    /// asynchronous actor.
-    @usableFromInline
-    static func begin(_ promise: AwaitedAsk) -> HandlerWait? {
-        guard promise.asked.isAsynchronous || promise.asked.header.pointee.keyedRole == .parent else { return nil }
-        ThreadState.current.pointee.current?.call { cell in
-            guard let role = cell.roleOfCurrentTask else { return }
-            promise.handlerWait = HandlerWait(cell, promise, isInChildTask: role == .child)
-        }
-        return promise.handlerWait
-    }
-
-    private init(_ asker: ActorCell, _ promise: AwaitedAsk, isInChildTask: Bool) {
-        self.asker = asker
+    init(_ task: HandlerTask, _ promise: AwaitedAsk) {
+        asker = task.actor
         self.promise = promise
-        self.isInChildTask = isInChildTask
+        isInChildTask = task.isChild
     }
 
     /// Sends the request, unless it closes a cycle. A supervisor that forwards it checks that instead.
@@ -133,7 +121,7 @@ extension ActorRef {
     /// Makes and sends the request of an ask by an actor's code, unless the ask closes a cycle.
     @inlinable @inline(never)
     func sendFromHandler<Value>(_ promise: AwaitedAsk, _ request: (Reply<Value>) -> sending Message) {
-        let wait = HandlerWait.begin(promise)
+        let wait = promise.handlerWait
         let node = makeRequest(promise, awaitedBy: wait, request)
         if let wait { wait.send(node) } else { promise.send(node) }
     }
@@ -152,16 +140,4 @@ extension UnsafeMutablePointer where Pointee == NodeHeader {
 extension ActorCell {
     /// Only such an actor can be part of a cycle.
     @usableFromInline var isAsynchronous: Bool { header.pointee.runtime.runsHandlersInTasks }
-
-    fileprivate enum TaskRole { case handler, child }
-
-    /// Nil for a task that only starts on the handler's thread, such as `Task.immediate`.
-    fileprivate var roleOfCurrentTask: TaskRole? {
-        withUnsafeCurrentTask { task in
-            guard let task, let handler = relations?.handler else { return nil }
-            // SAFETY: both types hold only the reference to the task, and Swift offers no way to compare them.
-            if unsafeBitCast(task, to: UInt.self) == unsafeBitCast(handler, to: UInt.self) { return .handler }
-            return task.unownedTaskExecutor == relations?.handlerExecutor?.asUnownedTaskExecutor() ? .child : nil
-        }
-    }
 }

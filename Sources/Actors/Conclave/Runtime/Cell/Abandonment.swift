@@ -96,10 +96,13 @@ final class AbandonedCode: @unchecked Sendable {
     /// Keeps the header alive.
     private let cell: ActorCell
     private let turn: Guarded<Turn>
+    private let hasTask: Bool
 
     fileprivate init(_ incarnation: IncarnationPointer, of cell: ActorCell, isRunning: Bool) {
         self.incarnation = incarnation
         self.cell = cell
+        hasTask = cell.relations?.handler != nil
+        if hasTask { HandlerTask.abandonedCount.add(1, ordering: .relaxed) }
         turn = Guarded(Turn(isTaken: isRunning))
     }
 
@@ -131,6 +134,7 @@ final class AbandonedCode: @unchecked Sendable {
             guard let job else { return }
             job.run(in: incarnation)
         }
+        if hasTask { HandlerTask.abandonedCount.subtract(1, ordering: .relaxed) }
         if incarnation.pointee.hasBehavior {
             thread.withAskFailure(.stopped(.killed)) {
                 cell.header.pointee.runtime.endBehavior(RunnableCell(incarnation), .killed)

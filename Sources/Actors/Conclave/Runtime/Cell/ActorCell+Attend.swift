@@ -169,6 +169,8 @@ extension ActorCell {
         case .endBatch: break  // the batch is over already
         case .job(let job): job.run(for: self)
         case .answer(let answer): receive(answer)
+        case .sendAhead(let node):
+            if incarnation.pointee.isAwaiting { keepAhead(node) } else { refuse(node, .senderAbandoned) }
         }
     }
 

@@ -38,7 +38,7 @@ extension ActorCell {
         case .watch(let watch): watch.deliverDown(.noProcess)
         case .link(let link): accept(link)
         case .end, .endTimeOver, .childEnded, .childStopped, .childStarted, .childGone, .restart, .backoffOver,
-            .inspect, .locate, .job:
+            .inspect, .locate, .job, .sendAhead:
             return false
         }
         return true

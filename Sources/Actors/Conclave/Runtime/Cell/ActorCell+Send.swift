@@ -23,9 +23,15 @@ extension ActorCell {
     ///
     /// Every way to send must try this first. Otherwise the hook's later messages would overtake this one.
     func sendAheadIfStarting(_ node: NodePointer) -> Bool {
-        // Relaxed: the flag matters only when this thread is running the actor's start.
+        // Relaxed: the flag matters only to the actor's start.
         guard isStarting.load(ordering: .relaxed) else { return false }
-        return ThreadState.current.pointee.current?.call { $0 === self && sendAhead(node) } ?? false
+        if let current = ThreadState.current.pointee.current {
+            guard current.pointee.header == header, reservePlaceAhead(for: node) else { return false }
+            return current.call { $0.keepAhead(node) } != nil
+        }
+        guard HandlerTask.current?.executor.header == header, reservePlaceAhead(for: node) else { return false }
+        header.push(.sendAhead(node))
+        return true
     }
 
     /// Like `deliver`, for a signal that user code sends as it would send a message.

@@ -88,6 +88,7 @@ extension ActorCell {
         // Relaxed: only messages that `started` itself sends must find the actor starting.
         isStarting.store(true, ordering: .relaxed)
         isPlain.store(false, ordering: .relaxed)
+        lane?.aheadCount.store(0, ordering: .relaxed)
         if let backoff = relations?.backoff { backoff.noteStart(at: system.timers.now) }
         incarnation.pointee.owesBatchEnd = false
         let limit = limitStart()

@@ -1,11 +1,21 @@
 internal import Synchronization
 
 /// Runs the jobs of an incarnation's asynchronous handlers as system mail of the actor.
+///
+/// If a handler calls an idle Swift actor, Swift also enqueues that actor's own job here. It runs all tasks that wait
+/// for the Swift actor, and may follow one of them for any time. So that job is passed on to the scheduler.
 final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
     // SAFETY: `header` is only posted to, which any thread may do. The handler's task keeps it alive. The variables
     // for the first job change only on the thread that makes the task, before any other job exists.
     // Only the jobs use `cause`, and they run one at a time.
-    private let header: CellPointer
+    let header: CellPointer
+    /// Its task runs the hook `stopping`.
+    let isStopping: Bool
+    /// The number of the incarnation whose task it runs. Set before that task begins.
+    @exclusivity(unchecked) fileprivate(set) var incarnation: UInt32 = 0
+    /// The address of the handler's task while that task runs, or else 0. Relaxed: the task stores it before it causes
+    /// any other job, and another task finds no match with either value.
+    private let handlerAddress = Atomic<UInt>(0)
     /// Takes the jobs once the actor has continued without the handler.
     private var abandoned: AbandonedCode?
     /// Releasing and acquiring: set once, after `abandoned`. An `AtomicLazyReference` looks up metadata for each load.
@@ -15,10 +25,11 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
     /// `ReplyWatch.cause` while the handler is suspended.
     @exclusivity(unchecked) fileprivate var cause: KeyedAsk?
 
-    /// - Parameter keepsFirstJob: the first job is not posted, but waits for `runFirstJob`.
-    init(_ header: CellPointer, keepsFirstJob: Bool = false) {
+    /// - Parameter hook: the first job of a hook is not posted, but waits for `runFirstJob`.
+    init(_ header: CellPointer, hook: Hook? = nil) {
         self.header = header
-        self.keepsFirstJob = keepsFirstJob
+        isStopping = hook == .stopping
+        keepsFirstJob = hook != nil
     }
 
     var abandonedCode: AbandonedCode? { isAbandoned.load(ordering: .acquiring) ? abandoned : nil }
@@ -27,6 +38,28 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
     func abandon(to code: AbandonedCode) {
         abandoned = code
         isAbandoned.store(true, ordering: .releasing)
+    }
+
+    func isHandler(_ task: UnsafeCurrentTask) -> Bool { task.address == handlerAddress.load(ordering: .relaxed) }
+
+    fileprivate func setHandler(_ task: UnsafeCurrentTask?) {
+        handlerAddress.store(task?.address ?? 0, ordering: .relaxed)
+    }
+
+    /// Only the job of a task has an id, and only `description` shows it. The handler's own jobs are spared that cost.
+    private func lacksTask(_ job: UnownedJob) -> Bool {
+        let handler = handlerAddress.load(ordering: .relaxed)
+        // SAFETY: a job is one pointer, which is only compared.
+        return handler != 0 && handler != unsafeBitCast(job, to: UInt.self) && job.description.hasSuffix("nil)")
+    }
+
+    /// Runs a job that has no task beside the actor. Where it runs decides only how soon.
+    private func passOn(_ job: UnownedJob) {
+        let scheduler = header.pointee.cell.system.scheduler
+        // A task that switches to a Swift actor is already suspended here. `Task.yield` makes its job while the task
+        // runs, and must not wait for the host's threads.
+        if HandlerTask.current?.executor === self { return scheduler.schedule(RunnableJob(job, on: scheduler)) }
+        scheduler.scheduleSwiftActor(job, mayBlock: header.pointee.runsOnOwnThread)
     }
 
     func runFirstJob() {
@@ -39,6 +72,8 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
         if keepsFirstJob {
             keepsFirstJob = false
             firstJob = job.job
+        } else if lacksTask(job.job) {
+            passOn(job.job)
         } else if let abandoned = abandonedCode {
             abandoned.enqueue(job)
         } else {
@@ -46,6 +81,11 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
             withExtendedLifetime(header.pointee.cell) { header.push(.job(job)) }
         }
     }
+}
+
+extension UnsafeCurrentTask {
+    /// SAFETY: the value holds only the reference to the task, and the address is only compared.
+    fileprivate var address: UInt { unsafeBitCast(self, to: UInt.self) }
 }
 
 /// A job of a handler's task: its code from one suspension to the next.
@@ -105,11 +145,14 @@ extension ActorCell {
         incarnation.pointee.awaitCount &+= 1
         let relations = require()
         relations.handlerExecutor = executor
+        executor.incarnation = life.incarnation
         let keeper = lane?.keeper
         // The task retains the actor, because the parent may release the actor first. The task is detached, so that it
         // inherits nothing from a task that has lent this thread.
         relations.handler = Task.detached(executorPreference: executor) {
+            withUnsafeCurrentTask { executor.setHandler($0) }
             if let keeper { await keeper.runTask(of: self, body) } else { await body() }
+            executor.setHandler(nil)
             withExtendedLifetime((self, executor)) {}
         }
     }

@@ -91,7 +91,7 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
     func beginHook(_ hook: Hook, _ body: @escaping @Sendable () async throws -> Void) -> Bool {
         let thread = ThreadState.current
         let runnable = RunnableCell(self)
-        let executor = HandlerExecutor(pointee.header, keepsFirstJob: true)
+        let executor = HandlerExecutor(pointee.header, hook: hook)
         let begun: Void? = call { cell in
             let baggage = cell.packBaggage()
             cell.beginTask(on: executor) {

@@ -42,6 +42,8 @@ enum SystemMail {
     case job(HandlerJob)
     /// The answer to an ask that holds the mailbox.
     case answer(PipedAsk.Answer)
+    /// What `started` has sent to its own actor from another executor. It arrives before the hook's next job.
+    case sendAhead(NodePointer)
 
     /// The time by which this mail requires the incarnation to end, if any.
     var endTime: UInt64? {

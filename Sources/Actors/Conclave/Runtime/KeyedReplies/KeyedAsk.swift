@@ -16,7 +16,12 @@ final class KeyedAsk: TimerEntry, @unchecked Sendable {
         /// That of an ask by the calling code. A stopping actor comes first, because its time is limited.
         static var ofCaller: Origin? {
             let thread = ThreadState.current
-            let own = thread.incarnationInCode?.call { $0.origin } ?? nil
+            let own: Origin? =
+                if let incarnation = thread.incarnationInCode {
+                    incarnation.call { $0.origin(isStopping: $0.life.phase == .ending) } ?? nil
+                } else {
+                    HandlerTask.current.flatMap { $0.actor.origin(isStopping: $0.executor.isStopping) }
+                }
             let inherited = thread.pointee.replies.cause?.origin
             return inherited?.isStopping == true && own?.isStopping != true ? inherited : own ?? inherited
         }
@@ -85,8 +90,7 @@ struct AddressedAsks {
 }
 
 extension ActorCell {
-    fileprivate var origin: KeyedAsk.Origin? {
-        let isStopping = life.phase == .ending
+    fileprivate func origin(isStopping: Bool) -> KeyedAsk.Origin? {
         guard isStopping || header.pointee.keyedRole == .key else { return nil }
         var cell: ActorCell? = self
         // A keyed actor also waits for its descendants to stop.

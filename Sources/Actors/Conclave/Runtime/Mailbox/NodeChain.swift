@@ -43,14 +43,16 @@ struct NodeChain {
 }
 
 extension ActorCell {
-    /// Queues a self-send from `started` ahead of other messages. Returns false if these sends already fill the
-    /// mailbox. All later ones, including signals, then go to the mailbox too, and so stay in order.
-    func sendAhead(_ node: NodePointer) -> Bool {
-        let relations = require()
-        if let lane, relations.sentAhead.count >= lane.capacity { return false }
-        relations.sentAhead.append(node)
+    /// Reserves a place ahead of other messages, for a self-send from `started`. Returns false if these sends already
+    /// fill the mailbox. All later ones, including signals, then go to the mailbox too, and so stay in order.
+    func reservePlaceAhead(for node: NodePointer) -> Bool {
+        guard let lane else { return true }
+        return lane.aheadCount.add(node.pointee.kind == .message ? 1 : 0, ordering: .relaxed).oldValue < lane.capacity
+    }
+
+    func keepAhead(_ node: NodePointer) {
+        require().sentAhead.append(node)
         incarnation.pointee.needsAttention = true
-        return true
     }
 
     func restoreSentAhead() { if let relations { putInFront(&relations.sentAhead) } }

@@ -48,7 +48,7 @@ extension ActorCell {
         guard let kind = forwardedKind else { return nil }
         let (wait, end) = AsyncStream<Never>.makeStream()
         kind.attach(ticket: RoomTicket(end), wait: nil, to: message.payload)
-        var caller = ThreadState.current.pointee.current?.pointee.cell
+        var caller = HandlerTask.current?.actor
         while let cell = caller {
             if cell === self { return nil }
             caller = cell.parent

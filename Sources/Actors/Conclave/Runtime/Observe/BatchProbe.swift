@@ -73,7 +73,7 @@ extension ActorCell {
     @usableFromInline @inline(never)
     func makeMark() -> UInt64 {
         guard let instrument else { return BatchProbe.noMark }
-        let sender = ThreadState.current.pointee.current.map { ActorInfo($0.pointee.cell) }
+        let sender = ActorCell.caller.map(ActorInfo.init)
         return instrument.pointee.messageSent(to: ActorInfo(self), from: sender)
     }
 }

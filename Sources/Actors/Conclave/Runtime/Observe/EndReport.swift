@@ -86,7 +86,7 @@ extension ActorCell {
 
     /// Counts a message for this ended actor if its ending parent sends it, as in `stopping`.
     func noteLateMailOfParent() {
-        guard let parent, ThreadState.current.incarnationInCode?.pointee.header == parent.header,
+        guard let parent, ActorCell.caller === parent,
             parent.isEndingChildren, !system.endReport.isShuttingDown,
             !takesRoutineMessages
         else { return }

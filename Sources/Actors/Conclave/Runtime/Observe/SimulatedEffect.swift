@@ -28,7 +28,7 @@ package enum SimulatedEffect {
     }
 
     /// The actor whose code runs on this thread.
-    package static var source: ActorInfo? { ThreadState.current.incarnationInCode.map { ActorInfo($0.pointee.cell) } }
+    package static var source: ActorInfo? { ActorCell.caller.map(ActorInfo.init) }
 }
 
 @usableFromInline @inline(never)

@@ -13,10 +13,8 @@ package struct ActorHandle: Hashable, Sendable {
     package static func == (a: Self, b: Self) -> Bool { a.cell === b.cell }
     package func hash(into hasher: inout Hasher) { hasher.combine(ObjectIdentifier(cell)) }
 
-    /// The actor whose handler or hook runs on this thread.
-    package static var current: ActorHandle? {
-        ThreadState.current.incarnationInCode.map { ActorHandle($0.pointee.cell) }
-    }
+    /// The actor whose handler or hook is calling.
+    package static var current: ActorHandle? { ActorCell.caller.map { ActorHandle($0) } }
 
     /// For stopping the actor. No message can be sent through it.
     package var untyped: ActorRef<Never> { ActorRef(cell) }

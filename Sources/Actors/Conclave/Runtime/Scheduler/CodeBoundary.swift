@@ -50,7 +50,11 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
 
     func restoreDelivery() { conclave_store_sender(pointee.senderSlot, self) }
 
-    var isCutOff: Bool { conclave_load_sender(pointee.senderSlot) == nil }
+    /// Whether the calling code was abandoned. Only for the calling thread.
+    var isCutOff: Bool { conclave_load_sender(pointee.senderSlot) == nil || runsAbandonedTask }
+
+    /// Whether an abandoned handler runs here without being a job of its actor, as it does inside a Swift actor.
+    @inlinable var runsAbandonedTask: Bool { pointee.current == nil && HandlerTask.isAbandoned }
 
     /// Whether this thread's messages are discarded: true for abandoned code, but not for subscribers it triggers.
     @usableFromInline var isDiscarding: Bool { isCutOff && !pointee.sends.isPublishing }

@@ -209,6 +209,16 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         if mayBlock { runOnOwnThread(DispatchQueue(label: "conclave.code"), code) } else { scheduleAsTask(code) }
     }
 
+    /// Uses no thread of this scheduler, because its actors and its shutdown must not wait for the host's tasks.
+    package func scheduleSwiftActor(_ job: UnownedJob, mayBlock: Bool) {
+        // It must not wait for the budget, because the Swift actor's other callers would wait too.
+        guard mayBlock, ThreadBudget.take() else { return globalConcurrentExecutor.enqueue(job) }
+        DispatchThreads.run(on: DispatchQueue(label: "conclave.code")) {
+            job.runSynchronously(on: globalConcurrentExecutor.asUnownedTaskExecutor())
+            ThreadBudget.giveBack()
+        }
+    }
+
     /// - Parameter isCounted: false takes nothing from `ThreadBudget`, and never waits for a thread.
     func runOnOwnThread(_ queue: DispatchQueue, isCounted: Bool = true, _ code: @escaping @Sendable () -> Void) {
         lock.withLock { updateSeating { $0.beginOwnThread() } }

@@ -53,7 +53,10 @@ struct ThreadState: ~Copyable {
 
     /// The calling thread's state, unless it has none yet or its messages are discarded.
     @inlinable
-    static var sender: ThreadPointer? { conclave_sender()?.assumingMemoryBound(to: ThreadState.self) }
+    static var sender: ThreadPointer? {
+        guard let thread = conclave_sender()?.assumingMemoryBound(to: ThreadState.self) else { return nil }
+        return thread.runsAbandonedTask ? nil : thread
+    }
 
     @usableFromInline @inline(never)
     static func makeCurrent() -> ThreadPointer {
