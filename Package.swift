@@ -379,7 +379,9 @@ let package = Package(
         // It runs `Trapping`, which `swift test` builds anyway. A dependency would make the largest module start last.
         .testTarget(
             name: "ConclaveTests",
-            dependencies: ["ClockTestSupport", "Conclave", "ConclaveSystem", "ConclaveTestSupport"],
+            dependencies: [
+                "ClockTestSupport", "Conclave", "ConclaveActorSimulation", "ConclaveSystem", "ConclaveTestSupport",
+            ],
             path: "Tests/Actors/ConclaveTests"
         ),
         .testTarget(

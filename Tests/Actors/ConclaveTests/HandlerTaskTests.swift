@@ -1,0 +1,112 @@
+import Conclave
+import ConclaveTestSupport
+import Dispatch
+import Testing
+
+/// Code belongs to a handler because of its task, whichever thread runs it.
+@Suite(.timeLimit(.minutes(1))) struct HandlerTaskTests {
+    private let system = ActorSystem("tasks", failureOutput: .none)
+    private let shared = Program.SwiftActor()
+    private let journal = Journal<String>()
+
+    @Test("tasks that share a Swift actor with a handler can ask its actor", .proves("task-11"))
+    func sharedActor() async throws {
+        let actor = try system.spawn { AsyncPuppet() }
+        await withDiscardingTaskGroup { group in
+            for _ in 0..<8 {
+                group.addTask {
+                    for _ in 0..<200 {
+                        actor.act { _ in await shared.run { _ in } }
+                        await shared.run { _ in
+                            do { _ = try await actor.ask(timeout: .seconds(45)) { .count($0) } } catch {
+                                journal.note("\(error)")
+                            }
+                        }
+                    }
+                }
+            }
+        }
+        #expect(journal.entries == [])
+        await system.shutdown()
+    }
+
+    @Test(
+        "a handler does not wait for the Swift actor's next caller",
+        .proves("task-11"),
+        arguments: [ActorThreads.workers, .ownThread]
+    )
+    func nextCaller(threads: ActorThreads) async throws {
+        let actor = try system.spawn(options: SpawnOptions(runsOn: threads)) { AsyncPuppet() }
+        let gate = DispatchSemaphore(value: 0)
+        let block: @Sendable () -> Void = { journal.note("\(gate.wait(timeout: .now() + 45))") }
+        actor.act { _ in
+            await shared.run { isolated in
+                Task {
+                    _ = isolated
+                    block()
+                }
+            }
+            gate.signal()
+        }
+        #expect(await journal.first(1, within: 60) == ["success"])
+        await system.shutdown()
+    }
+
+    @Test("a handler that asks its own actor from a Swift actor gets selfCall", .proves("task-11", "ask-8"))
+    func selfCall() async throws {
+        let actor = try system.spawn { AsyncPuppet() }
+        let onMainActor: @MainActor () async throws -> Int = { try await actor.ask { .count($0) } }
+        actor.act { _ in
+            journal.note(await askFailure { try await onMainActor() })
+            await shared.run { _ in
+                do { _ = try await actor.ask { .count($0) } } catch { journal.note("\(error)") }
+            }
+            Task { journal.note(await "\((try? actor.ask(timeout: .seconds(45)) { .count($0) }) != nil)") }
+        }
+        #expect(await journal.first(3) == ["selfCall", "an actor cannot ask itself", "true"])
+        await system.shutdown()
+    }
+
+    @Test("after a kill, only the handler's own sends from a Swift actor are lost", .proves("task-11", "stop-6"))
+    func killed() async throws {
+        let actor = try system.spawn { AsyncPuppet() }
+        let other = try system.spawn { Puppet(journal) }
+        let begun = Journal<Void>()
+        actor.act { context in
+            begun.note(())
+            await Task { _ = try? await actor.terminated() }.value
+            await MainActor.run { other.send(.note("handler")) }
+            await shared.run { isolated in
+                other.send(.note("handler"))
+                Task {
+                    _ = isolated
+                    other.send(.note("task"))
+                }
+            }
+        }
+        _ = await begun.first(1)
+        actor.kill()
+        #expect(await journal.first(1) == ["task"])
+        #expect(system.deadLetterCount == 2)
+        await system.shutdown()
+    }
+
+    private struct Loader: AsyncBehavior {
+        let shared: Program.SwiftActor
+        let journal: Journal<String>
+
+        mutating func started(_ context: borrowing Context<String>) async {
+            await shared.run { [myself = context.myself] _ in myself.send("first") }
+            context.myself.send("second")
+        }
+
+        mutating func receive(_ text: consuming String, _ context: borrowing Context<String>) { journal.note(text) }
+    }
+
+    @Test("what started sends to its actor from a Swift actor comes first", .proves("task-11", "start-2"))
+    func started() async throws {
+        try system.spawn { Loader(shared: shared, journal: journal) }.send("third")
+        #expect(await journal.first(3) == ["first", "second", "third"])
+        await system.shutdown()
+    }
+}

@@ -1,0 +1,55 @@
+import Conclave
+import ConclaveTestSupport
+import Testing
+
+@testable import ConclaveActorSimulation
+
+/// Seeded programs that combine all kinds of actors, mailboxes, links, restarts, stops and callers: see `Program`.
+@Suite struct ProgramStressTests {
+    @Test("generated programs keep the contract in a simulation", .proves("mail-1", "mail-4", "ask-8", "stop-8"))
+    func simulatedPrograms() throws {
+        for seed in testSeeds(count: testSize(quick: 100, full: 1000)) {
+            let record = ProgramRecord(Program(seed: seed, isSimulated: true))
+            let simulation = Simulation(seed: seed)
+            let machine = try simulation.machine("app") { _ in }
+            // The machine's own system takes no instrument.
+            let system = ActorSystem(
+                "program",
+                scheduler: machine.system.scheduler,
+                time: MachineTime(machine: machine.number, simulation.world),
+                instrument: record.program.carriesValues ? record : nil
+            )
+            let run = ProgramRun(record: record, system: system) { await simulation.sleep(for: $0) }
+            do { try simulation.run { try await run.run() } } catch { record.check(false, "\(error)") }
+            report(record, repeatCommand(seed: seed))
+        }
+    }
+
+    @Test("generated programs keep the contract on real threads", .proves("task-2", "observe-4", "observe-7"))
+    func realPrograms() async {
+        let end = ContinuousClock.now + stressDuration(testSize(quick: 1, full: 5))
+        var count = 0
+        repeat {
+            // A given seed is repeated, because the threads take other turns each time.
+            let seed = TestSettings.seed ?? .random(in: 0..<1 << 40)
+            let record = ProgramRecord(Program(seed: seed, isSimulated: false))
+            let instrument = record.program.carriesValues ? record : nil
+            let system = ActorSystem(
+                "program",
+                workers: 1 + Int(seed % 3),
+                instrument: instrument,
+                failureOutput: .none
+            )
+            let run = ProgramRun(record: record, system: system) { try? await Task.sleep(for: $0) }
+            do { try await run.run() } catch { record.check(false, "\(error)") }
+            report(record, repeatCommand(seed: seed))
+            count += 1
+        } while .now < end
+        print("\(count) programs have run")
+    }
+
+    private func report(_ record: ProgramRecord, _ command: String) {
+        guard let complaint = record.update({ $0.complaints.first }) else { return }
+        Issue.record("\(complaint)\n\(record.program)\n\(command)")
+    }
+}
