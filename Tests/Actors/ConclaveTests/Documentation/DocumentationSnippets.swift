@@ -194,7 +194,30 @@ enum AgentsArticle {
         let counter = try system.spawn { OpenCounter() }
         counter.run { (counter: inout OpenCounter, context) in counter.count = 7 }
         #expect(try await counter.ask { $0 } == 7)
-        await system.shutdown()
+        let pipe = Pipe()
+        try await sell(in: system, file: pipe.fileHandleForWriting)
+        try pipe.fileHandleForWriting.close()
+        #expect(pipe.fileHandleForReading.availableData == Data("tea for 1\ntea for 2\n".utf8))
+    }
+
+    static func sell(in system: ActorSystem, file: FileHandle) async throws {
+        struct SoldOut: Error {}
+
+        let receipts = Agent(file, in: system)
+        var rules = AgentRules<[String: Int]>()
+        rules.validator = { stock in if stock.values.contains(where: { $0 < 0 }) { throw SoldOut() } }
+        rules.onError = .continue { error, _ in print("refused: \(error)") }
+        let stock = try Agent(["tea": 2], in: system, name: "stock", rules: rules)
+        let changes = stock.changes()
+
+        for customer in 1...3 {
+            stock.send { stock in
+                stock["tea", default: 0] -= 1
+                receipts.sendBlocking { try $0.write(contentsOf: Data("tea for \(customer)\n".utf8)) }
+            }
+        }
+        await system.shutdownAfterMail()
+        for await (old, new) in changes where old != new { print(new) }  // 1 tea, then 0
     }
 }
 
