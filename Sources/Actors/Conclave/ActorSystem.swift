@@ -46,6 +46,7 @@ public final class ActorSystem: @unchecked Sendable {
     let defaultLog: DefaultLog
     package let recorder: Recorder
     let endReport = EndReport()
+    let serverState = Guarded(ServerState())
     /// Set by `shutdownAfterMail`.
     let stopsAfterMail = Atomic<Bool>(false)
     /// Orders `sendWhenRoom` to an unbounded mailbox with `stopAfterMail`. A lock in each actor would enlarge it.
@@ -286,12 +287,15 @@ public final class ActorSystem: @unchecked Sendable {
     ///
     /// - Parameter time: the shutdown timeout, after which remaining actors are killed. If nil, only each actor's own
     ///   shutdown timeout applies.
-    /// - Throws: `SupervisionError` if the actors exceeded the system's restart intensity.
+    /// - Throws: `SupervisionError` if the actors exceeded the system's restart intensity. If the system's `RaftNode`
+    ///   or `ActorCluster` fails, for example because of its disk, this call shuts the system down and throws why.
     public func run(shutdownWithin time: Duration? = ActorSystem.shutdownTime) async throws {
         checkCallerIsOutside()
+        shutDownIfServerFails(within: time)
         _ = try? await terminated()
         await shutdown(within: time)
         if case .failed(let error) = rootLock.withLock({ endReason }) { throw error }
+        if let serverFailure { throw serverFailure }
     }
 
     private func checkCallerIsOutside() {

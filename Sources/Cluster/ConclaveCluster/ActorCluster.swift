@@ -66,7 +66,11 @@ public final class ActorCluster: Sendable {
         self.parts = parts
         actors = try ActorOrigin.library.marking { try ClusterActors(parts) }
         // A server whose Raft still answered would never be suspended, so its singletons would never move.
-        ActorHandle(actors.supervisor).watch { [node = server.node] in if !$0.isNormal { node.stop() } }
+        ActorHandle(actors.supervisor).watch { [node = server.node, weak system] reason in
+            guard !reason.isNormal else { return }
+            node.stop()
+            system?.serverFailed(ClusterError(.stopped, "this server of the cluster has stopped: \(reason)"))
+        }
         ActorHandle(actors.supervisor).watch { [watches = replicaView.watches] _ in watches.close() }
         system.describeInSnapshots { [weak parts] in parts?.status }
     }

@@ -69,6 +69,7 @@ struct InspectedProgram: Sendable {
     func immediateResponse(to question: Question) -> HTTPResponse? {
         switch question {
         case .file(let response): response
+        case .liveness: system.serverFailure == nil ? .ok : .notReady
         case .readiness: system.shutdownPlan == nil && durable?.cluster.isServing != false ? .ok : .notReady
         case .status: .json(status)
         default: nil
@@ -104,7 +105,7 @@ struct InspectedProgram: Sendable {
 
     private func answer(_ question: Question) async throws -> HTTPResponse {
         switch question {
-        case .file, .readiness, .status: return immediateResponse(to: question) ?? .notReady
+        case .file, .liveness, .readiness, .status: return immediateResponse(to: question) ?? .notReady
         case .metrics:
             let status = status
             let kinds = status.cluster?.hasMajority == true ? try? await scan().kinds : nil

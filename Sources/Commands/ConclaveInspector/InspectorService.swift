@@ -41,6 +41,7 @@ enum Question: Equatable, Sendable {
     static let maximumRows = 1000
 
     case file(HTTPResponse)
+    case liveness
     case readiness
     case metrics
     case status
@@ -91,7 +92,7 @@ enum Question: Equatable, Sendable {
         }
         if let search = try SearchQuestion(request) { return .search(search) }
         switch request.path {
-        case "/livez": return .file(.ok)
+        case "/livez": return .liveness
         case "/readyz": return .readiness
         case "/metrics": return .metrics
         case "/api/status", "/api/kinds":

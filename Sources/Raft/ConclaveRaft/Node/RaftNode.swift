@@ -145,7 +145,7 @@ public enum RaftNodeEvent: Hashable, Sendable {
     case timingConflicts(with: NodeID)
 }
 
-/// Why a node did not start, or why a snapshot, a backup or a recovery failed.
+/// Why a node did not start or has stopped, or why a snapshot, a backup or a recovery failed.
 ///
 /// After a failed start, the node's actors are stopped, and its storage is unchanged or newly initialized.
 public struct RaftNodeError: Error, Sendable, CustomStringConvertible {
@@ -243,9 +243,11 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
         configuration.onOpen = { observer.opened($0) }
         configuration.onEvent = { observer.note($0) }
         configuration.onStanding = { observer.note($0) }
-        configuration.onFailure = { reason in
+        configuration.onFailure = { [weak system] reason in
             failure.note(reason)
             observer.failed(reason)
+            // The exit reason of a supervisor that gives up does not tell the cause.
+            if case .failed(let error as NodeGaveUp) = reason { system?.serverFailed(RaftNodeError(.system, error)) }
         }
         configure(&configuration)
         clock = (machine as? any CommandStamper)?.clock ?? options.internals.clock ?? AgreedClock()
@@ -260,6 +262,12 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
             )
         } catch {
             throw RaftNodeError(starting: error)
+        }
+        system.serverStarted()
+        ActorHandle(server.node).watch { [weak system] reason in
+            guard !reason.isNormal else { return }
+            let cause: any Error = if case .failed(let error) = reason { error } else { AskError.stopped(reason) }
+            system?.serverFailed(RaftNodeError(starting: cause))
         }
         recoveryNotes = server.recoveryNotes
         events = publisher.events

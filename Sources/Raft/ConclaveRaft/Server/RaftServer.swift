@@ -287,7 +287,7 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
 }
 
 /// Why a server stopped although none of the linked actors failed.
-private struct NodeGaveUp: Error, CustomStringConvertible {
+struct NodeGaveUp: Error, CustomStringConvertible {
     let child: String
 
     init(on child: String) { self.child = child }
