@@ -85,8 +85,12 @@ public final class ActorCluster: Sendable {
     /// A cluster has at most nine servers. Up to five vote: the leader promotes running servers, and demotes those that
     /// have been silent for five leases (10 s by default). No name and no singleton moves when a server joins.
     ///
+    /// If a member already has this id and this address, the call succeeds and changes nothing. So it may run at each
+    /// start. Without a majority, it succeeds at its timeout if this server knows that member as a voter. A member that
+    /// has lost its storage must be removed first.
+    ///
     /// - Parameters:
-    ///   - server: an id that is not in use.
+    ///   - server: that server's id.
     ///   - address: that server's `address`.
     ///   - timeout: the total time for all attempts.
     /// - Throws: `ClusterError`, also if this server runs alone; `ChangeRefused`; `NotDone` if no leader was found in
@@ -95,17 +99,26 @@ public final class ActorCluster: Sendable {
         let address = try HostAddress(ofServer: address)
         guard !parts.isStopped else { throw ClusterError.stopped }
         guard !self.address.isEmpty else { throw ClusterError.runsAlone }
-        var timeout = timeout
-        if let restored = parts.pendingRestore {
-            let startedAt = parts.now
-            _ = try await client.submit(restored.encoded, timeout: timeout)
-            timeout = max(timeout - .nanoseconds(parts.now - startedAt), .milliseconds(1))
-        }
+        let startedAt = parts.now
+        var remaining: Duration { max(timeout - .nanoseconds(parts.now - startedAt), .milliseconds(1)) }
+        if let restored = parts.pendingRestore { _ = try await client.submit(restored.encoded, timeout: timeout) }
         do {
-            try await client.add(server, at: address, as: .learner, timeout: timeout)
+            try await client.add(server, at: address, as: .learner, timeout: remaining)
         } catch AdminRefusal.tooManyMembers {
             throw ClusterError(.limit, "a cluster has at most \(ClusterState.serverLimit) servers. Remove one first")
+        } catch let refusal as ChangeRefused where refusal.reason == .alreadyMember {
+            // The query brings this server's list of members up to date.
+            _ = try await client.query(.membership(server), timeout: remaining)
+            guard knows(server, at: address) else { throw refusal }
+        } catch let error where error is NotDone || error is OutcomeUnknown {
+            // A vote proves that the addition was committed.
+            let isVoter = parts.server.status.current.voters.contains(server)
+            guard isVoter, knows(server, at: address), !Task.isCancelled, !parts.isStopped else { throw error }
         }
+    }
+
+    private func knows(_ server: NodeID, at address: HostAddress) -> Bool {
+        parts.server.status.current.configuration.record(of: server)?.peerAddress == address.description
     }
 
     /// Removes a server for good. Its id can be used again with empty storage.

@@ -13,7 +13,7 @@ struct DurableOwner: Behavior {
         case host(ClusterName, HostedKind)
         /// This server runs jobs, perhaps without hosting a kind.
         case runsJobs
-        case countedJobs([JobBacklogs.Backlog], hasOldJobs: Bool)
+        case counted([Backlogs.Backlog], hasOldJobs: Bool, unhosted: Set<ClusterName>)
         case upkept(Result<ClusterAnswer, RaftError>)
         case offered(ClusterName, memberEpoch: UInt64, Result<ClusterAnswer, RaftError>)
         case calls([RoutedCall])
@@ -44,7 +44,7 @@ struct DurableOwner: Behavior {
     var kinds: [ClusterName: HostedKind] = [:]
     var owned: OwnedShards
     private var upkeep: Upkeep
-    private var jobs: JobBacklogs
+    private var backlogs: Backlogs
     private var isFollowing = false
     var pendingCommits: PendingCommits
     var runners: TurnRunners
@@ -72,7 +72,7 @@ struct DurableOwner: Behavior {
         self.noticeSender = noticeSender
         owned = OwnedShards(parts)
         upkeep = Upkeep(parts)
-        jobs = JobBacklogs(parts)
+        backlogs = Backlogs(parts)
         pendingCommits = PendingCommits(parts)
         runners = TurnRunners(parts)
         outboxes = Outboxes(parts)
@@ -88,7 +88,8 @@ struct DurableOwner: Behavior {
             owned.add(kind, hosted.fields)
             beginFollowing(context)
         case .runsJobs: beginFollowing(context)
-        case .countedJobs(let backlogs, let hasOldJobs): jobs.counted(backlogs, hasOldJobs: hasOldJobs, gap: upkeep.gap)
+        case .counted(let jobs, let hasOldJobs, let kinds):
+            backlogs.counted(jobs, hasOldJobs: hasOldJobs, unhosted: kinds, gap: upkeep.gap)
         case .upkept(let result): upkeep.proposed(result)
         case .offered(let kind, let memberEpoch, let result): owned.offered(kind, memberEpoch: memberEpoch, result)
         case .calls(let calls): for (call, epoch) in calls { admit(call, epoch) }
@@ -196,7 +197,7 @@ struct DurableOwner: Behavior {
         // First, so that a new cluster has records of jobs before its first turn.
         let content = parts.replicaView.content
         upkeep.follow(content, myself)
-        jobs.follow(content, myself)
+        backlogs.follow(content, myself)
         if owned.follow(myself) { for slot in gates.busy where hasMoved(slot) { finishCommit(slot, .stale) } }
         for (call, epoch) in exchange(&early, with: []) { place(call, epoch) }
     }

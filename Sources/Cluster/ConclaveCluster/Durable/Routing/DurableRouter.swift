@@ -54,6 +54,7 @@ struct DurableRouter: Behavior {
     /// Set once this server stops.
     private var drainLimit: DrainLimit?
     private var isFollowing = false
+    private var unhosted: UnhostedKinds
 
     init(_ parts: ClusterParts, owner: ActorRef<DurableOwner.Message>, _ room: RouterRoom) {
         self.parts = parts
@@ -61,6 +62,7 @@ struct DurableRouter: Behavior {
         self.room = room
         keys = KeyQueues(parts.durable)
         side = SideRoom(parts.durable)
+        unhosted = UnhostedKinds(parts)
     }
 
     func started(_ context: borrowing Context<Message>) {
@@ -98,6 +100,7 @@ struct DurableRouter: Behavior {
             removeIdleKeyRoutes()
             checkDrain(at: now)
             follow(context)
+            unhosted.follow(unhostedKinds)
         case .flush:
             pendingFlush.arrived()
             let time = content.shards.isUpgraded ? parts.packetTime(isWriting: true) : nil
@@ -128,6 +131,13 @@ struct DurableRouter: Behavior {
     }
 
     private var busyRoutes: [RouteID] { Set(pendingCalls.values.map(\.route)).sorted() }
+
+    /// The kinds that have calls and no host. Empty while the replica may be out of date.
+    private var unhostedKinds: Set<ClusterName> {
+        guard !pendingCalls.isEmpty, parts.hasMajority, content.ownership.membership(of: parts.own)?.phase == .active
+        else { return [] }
+        return Set(routes.compactMap { $1.hasWaitingCalls && content.shards[$0.shard].owner == 0 ? $0.shard.kind : nil })
+    }
 
     private mutating func adopt(_ front: ActorHandle, _ context: borrowing Context<Message>) {
         let myself = context.myself

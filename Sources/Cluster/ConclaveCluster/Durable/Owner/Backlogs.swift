@@ -1,8 +1,8 @@
 import Conclave
 import ConclaveRaft
 
-/// Logs the jobs that no server takes.
-struct JobBacklogs {
+/// Logs the jobs and the stored messages that no server takes.
+struct Backlogs {
     /// The jobs of one kind that no server takes.
     struct Backlog: Sendable {
         let kind: ClusterName
@@ -15,8 +15,12 @@ struct JobBacklogs {
     private var upgradeWarnings = WarningLimit()
     /// Of the kinds that have had a backlog at each count since their first.
     private var warnings: [ClusterName: WarningLimit] = [:]
+    private var unhosted: UnhostedKinds
 
-    init(_ parts: ClusterParts) { self.parts = parts }
+    init(_ parts: ClusterParts) {
+        self.parts = parts
+        unhosted = UnhostedKinds(parts)
+    }
 
     mutating func follow(_ content: ReplicaView.Content, _ owner: ActorRef<DurableOwner.Message>) {
         guard content.ownership.membership(of: parts.own)?.phase == .active else { return }
@@ -27,13 +31,14 @@ struct JobBacklogs {
             DurableQuery { [parts] table in
                 let hasOldJobs = !table.map.hasJobRecords && table.shards.keys.contains(where: \.kind.isKindOfJob)
                 let backlogs = table.jobs.backlogs(parts.replicaView.content.ownership)
-                owner.send(.countedJobs(backlogs, hasOldJobs: hasOldJobs))
+                owner.send(.counted(backlogs, hasOldJobs: hasOldJobs, unhosted: table.unhostedKinds))
             }
         )
     }
 
     /// - Parameter gap: why the table is not upgraded.
-    mutating func counted(_ backlogs: [Backlog], hasOldJobs: Bool, gap: VersionGap?) {
+    mutating func counted(_ backlogs: [Backlog], hasOldJobs: Bool, unhosted kinds: Set<ClusterName>, gap: VersionGap?) {
+        unhosted.follow(kinds)
         let now = parts.now
         let lease = parts.times.lease
         if let gap, hasOldJobs, upgradeWarnings.allows(at: now, every: 150 * lease) {
@@ -55,11 +60,11 @@ struct JobBacklogs {
 }
 
 extension JobTable {
-    fileprivate func backlogs(_ ownership: Ownership) -> [JobBacklogs.Backlog] {
+    fileprivate func backlogs(_ ownership: Ownership) -> [Backlogs.Backlog] {
         kinds.sorted { $0.key < $1.key }.compactMap { name, kind in
             let hasRunner = !kind.activeRunners(ownership).isEmpty
             let count = hasRunner ? kind.unreadableCount(ownership) : kind.waitingCount + kind.delayedCount
-            return count > 0 ? JobBacklogs.Backlog(kind: name, count: count, hasRunner: hasRunner) : nil
+            return count > 0 ? Backlogs.Backlog(kind: name, count: count, hasRunner: hasRunner) : nil
         }
     }
 }

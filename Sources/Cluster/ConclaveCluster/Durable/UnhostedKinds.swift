@@ -1,0 +1,37 @@
+import Conclave
+
+/// Warns of messages that wait for a kind that no server hosts. Times are nanoseconds.
+struct UnhostedKinds {
+    private let parts: ClusterParts
+    private var awaitedSince: [ClusterName: UInt64] = [:]
+    private var warnings: WarningQuota<ClusterName>
+
+    init(_ parts: ClusterParts) {
+        self.parts = parts
+        warnings = WarningQuota(limit: DurableLimit.kinds, interval: 150 * parts.times.lease)
+    }
+
+    var isEmpty: Bool { awaitedSince.isEmpty }
+
+    /// Takes all kinds for which messages wait now.
+    mutating func follow(_ kinds: Set<ClusterName>) {
+        let now = parts.now
+        let before = exchange(&awaitedSince, with: [:])
+        for kind in kinds.sorted() {
+            let since = before[kind] ?? now
+            awaitedSince[kind] = since
+            // A deployment may leave a kind without a server for a moment.
+            guard now >= since + 2 * parts.times.lease, warnings.allows(kind, at: now) else { continue }
+            let text = "messages for the kind \(kind) wait, because no server hosts it. Call ActorCluster.host for it"
+            parts.log(.warning, text, ["kind": kind.text], printed: true)
+        }
+    }
+}
+
+extension DurableTable {
+    /// The kinds that have stored messages or timers, and no host.
+    var unhostedKinds: Set<ClusterName> {
+        let waiting = shards.filter { !$0.value.inboxes.isEmpty && map[$0.key].owner == 0 }
+        return Set(waiting.keys.map(\.kind).filter { !$0.isKindOfJob })
+    }
+}
