@@ -35,6 +35,8 @@ def losses(root: Path, lists: dict[str, list[str]]) -> Iterator[str]:
     """Each line of a release's lists that is not offered under the same name now."""
     for file in sorted(root.glob("Tests/Releases/*/API/*.txt")):
         present = offered(lists, file.stem)
+        # A function that gains this attribute takes all calls that it took before.
+        present |= {line.replace("@discardableResult ", "") for line in present}
         for line in file.read_text().splitlines():
             if line not in present:
                 yield f"{file.relative_to(root)}: gone: {line}"

@@ -24,6 +24,9 @@ class ReleaseAPITests(unittest.TestCase):
         self.assertEqual(losses({"Old": [RUN, "World: func stop()"]}), [])
         self.assertEqual(losses({"Old": ["@_exported public import New"], "New": [RUN]}), [])
 
+    def test_a_result_that_becomes_discardable_is_no_loss(self):
+        self.assertEqual(losses({"Old": ["World: @discardableResult func run()"]}), [])
+
     def test_a_change_a_move_and_a_removed_module_are_losses(self):
         for lists in [{"Old": [RUN + " throws"]}, {"Old": [], "New": [RUN]}, {"New": [RUN]}]:
             with self.subTest(lists):

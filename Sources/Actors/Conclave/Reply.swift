@@ -5,6 +5,8 @@
 ///
 /// If the last copy is destroyed without a call, the ask fails at once. If a handler drops the token, the error depends
 /// on whether that handler fails. So the ask fails only when the handler returns, awaits or calls `Context.blocking`.
+///
+/// In a `Codable` message, use `Reply<Done>` from `ConclaveCluster` in place of `Reply<Void>`: `Void` is not `Codable`.
 public struct Reply<Value>: Sendable {
     @usableFromInline let token: ReplyToken
 

@@ -28,6 +28,8 @@ final class ClusterParts: Sendable {
     let durable: DurableOptions
     let requestRetention: RequestRetention
     let errors: DeclaredErrors
+    /// Each includes `errors`.
+    let errorsOfKinds = Guarded<[ClusterName: DeclaredErrors]>([:])
     let system: ActorSystem
     let root: ActorHandle
     let server: RaftServer<ClusterMachine>
@@ -111,9 +113,11 @@ final class ClusterParts: Sendable {
         return MemberStatus(all: all, isAnyAbsent: isAnyAbsent, ownership: ownership)
     }
 
+    func errors(of kind: ClusterName) -> DeclaredErrors { errorsOfKinds.withLock { $0[kind] } ?? errors }
+
     /// The form in which a durable actor's error travels and is stored. Release 0.2.0 reads only its description.
-    func packDurable(_ error: any Error) -> RemoteError {
-        var packed = errors.pack(error)
+    func packDurable(_ error: any Error, of kind: ClusterName) -> RemoteError {
+        var packed = errors(of: kind).pack(error)
         if packed.original != nil, !replicaView.content.shards.isUpgraded { packed.original = nil }
         return packed
     }

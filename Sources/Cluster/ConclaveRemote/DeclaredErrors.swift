@@ -38,6 +38,10 @@ package struct DeclaredErrors: Sendable {
         return nil
     }
 
+    package func contains(_ type: any (Error & Codable).Type, as name: String) -> Bool {
+        entries.contains { $0.type == type && $0.name.elementsEqual(name.utf8) }
+    }
+
     package mutating func add(_ type: any (Error & Codable).Type, as name: String) {
         entries.append((Array(name.utf8), type))
     }

@@ -1,7 +1,7 @@
 /// An error from another server, or a message that could not travel.
 ///
 /// The other server may run another build, so an error keeps its own type only if the program has declared that type
-/// with `ActorClusterOptions.declareError(_:as:)`.
+/// with `ActorClusterOptions.declareError(_:as:)` or `DurableBehavior.declaredErrors`.
 public struct RemoteError: Error, Hashable, Sendable, CustomStringConvertible {
     /// The name of the original error's type, without its module.
     public let typeName: String

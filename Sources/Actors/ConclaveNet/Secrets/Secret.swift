@@ -14,6 +14,9 @@ public struct Secret: Sendable {
         digest = SHA256.hash(revealed)
     }
 
+    /// Makes a secret of the UTF-8 of a text, which must not be empty.
+    public init(_ text: some StringProtocol) { self.init(text.utf8) }
+
     /// Whether `candidate` is this secret.
     ///
     /// The time depends only on the length of `candidate`. It reveals neither the length of the secret nor how many

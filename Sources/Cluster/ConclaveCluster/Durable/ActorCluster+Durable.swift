@@ -2,6 +2,9 @@ public import Conclave
 import ConclaveRaft
 import Synchronization
 
+/// The reference through which a server reaches all durable actors of one kind, such as `DurableRef<Order>`.
+public typealias DurableRef<Actor: DurableBehavior> = ActorRef<KeyedMessage<String, Actor.Message>>
+
 extension ActorCluster {
     /// Lets this server run durable actors of a type, and returns the reference through which it reaches all of them.
     ///
@@ -36,13 +39,16 @@ extension ActorCluster {
     /// The calls of up to 1,000 slow keys count only as waiting, and may use a reserve of 128 MiB. While 384 MiB wait,
     /// a `send` or an ask that would wait behind a slow key's 2 MB fails with `limit`.
     ///
-    /// An ask throws `RemoteError` if the handler threw, and `ClusterError` if the cluster refused the turn. After
-    /// `AskError.timeout` or `outcomeUnknown`, the message may have taken effect. A failed `send` is a dead letter.
+    /// An ask throws `RemoteError` if the handler threw, unless the error is among ``DurableBehavior/declaredErrors``.
+    /// It throws `ClusterError` if the cluster refused the turn. After `AskError.timeout` or `outcomeUnknown`, the
+    /// message may have taken effect. A failed `send` is a dead letter.
     /// An ask that has timed out before its turn has started is not started later. Between two servers, it may still
     /// start up to a second after its timeout, plus the difference of their clocks. Without this margin, unequal clocks
     /// could expire an ask early.
     ///
-    /// - Throws: `ClusterError`, with `nameTaken` if this server uses another type with the same kind.
+    /// - Throws: `ClusterError`, with `nameTaken` if this server uses another type with the same kind, or with
+    ///   `invalid` if an error or its name is declared in two ways.
+    @discardableResult
     public func host<Actor: DurableBehavior>(_ type: Actor.Type) throws -> ActorRef<KeyedMessage<String, Actor.Message>>
     {
         let kind = try ClusterName(Actor.kind, as: "a kind")
@@ -90,6 +96,7 @@ extension ActorCluster {
     {
         guard !parts.isStopped else { throw ClusterError.stopped }
         let kind = try ClusterName(Actor.kind, as: "a kind")
+        let errors = try parts.errors.adding(Actor.declaredErrors)
         let router = actors.durable.router
         var options = SpawnOptions(restart: .transient, mailbox: .bounded(10_000, overflow: .suspendSender))
         // The router decides how long a stop waits for messages.
@@ -105,6 +112,7 @@ extension ActorCluster {
         let first = kinds.withLock { kinds in
             if kinds[kind] == nil, kinds.count < DurableLimit.kinds {
                 kinds[kind] = (Actor.self, ActorHandle(new), isHosted: false)
+                parts.errorsOfKinds.withLock { $0[kind] = errors }
             }
             return kinds[kind]
         }

@@ -58,6 +58,14 @@ public protocol DurableBehavior: Codable, SendableMetatype {
     /// Another case of the message is always refused. Leave this false if a retry may carry a fresh time stamp.
     static var comparesRetriedArguments: Bool { get }
 
+    /// The errors that reach this kind's callers with their own type; none by default.
+    ///
+    ///     static let declaredErrors = [DeclaredError(SeatTaken.self, as: "seatTaken")]
+    ///
+    /// They add to those of ``ActorClusterOptions/declareError(_:as:)``, and have the same limits. Any other error of
+    /// your own arrives as a `RemoteError`, even within one process.
+    static var declaredErrors: [DeclaredError] { get }
+
     /// The state of a key that has none. It also supplies the fields that stored state lacks.
     init()
 
@@ -75,4 +83,7 @@ extension DurableBehavior {
 
     /// Only the case of a retried message is compared.
     public static var comparesRetriedArguments: Bool { false }
+
+    /// None.
+    public static var declaredErrors: [DeclaredError] { [] }
 }

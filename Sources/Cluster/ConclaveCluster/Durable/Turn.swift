@@ -22,9 +22,12 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     public var now: Date { Date(microseconds: time) }
 
     let time: Microseconds
-    let cluster: ActorCluster
+    /// Nil in a ``TestTurn``.
+    let cluster: ActorCluster?
     private(set) var steps: [CommitStep] = []
     private(set) var notices: [Notice] = []
+    /// Takes the place of `notices` without a cluster.
+    private(set) var keptNotices: [KeptNotice] = []
     private(set) var lines: [TurnLine] = []
     private(set) var isDeleted = false
     private(set) var cancelsJobs = false
@@ -32,7 +35,7 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     private(set) var trace: [UInt8] = []
     private var sizeBytes = 0
 
-    init(key: String, at time: Microseconds, in cluster: ActorCluster) {
+    init(key: String, at time: Microseconds, in cluster: ActorCluster?) {
         self.key = key
         self.time = time
         self.cluster = cluster
@@ -56,19 +59,23 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
 
     /// Sends a message to the actor that is registered under this name, at most once.
     public mutating func send<Message: Codable & Sendable>(_ message: Message, toName name: String) throws {
-        try notify(name, message) { [cluster] releasedAt, lookups in
+        try notify(.name, name, message) { cluster, releasedAt, lookups in
             try await lookups.find(name, of: Message.self, since: releasedAt, in: cluster).send(message)
         }
     }
 
     /// Sends a message to each member of a group, at most once. Open the group on each host before you use it.
     public mutating func send<Message: Codable & Sendable>(_ message: Message, toGroup name: String) throws {
-        try notify(name, message) { [cluster] _, _ in try cluster.group(name, of: Message.self).broadcast(message) }
+        try notify(.group, name, message) { cluster, _, _ in
+            try cluster.group(name, of: Message.self).broadcast(message)
+        }
     }
 
     /// Sends a message to a singleton, at most once.
     public mutating func send<Message: Codable & Sendable>(_ message: Message, toSingleton name: String) throws {
-        try notify(name, message) { [cluster] _, _ in try cluster.singleton(name, of: Message.self).send(message) }
+        try notify(.singleton, name, message) { cluster, _, _ in
+            try cluster.singleton(name, of: Message.self).send(message)
+        }
     }
 
     /// Sends this actor a message once, `delay` after the commit. Replaces the timer with this name.
@@ -137,7 +144,7 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     }
 
     private mutating func noteTrace() throws {
-        guard let instrument = cluster.parts.durable.instrument else { return }
+        guard let instrument = cluster?.parts.durable.instrument else { return }
         let current = instrument.boundedTrace ?? ""
         guard !current.utf8.elementsEqual(trace) else { return }
         try add(.trace(Array(current.utf8)))
@@ -149,14 +156,19 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
         steps.append(step)
     }
 
-    private mutating func notify<Message: Encodable>(
+    private mutating func notify<Message: Encodable & Sendable>(
+        _ receiver: KeptNotice.Receiver,
         _ name: String,
         _ message: Message,
-        _ deliver: @escaping Notice.Delivery
+        _ deliver: @escaping @Sendable (ActorCluster, _ releasedAt: UInt64, inout NameLookups) async throws -> Void
     ) throws {
         let bytes = try ClusterName(name).count + encodeDurable(message).count
         try reserve(bytes)
-        notices.append(Notice(recipient: name, type: Message.self, sizeBytes: bytes, deliver: deliver))
+        guard let cluster else {
+            return keptNotices.append(KeptNotice(receiver: receiver, name: name, message: message))
+        }
+        let delivery: Notice.Delivery = { try await deliver(cluster, $0, &$1) }
+        notices.append(Notice(recipient: name, type: Message.self, sizeBytes: bytes, deliver: delivery))
     }
 
     private mutating func reserve(_ bytes: Int) throws {

@@ -18,17 +18,17 @@ extension Turn {
     public mutating func start<Input, Value>(_ kind: JobKind<Input, Value, Actor.Message>, with input: Input) throws
         -> JobID
     {
-        let parts = cluster.parts
-        let id = JobID(key: parts.nextJobKey(), kind: kind.name)
-        let limit = parts.jobLimitBytes
+        let parts = cluster?.parts
+        let id = JobID(key: parts?.nextJobKey() ?? TestTurnResources.nextJobKey(), kind: kind.name)
+        let limit = parts?.jobLimitBytes ?? JobLimit.bytes
         let bytes = try encodeStored(input, as: "a job", limit: limit)
         // If this fails, it fails again at a cancellation, and the log then says why.
         let cancellation =
             kind.preparesCancellation ? try? encodeStored(kind.message(input, .cancelled)) : nil
-        let trace = parts.durable.instrument?.boundedTrace ?? ""
+        let trace = parts?.durable.instrument?.boundedTrace ?? ""
         let job = StoredJob(try id.stored, bytes: bytes, trace: Array(trace.utf8), cancellation: cancellation ?? [])
         try add(.startJob(job))
-        if PlantedBug.earlyJob.fires { cluster.startBeforeCommit(job) }
+        if PlantedBug.earlyJob.fires { cluster?.startBeforeCommit(job) }
         return id
     }
 
@@ -39,7 +39,7 @@ extension Turn {
 }
 
 extension JobID {
-    fileprivate var stored: ActorKey {
+    var stored: ActorKey {
         get throws { try ActorKey(job: key, of: kind) }
     }
 }

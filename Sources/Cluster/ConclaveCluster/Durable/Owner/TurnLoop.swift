@@ -119,7 +119,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         } catch let error as ClusterError {
             return HeldTurn(input, failed: .failed(error), error.reason == .incompatible ? .obstacle : .ordinary)
         } catch {
-            return HeldTurn(input, failed: .thrown(cluster.parts.packDurable(error)), .ordinary)
+            return HeldTurn(input, failed: .thrown(cluster.parts.packDurable(error, of: key.kind)), .ordinary)
         }
     }
 
@@ -135,7 +135,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         defer { if SimulatedThread.sendCount != sends { cluster.parts.durable.onDirectSend?(key.description) } }
         try state.value.receive(message, &turn)
 
-        let outcome = CallOutcome.done(try replies.takeAnswers(cluster.parts))
+        let outcome = CallOutcome.done(try replies.takeAnswers(of: key.kind, cluster.parts))
         let saved = turn.isDeleted ? nil : try state.save()
         if held.call?.request != nil { held.steps.reserveCapacity(turn.steps.count + 2) }
         if turn.cancelsJobs { held.steps.append(.cancelOwnJobs) }

@@ -31,12 +31,12 @@ final class TurnReplies: ReplyReader {
     }
 
     /// Ends the replies like `discard`, and returns their answers in the order of the message.
-    func takeAnswers(_ parts: ClusterParts) throws(ClusterError) -> [Answer] {
+    func takeAnswers(of kind: ClusterName, _ parts: ClusterParts) throws(ClusterError) -> [Answer] {
         let limit = parts.durable.messageLimitBytes
         var answers = [Answer]()
         var bytes = 0
         while let entry = made.popLast() {
-            let answer = try Self.take(entry.reply, entry.type, parts)
+            let answer = try Self.take(entry.reply, entry.type, kind, parts)
             switch answer {
             case .none: continue
             case .value where entry.type == Done.self && entry.index == 0 && made.isEmpty && answers.isEmpty:
@@ -54,11 +54,16 @@ final class TurnReplies: ReplyReader {
         return answers
     }
 
-    private static func take<Value: Encodable>(_ reply: KeptReply, _ type: Value.Type, _ parts: ClusterParts)
+    private static func take<Value: Encodable>(
+        _ reply: KeptReply,
+        _ type: Value.Type,
+        _ kind: ClusterName,
+        _ parts: ClusterParts
+    )
         throws(ClusterError) -> Answer
     {
         let value: Value?
-        do { value = try reply.take(type) } catch { return .thrown(parts.packDurable(error)) }
+        do { value = try reply.take(type) } catch { return .thrown(parts.packDurable(error, of: kind)) }
         guard let value else { return .none }
         if type == Done.self { return .value(Done.encoded) }
         return .value(try encodeDurable(value, as: "a durable actor's answer", limit: parts.durable.messageLimitBytes))

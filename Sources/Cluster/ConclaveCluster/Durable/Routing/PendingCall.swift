@@ -42,12 +42,12 @@ struct PendingCall: Sendable {
                 let reply = replies[index]
                 switch index < answers.count ? answers[index] : .none {
                 case .value(let bytes): reply.succeed(bytes)
-                case .thrown(let error): reply.fail(parts.errors.unpack(error))
+                case .thrown(let error): reply.fail(unpack(error, parts))
                 case .none: reply.fail(AskError.unanswered)
                 }
             }
             return
-        case .thrown(let thrown): error = parts.errors.unpack(thrown)
+        case .thrown(let thrown): error = unpack(thrown, parts)
         case .failed(let failure) where failure.reason == .timeout && !replies.isEmpty:
             for reply in replies where reply.isAwaited { reply.fail(AskError.timeout) }
             return
@@ -56,6 +56,11 @@ struct PendingCall: Sendable {
         }
         for reply in replies { reply.fail(error) }
         if replies.isEmpty { parts.noteDeadLetter(for: call.actor.description, of: type, error) }
+    }
+
+    /// An operator's tools know no kind's errors. A `RemoteError` tells them that the handler has refused.
+    private func unpack(_ error: RemoteError, _ parts: ClusterParts) -> any Error {
+        (type == OperatorFront.Message.self ? parts.errors : parts.errors(of: call.actor.kind)).unpack(error)
     }
 }
 
