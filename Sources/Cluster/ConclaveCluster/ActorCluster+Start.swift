@@ -34,6 +34,7 @@ extension ActorCluster {
         }
         options.restoreTime = opened.restoreTime
         options.durable.hasThreads = true
+        options.leaseClock = { UInt64(AgreedClock.systemMonotonic()) * 1000 }
         do {
             try self.init(
                 options,

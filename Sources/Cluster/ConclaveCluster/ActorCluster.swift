@@ -14,6 +14,7 @@ import Synchronization
 /// A server owns names and singletons under a lease, which it renews with a majority. If the lease ends, the server
 /// kills its singletons and its named actors, and then rejoins. Only after that do other servers take them over. A
 /// paused process can still act after its lease, so outside systems must check the fencing token.
+/// A server that runs alone keeps its lease for as long as it holds the lock of its directory.
 ///
 /// Without a majority, references and groups still work between the servers that reach each other.
 ///
@@ -61,7 +62,15 @@ public final class ActorCluster: Sendable {
         self.address = address
         client = try ActorOrigin.library.marking { try RaftClient(server, in: system) }
         let parts = try ActorOrigin.library.marking {
-            try ClusterParts(options, server, replicaView, transport, process: process, in: system)
+            try ClusterParts(
+                options,
+                server,
+                replicaView,
+                transport,
+                process: process,
+                runsAlone: address.isEmpty,
+                in: system
+            )
         }
         self.parts = parts
         actors = try ActorOrigin.library.marking { try ClusterActors(parts) }
@@ -98,7 +107,7 @@ public final class ActorCluster: Sendable {
     public func add(_ server: NodeID, at address: String, timeout: Duration = .seconds(10)) async throws {
         let address = try HostAddress(ofServer: address)
         guard !parts.isStopped else { throw ClusterError.stopped }
-        guard !self.address.isEmpty else { throw ClusterError.runsAlone }
+        guard !parts.runsAlone else { throw ClusterError.runsAlone }
         let startedAt = parts.now
         var remaining: Duration { max(timeout - .nanoseconds(parts.now - startedAt), .milliseconds(1)) }
         if let restored = parts.pendingRestore { _ = try await client.submit(restored.encoded, timeout: timeout) }

@@ -63,6 +63,8 @@ public struct ActorClusterOptions: Sendable {
     public var publishedActorPort: UInt16?
     /// How long this server keeps its names and singletons without a majority: 0.5 to 120 s, and 2 s by default.
     ///
+    /// A server that runs alone keeps them without a limit.
+    ///
     /// Use the same value on all servers. These times change in proportion to it:
     ///
     /// | what | by default |
@@ -128,6 +130,8 @@ public struct ActorClusterOptions: Sendable {
     package var durable = DurableOptions()
     /// See `RaftStorage.restoreTime`.
     var restoreTime: UInt64?
+    /// See `ClusterParts.leaseTime`. Nil in a simulation, whose machines never sleep.
+    var leaseClock: (@Sendable () -> UInt64)?
     /// Nil without sockets.
     var refusals: RefusalLog?
     private var isFounder = true

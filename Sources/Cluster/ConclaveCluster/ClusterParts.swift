@@ -9,8 +9,6 @@ import Synchronization
 final class ClusterParts: Sendable {
     struct Shared {
         var lease: Lease
-        /// When the last query began that a majority confirmed.
-        var confirmedAt: UInt64?
         /// The process of each associated peer.
         var peers: [NodeID: UInt64] = [:]
         var isStopped = false
@@ -22,6 +20,9 @@ final class ClusterParts: Sendable {
     let process: UInt64
     let times: LeaseTimes
     let mayVote: Bool
+    /// Never changes: a server must restart to get peers, or to run alone again.
+    let runsAlone: Bool
+    private let leaseClock: (@Sendable () -> UInt64)?
     private let restoreTime: UInt64?
     let unconfirmedFounders: Set<NodeID>?
     let refusals: RefusalLog?
@@ -58,11 +59,14 @@ final class ClusterParts: Sendable {
         _ replicaView: ReplicaView,
         _ transport: any Transport,
         process: UInt64,
+        runsAlone: Bool,
         in system: ActorSystem
     ) throws {
         id = options.id
         times = options.times
         self.process = process
+        self.runsAlone = runsAlone
+        leaseClock = options.leaseClock
         self.system = system
         self.server = server
         self.replicaView = replicaView
@@ -74,7 +78,7 @@ final class ClusterParts: Sendable {
         refusals = options.refusals
         mayVote = options.mayVote
         restoreTime = options.restoreTime.map { min($0, ClusterState.latestRestoreTime) }
-        shared = Guarded(Shared(lease: Lease(process: process)))
+        shared = Guarded(Shared(lease: Lease(process: process, runsAlone: runsAlone)))
         remote = try RemoteNode(id: id, process: process, options: options.remote, transport: transport, in: system) {
             [remoteEvents] in remoteEvents.publish($0)
         }
@@ -82,15 +86,15 @@ final class ClusterParts: Sendable {
 
     var now: UInt64 { system.clock.steadyNow }
 
+    /// In nanoseconds. Unlike `now` on Linux, it counts the time in which the machine sleeps, as the other servers do.
+    var leaseTime: UInt64 { leaseClock?() ?? now }
+
     /// The epoch of the running lease. The first caller that finds the lease expired ends it for all.
-    var epoch: UInt64? { shared.withLock { [now] in $0.lease.epoch(at: now) } }
+    var epoch: UInt64? { shared.withLock { [leaseTime] in $0.lease.epoch(at: leaseTime) } }
 
     var isStopped: Bool { shared.withLock { $0.isStopped } }
 
-    var hasMajority: Bool {
-        let (confirmedAt, isStopped) = shared.withLock { ($0.confirmedAt, $0.isStopped) }
-        return !isStopped && confirmedAt.map { now < $0 + times.lease } ?? false
-    }
+    var hasMajority: Bool { shared.withLock { [leaseTime] in !$0.isStopped && leaseTime < $0.lease.confirmedUntil } }
 
     /// The command that a restored cluster must apply before it grants a token or adds a server. Nil afterwards.
     ///

@@ -65,6 +65,14 @@ struct InspectorSocketTests {
         await system.shutdown()
     }
 
+    @Test("a system whose server has failed is not live")
+    func deadServer() async throws {
+        let inspector = try Inspector.start(on: .loopback(port: 0), in: system)
+        system.serverFailed(CancellationError())
+        #expect(await codes(inspector, [request("GET /livez")]) == [503])
+        await system.shutdown()
+    }
+
     @Test("other sites can neither read nor act, also by DNS rebinding")
     func otherSites() async throws {
         let inspector = try Inspector.start(on: .loopback(port: 0), in: system, allowsChanges: true)

@@ -26,6 +26,11 @@ struct ClusterLog {
         trafficDueAt = startedAt + Self.trafficIntervalNanoseconds
     }
 
+    /// The nanoseconds until `tick` has something to report on a server that runs alone.
+    var idleTime: UInt64 {
+        reportedNames == parts.replicaView.content.nameCount ? .max : parts.idleTime(until: trafficDueAt)
+    }
+
     mutating func tick(_ raft: RaftStatus, at now: UInt64) {
         let current = raft.configuration.members
         if exchange(&members, with: current) != current {

@@ -1,3 +1,5 @@
+import RaftCore
+
 /// The times that follow from the length of a lease, in nanoseconds. The comments give them for 2 s.
 struct LeaseTimes: Sendable {
     static let allowedNanoseconds: ClosedRange<UInt64> = 500_000_000...120_000_000_000
@@ -16,12 +18,18 @@ struct LeaseTimes: Sendable {
     var absence: UInt64 { 5 * lease }
 }
 
-/// This process's right to run named actors and singletons. A pure value; times are nanoseconds of the system's clock.
+/// This process's right to run named actors and singletons. A pure value; times are `ClusterParts.leaseTime`.
 ///
 /// A renewal is a linearizable query that finds the membership unsuspended. So it began before any suspension was
 /// committed, and the lease ends at most one length after that commit. `LeaderWatch` waits longer before it evicts.
+///
+/// A server that runs alone holds the lock of the only log, and adds no servers. No other process can commit a
+/// suspension, so its lease has no time limit.
 struct Lease: Sendable {
     private let process: UInt64
+    private let runsAlone: Bool
+    /// Until when the last answered query counts as contact with a majority.
+    private(set) var confirmedUntil: UInt64 = 0
     private var held: (epoch: UInt64, until: UInt64)?
     /// Epochs up to this one are over for this process, even if the cluster has not noticed.
     private(set) var lastEnded: UInt64 = 0
@@ -30,7 +38,10 @@ struct Lease: Sendable {
     /// When the surrendered lease would have ended. Until then no other server can take its names.
     private(set) var surrenderedUntil: UInt64 = 0
 
-    init(process: UInt64) { self.process = process }
+    init(process: UInt64, runsAlone: Bool = false) {
+        self.process = process
+        self.runsAlone = runsAlone
+    }
 
     /// When the lease ends without a renewal.
     var deadline: UInt64? { held?.until }
@@ -41,13 +52,23 @@ struct Lease: Sendable {
         return held?.epoch
     }
 
+    /// Whether `membership` belongs to an earlier process of `server` that has certainly lost its lease with its lock.
+    func supersedes(_ membership: MembershipEntry, on server: NodeID) -> Bool {
+        runsAlone && membership.server == server && membership.process != process
+    }
+
+    /// A majority has answered a query that began at `askedAt`.
+    mutating func confirm(askedAt: UInt64, for length: UInt64) {
+        confirmedUntil = max(confirmedUntil, expiry(of: length, from: askedAt))
+    }
+
     /// Takes the answer to a query that began at `askedAt`.
     mutating func renew(_ membership: MembershipEntry, askedAt: UInt64, now: UInt64) {
         let current = epoch(at: now)
         // Replayed and restored memberships of earlier starts name another process.
         guard membership.process == process, membership.epoch > lastEnded, !isSurrendered else { return }
         guard membership.phase != .suspended else { return end(through: membership.epoch) }
-        let until = askedAt + membership.leaseNanoseconds
+        let until = expiry(of: membership.leaseNanoseconds, from: askedAt)
         guard until > now else { return }
         if current != membership.epoch { end(through: membership.epoch - 1) }
         held = (membership.epoch, max(until, held?.until ?? 0))
@@ -63,4 +84,6 @@ struct Lease: Sendable {
         surrenderedUntil = held?.until ?? 0
         end(through: .max)
     }
+
+    private func expiry(of length: UInt64, from start: UInt64) -> UInt64 { runsAlone ? .max : start + length }
 }

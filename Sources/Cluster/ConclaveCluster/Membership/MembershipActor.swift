@@ -40,6 +40,7 @@ struct MembershipActor: Behavior {
     private var watch: LeaderWatch
     private var voters: VoterPlan
     private var log: ClusterLog
+    private var ticker: Ticker<Message>
     /// As of the last tick or check.
     private var raft: RaftStatus
     /// The members that `remote` knows.
@@ -65,6 +66,7 @@ struct MembershipActor: Behavior {
 
     init(_ parts: ClusterParts, names: ActorRef<NameKeeper.Message>) {
         self.parts = parts
+        ticker = Ticker(parts, sending: .tick)
         self.names = names
         singletons = Singletons(parts)
         watch = LeaderWatch(id: parts.id, times: parts.times)
@@ -83,7 +85,7 @@ struct MembershipActor: Behavior {
         let now = context.now.nanoseconds
         switch consume message {
         case .begin:
-            context.every(.nanoseconds(parts.times.tick)) { .tick }
+            ticker.start(context)
             tick(at: now, context)
         case .tick: tick(at: now, context)
         case .check: followRaft(context)
@@ -135,13 +137,17 @@ struct MembershipActor: Behavior {
             commands += try singletons.run(ownership, epoch: epoch, at: now, context)
         }
         let evictions = watch.evictions(in: ownership.memberships, at: now)
-        if raft.role == .leader { commands += evictions.due.map { .evict(epoch: $0) } }
+        if raft.role == .leader {
+            commands += (evictions.due + supersededEpochs(in: ownership)).map { .evict(epoch: $0) }
+        }
         for command in commands { propose(command, at: now, context) }
         if let next = evictions.next { check(at: next, now: now, context) }
         log.follow(ownership, at: now)
+        ticker.batchEnded(idleTime: commands.isEmpty ? idleTime(ownership) : 0, context)
     }
 
     func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
+        ticker.stop(context)
         parts.shared.withLock {
             $0.isStopped = true
             $0.lease.end(through: .max)
@@ -161,15 +167,26 @@ struct MembershipActor: Behavior {
 
     private mutating func tick(at now: UInt64, _ context: borrowing Context<Message>) {
         let myself = context.myself
+        ticker.ticked()
         followRaft(context)
         if !proposed.isEmpty { proposed = proposed.filter { $0.value > now } }
-        if now >= renewsAt || lease.epoch == nil { renew(at: now, context) }
+        if lease.epoch == nil || now >= renewsAt && !parts.runsAlone { renew(at: now, context) }
         log.tick(raft, at: now)
         // Each renewal proves that the replica is current. Without them, a watch would be silent and out of date.
-        if !parts.hasMajority, now >= parts.times.lease {
+        if !parts.hasMajority, !parts.runsAlone, now >= parts.times.lease {
             parts.replicaView.watches.fail(openedBy: now - parts.times.lease, with: .noMajority)
         }
-        if raft.role == .leader { parts.server.reportSilence { myself.send(.silence($0)) } }
+        // A server that runs alone may still find the memberships of servers that were removed.
+        let hasOthers = !parts.runsAlone || parts.replicaView.content.ownership.memberships.count > 1
+        if raft.role == .leader, hasOthers { parts.server.reportSilence { myself.send(.silence($0)) } }
+    }
+
+    /// See `Ticker`.
+    private func idleTime(_ ownership: Ownership) -> UInt64 {
+        guard ticker.maySleep, lease.epoch != nil, stop == nil, proposed.isEmpty, ownership.memberships.count == 1,
+            !singletons.hasEndedInstance
+        else { return 0 }
+        return log.idleTime
     }
 
     private mutating func followRaft(_ context: borrowing Context<Message>) {
@@ -211,28 +228,31 @@ struct MembershipActor: Behavior {
         let myself = context.myself
         // Half a tick early, so that a tick that comes early does not skip the renewal.
         renewsAt = now + parts.times.renewal - parts.times.tick / 2
+        let askedAt = parts.leaseTime
         parts.server.read(
             QueryCompletion<ClusterMachine>(.membership(parts.id)) {
-                if case .success(let answer) = $0 { myself.send(.renewed(answer, askedAt: now)) }
+                if case .success(let answer) = $0 { myself.send(.renewed(answer, askedAt: askedAt)) }
             }
         )
     }
 
     private mutating func renewed(_ answer: ClusterAnswer, askedAt: UInt64, now: UInt64) {
         if let leader = raft.leader { watch.heard(from: leader, at: now) }
+        let time = parts.leaseTime
         parts.shared.withLock {
-            $0.confirmedAt = max($0.confirmedAt ?? 0, askedAt)
-            if case .membership(let membership) = answer { $0.lease.renew(membership, askedAt: askedAt, now: now) }
+            $0.lease.confirm(askedAt: askedAt, for: parts.times.lease)
+            if case .membership(let membership) = answer { $0.lease.renew(membership, askedAt: askedAt, now: time) }
         }
     }
 
     private mutating func followLease(_ own: MembershipEntry?, at now: UInt64, _ context: borrowing Context<Message>) {
         let own = own?.process == parts.process ? own : nil
+        let time = parts.leaseTime
         let (epoch, current) = parts.shared.withLock { shared in
             if let own, own.phase == .suspended { shared.lease.end(through: own.epoch) }
-            return (shared.lease.epoch(at: now), shared.lease)
+            return (shared.lease.epoch(at: time), shared.lease)
         }
-        if let deadline = current.deadline { check(at: deadline, now: now, context) }
+        if let deadline = current.deadline, deadline < .max { check(at: now + (deadline - time), now: now, context) }
         if epoch == nil, let own, own.epoch > max(current.lastEnded, hurriedEpoch) {
             hurriedEpoch = own.epoch
             renew(at: now, context)
@@ -244,6 +264,14 @@ struct MembershipActor: Behavior {
         }
         lease = (epoch, current.lastEnded)
         names.send(.leaseChanged(lastEnded: current.lastEnded, context.myself))
+    }
+
+    /// The suspended epochs whose eviction need not wait.
+    private func supersededEpochs(in ownership: Ownership) -> [UInt64] {
+        let lease = parts.shared.withLock { $0.lease }
+        return ownership.memberships.filter { $0.phase == .suspended && lease.supersedes($0, on: parts.id) }.map(
+            \.epoch
+        )
     }
 
     /// A join needs an answered query. This sends one as soon as there is a leader.

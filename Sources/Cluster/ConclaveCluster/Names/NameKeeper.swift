@@ -106,7 +106,7 @@ struct NameKeeper: Behavior {
     /// After a surrender, the actors may stop by themselves for as long as their names are safe.
     private mutating func endHolders(_ context: borrowing Context<Message>) {
         let until = parts.shared.withLock { $0.lease.surrenderedUntil }
-        let now = parts.now
+        let now = parts.leaseTime
         let myself = context.myself
         guard until > now else {
             for (_, actor) in takeHolders() { actor.kill() }

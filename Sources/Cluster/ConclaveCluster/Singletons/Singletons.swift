@@ -33,6 +33,8 @@ struct Singletons {
 
     var isRunningAny: Bool { slots.contains { $0.instance?.host != nil } }
 
+    var hasEndedInstance: Bool { slots.contains { $0.instance != nil && $0.instance?.host == nil } }
+
     var isDraining: Bool { slots.contains { $0.route.isDraining } }
 
     // MARK: Events

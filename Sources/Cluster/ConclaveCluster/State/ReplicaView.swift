@@ -14,6 +14,8 @@ package final class ReplicaView: Sendable {
         var freesMemoryAt: Microseconds?
         /// How many snapshots the replica has restored.
         var restores = 0
+        /// Grows whenever the replica applies entries or restores a snapshot.
+        var revision = 0
         var nameCount = 0
         /// Any `listedNameLimit` of the names, for people. No decision depends on them.
         var someNames: [(key: ClusterName, value: NameBinding)] = []
@@ -30,6 +32,7 @@ package final class ReplicaView: Sendable {
     let clock: AgreedClock
     let steadyClock: SteadyClock
     private let latest = Guarded(Content())
+    private let sleepers = Guarded<[(actor: ActorHandle, wake: @Sendable () -> Void)]>([])
 
     init(clock: AgreedClock) {
         self.clock = clock
@@ -43,6 +46,13 @@ package final class ReplicaView: Sendable {
     var agreedTime: Microseconds? { clock.hasMajority ? logTime : nil }
 
     var content: Content { latest.withLock { $0 } }
+
+    /// Calls `wake` once, at the next revision. Read the revision afterwards, to find a change that came before.
+    func addSleeper(_ actor: ActorHandle, wake: @escaping @Sendable () -> Void) {
+        sleepers.withLock { $0.append((actor, wake)) }
+    }
+
+    func removeSleeper(_ actor: ActorHandle) { sleepers.withLock { $0.removeAll { $0.actor == actor } } }
 
     /// Never keeps all names: the next command would have to copy them.
     func publish(
@@ -58,6 +68,7 @@ package final class ReplicaView: Sendable {
         let mayReviewEarlier = !isOnlyNames || !durable.jobs.deletions.isEmpty
         let reviewsJobsAt = mayReviewEarlier ? durable.reviewsJobsAt(state.ownership) : nil
         latest.withLock {
+            $0.revision += 1
             $0.ownership = state.ownership
             $0.shards = durable.map
             if mayReviewEarlier { $0.reviewsJobsAt = reviewsJobsAt }
@@ -68,5 +79,6 @@ package final class ReplicaView: Sendable {
             if isRestored { $0.restores += 1 }
         }
         if !isOnlyNames { changes.publish(()) }
+        for sleeper in sleepers.withLock({ exchange(&$0, with: []) }) { sleeper.wake() }
     }
 }

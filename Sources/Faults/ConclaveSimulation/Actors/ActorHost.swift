@@ -55,6 +55,7 @@ final class ActorHost<Program: Sendable>: Sendable {
         var replicaView: ReplicaView?
         var cluster: ActorCluster?
         var task: Task<Void, Never>?
+        var runsAlone = false
         var program: Program?
         var onCrash: (@Sendable () -> Void)?
     }
@@ -78,8 +79,10 @@ final class ActorHost<Program: Sendable>: Sendable {
             founders: founders,
             at: world.site,
             on: "server-\(id.rawValue)",
-            configure: { [consensus = world.consensus] configuration in
+            configure: { [weak self, consensus = world.consensus] configuration in
                 configuration.options = consensus
+                configuration.runsAlone = self?.runsAlone == true
+                let address = configuration.runsAlone ? "" : address
                 configuration.own = MemberRecord(id, peerAddress: address, clientAddress: address)
             },
             makeMachine: { [weak self, clocks = world.clocks, options = world.options] in
@@ -99,6 +102,12 @@ final class ActorHost<Program: Sendable>: Sendable {
     var cluster: ActorCluster? { state.withLock { $0.cluster } }
 
     var program: Program? { state.withLock { $0.program } }
+
+    /// Takes effect at the next start.
+    var runsAlone: Bool {
+        get { state.withLock { $0.runsAlone } }
+        set { state.withLock { $0.runsAlone = newValue } }
+    }
 
     /// The entries that the server knows to be committed; 0 while it is down.
     var commitCount: Int { Int(server?.running?.status.current.commitIndex.rawValue ?? 0) }
@@ -128,7 +137,7 @@ final class ActorHost<Program: Sendable>: Sendable {
         options.mayVote = mayVote
         let cluster = try ActorCluster(
             options,
-            address: Self.address(of: id),
+            address: runsAlone ? "" : Self.address(of: id),
             server: raft,
             replicaView: replicaView,
             transport: world.network.transport(of: id, on: machine),

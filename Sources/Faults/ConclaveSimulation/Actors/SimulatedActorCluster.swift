@@ -236,6 +236,9 @@ extension SimulatedActorCluster {
     /// Restarts a member that is down, as soon as its disk allows it.
     package func relaunch(_ server: NodeID) { launch(server) }
 
+    /// Sets whether a server runs alone from its next start on. `Simulation.skip` may delay such a server's timers.
+    package func setRunsAlone(_ server: NodeID, _ runsAlone: Bool) { actorHost(server).runsAlone = runsAlone }
+
     /// Takes a removed server out of `members`. Repairs no longer restart it.
     package func retire(_ server: NodeID) { retired.withLock { _ = $0.insert(server) } }
 

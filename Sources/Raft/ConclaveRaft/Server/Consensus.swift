@@ -18,6 +18,7 @@ struct Consensus: Behavior {
 
     let options: ConsensusOptions
     private let process: UInt64
+    private let runsAlone: Bool
     let outbox: Outbox
     private let applier: ActorRef<ApplierMessage>
     let writer: ActorRef<LogWriterMessage>
@@ -38,6 +39,8 @@ struct Consensus: Behavior {
     private var isBatchOpen = false
     /// When the timer fires, in ticks. Nil if no timer is set.
     private var timer: (timer: ActorTimer, dueAt: UInt64)?
+    /// Whether the last message was the timer, which has published the status.
+    private var isStatusCurrent = false
     /// The log time when this server became leader, and its own clock at that time, in ticks.
     private var leadership = (logTime: UInt64(0), since: UInt64(0))
     private var applierDeadline: UInt64 = 0
@@ -80,6 +83,7 @@ struct Consensus: Behavior {
         core: RaftCore,
         options: ConsensusOptions,
         process: UInt64,
+        runsAlone: Bool,
         membership: Membership,
         outbox: Outbox,
         applier: ActorRef<ApplierMessage>,
@@ -97,6 +101,7 @@ struct Consensus: Behavior {
         self.core = core
         self.options = options
         self.process = process
+        self.runsAlone = runsAlone
         remoteRequests = RemoteRequests(process: process)
         leaderWait = LeaderWait(ticks: options.leaderWaitTicks)
         links = OpenLinks(connectsOnSend: outbox.transport.connectsOnSend)
@@ -128,6 +133,7 @@ struct Consensus: Behavior {
 
     mutating func receive(_ message: consuming ConsensusMessage, _ context: borrowing Context<ConsensusMessage>) {
         if !isBatchOpen || grantsLeases { lookAtClock(context) }
+        isStatusCurrent = false
         switch consume message {
         case .peer(let message):
             trace?.record(received: message, at: context.now.nanoseconds)
@@ -247,6 +253,7 @@ struct Consensus: Behavior {
         membership.timePassed(&core, now: now)
         if !sentSnapshots.isEmpty { endSending() }
         publishStatus()
+        isStatusCurrent = true
     }
 
     private mutating func chunkStored(_ stored: ReceivedChunk, _ sealed: SealedSnapshot?) {
@@ -279,6 +286,7 @@ struct Consensus: Behavior {
     private mutating func setTimer(_ context: borrowing Context<ConsensusMessage>) {
         let requests = proposals.count + reads.count + remoteRequests.count
         let clientsWait = requests > 0 || applierDeadline > 0 || !membership.isIdle || leaderWait.hasOrders
+        if !clientsWait, needsNoHeartbeat { return }
         let isNewcomer = core.awaitsFounding && !core.configuration.voters.isEmpty
         let ticks = min(
             core.ticksUntilTimeout,
@@ -293,6 +301,12 @@ struct Consensus: Behavior {
         let nanoseconds = context.now.nanoseconds
         let delay = Duration.nanoseconds(Int64(clamping: due > nanoseconds ? due - nanoseconds : 0))
         timer = (context.after(delay, send: .timerFired), dueAt)
+    }
+
+    /// Whether this server runs alone, and has nothing to do until its next message.
+    private var needsNoHeartbeat: Bool {
+        guard runsAlone, isStatusCurrent, openWrites == 0, health.isEmpty else { return false }
+        return core.role == .leader && core.appliedIndex == core.lastIndex
     }
 
     var deadline: UInt64 { now + options.requestTimeout.nanoseconds / options.tick.nanoseconds }

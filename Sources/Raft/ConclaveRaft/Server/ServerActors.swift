@@ -104,6 +104,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                 core: core.take(),
                 options: options,
                 process: process,
+                runsAlone: configuration.runsAlone,
                 membership: Membership(
                     own: configuration.own,
                     operatorRecords: configuration.founders.records,

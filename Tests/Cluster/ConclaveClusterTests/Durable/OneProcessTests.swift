@@ -129,6 +129,32 @@ import Testing
         }
     }
 
+    private func startAndLoseLog(in system: ActorSystem) async throws {
+        let cluster = try await ActorCluster(directory: directory, in: system)
+        _ = try await add(1, on: cluster)
+        try FileManager.default.removeItem(atPath: directory)
+        while (try? await add(1, on: cluster)) != nil {}
+        _ = try await cluster.terminated()
+    }
+
+    @Test("a service throws when its server has failed", .proves("stop-17"), arguments: [false, true])
+    func deadServer(failsFirst: Bool) async throws {
+        let system = ActorSystem("alone", workers: 2, failureOutput: .none)
+        if failsFirst { try await startAndLoseLog(in: system) }
+        let service = Task { try await system.run() }
+        if !failsFirst { try await startAndLoseLog(in: system) }
+        await #expect(throws: (any Error).self) { try await service.value }
+    }
+
+    @Test("a service does not throw after its server was stopped on purpose")
+    func stoppedServer() async throws {
+        let cluster = try await start(ActorClusterOptions(directory: directory))
+        let service = Task { try await cluster.system.run() }
+        await cluster.stop()
+        service.cancel()
+        try await service.value
+    }
+
     @Test("the program in README.md runs as printed, twice")
     func readme() async throws {
         let source = repositoryRoot.appending(path: "Tests/Programs/ReadmeBank/main.swift")

@@ -16,7 +16,7 @@ struct JobOutbox {
     private var known: JobsOfKind.Runner?
     /// Whether a failed batch may still change `known`. The next batch overtakes it.
     private var isInDoubt = false
-    private var claimsAt: Microseconds?
+    private(set) var claimsAt: Microseconds?
     private var quietUntil: UInt64 = 0
     /// The leader's clock may be behind this one. So a batch that only follows the time is not repeated at once.
     private var timedUntil: UInt64 = 0
@@ -30,7 +30,10 @@ struct JobOutbox {
     }
 
     /// Whether all reports are committed, and the table grants this runner nothing more.
-    var isClosed: Bool { inFlight == nil && reports.isEmpty && !isInDoubt && known?.slots == nil }
+    var isClosed: Bool { isSettled(slots: nil) }
+
+    /// Whether all reports are committed, and the table knows these slots.
+    func isSettled(slots: Int?) -> Bool { inFlight == nil && reports.isEmpty && !isInDoubt && known?.slots == slots }
 
     /// Replaces an earlier report about the same claim.
     mutating func add(_ report: JobReport) {

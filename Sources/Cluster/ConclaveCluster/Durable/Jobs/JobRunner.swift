@@ -47,6 +47,7 @@ struct JobRunner: Behavior {
     let parts: ClusterParts
     private let kind: ClusterName
     private var outbox: JobOutbox
+    private var ticker: Ticker<Message>
     var log: JobLog
     /// The token of each claim that the replica shows, also after its report.
     private var held: [ClusterName: UInt64] = [:]
@@ -56,7 +57,7 @@ struct JobRunner: Behavior {
     var slots = (taken: 0, abandoned: [ClusterName]())
     /// Made for the first attempt that needs it.
     var guardedSystem: ActorSystem?
-    /// When this server's lease ends or has ended.
+    /// When this server's lease ends or has ended, as a `ClusterParts.leaseTime`.
     private var leaseEndsAt: UInt64?
     private var graceEndsAt: UInt64?
     private var drained: Reply<Void>?
@@ -66,14 +67,15 @@ struct JobRunner: Behavior {
         self.options = options
         self.code = code
         self.parts = parts
+        ticker = Ticker(parts, sending: .tick)
         outbox = JobOutbox(kind, parts.own, parts.times)
         log = JobLog(kind, parts)
     }
 
-    func started(_ context: borrowing Context<Message>) {
+    mutating func started(_ context: borrowing Context<Message>) {
         let myself = context.myself
         context.runAfterReadyActors()
-        context.every(.nanoseconds(parts.times.tick)) { .tick }
+        ticker.start(context)
         parts.jobStops.subscribe(myself) { .stop }
         parts.replicaView.jobs.subscribe(to: kind, as: parts.own) { myself.send(.updated($0)) }
         parts.readReplica(
@@ -87,7 +89,9 @@ struct JobRunner: Behavior {
         switch consume message {
         case .updated(let update): follow(update, context)
         case .proposed(let sequence, let result): outbox.proposed(sequence, result, at: parts.now)
-        case .tick: tick(context)
+        case .tick:
+            ticker.ticked()
+            tick(context)
         case .timedOut(let token): timeOut(token, context)
         case .overdue(let token): abandon(token, kills: graceEndsAt != nil)
         case .workerEnded(let token, let reason): ended(token, reason, context)
@@ -102,7 +106,7 @@ struct JobRunner: Behavior {
 
     mutating func batchEnded(_ context: borrowing Context<Message>) {
         let now = parts.now
-        let free = takesClaims(at: now) ? max(0, options.limit - slots.abandoned.count) : nil
+        let free = takesClaims() ? max(0, options.limit - slots.abandoned.count) : nil
         if let batch = outbox.next(slots: free, at: now, logTime: { [parts] in parts.replicaView.logTime }) {
             parts.server.propose(
                 DurableCommand.jobs(batch).encoded,
@@ -111,6 +115,8 @@ struct JobRunner: Behavior {
                 }
             )
         }
+        let sleeps = ticker.maySleep && works.isEmpty && free != nil && outbox.isSettled(slots: free)
+        ticker.batchEnded(idleTime: sleeps ? parts.idleTime(untilLogTime: outbox.claimsAt) : 0, context)
         guard let graceEndsAt, drained != nil else { return }
         let isIdle = works.values.allSatisfy(\.isAbandoned)
         let isReleased = outbox.isClosed && held.isEmpty || !parts.hasMajority
@@ -118,6 +124,7 @@ struct JobRunner: Behavior {
     }
 
     func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
+        ticker.stop(context)
         parts.replicaView.jobs.unsubscribe(from: kind)
         for token in works.keys.sorted() { works[token]?.worker.kill() }
     }
@@ -131,7 +138,7 @@ struct JobRunner: Behavior {
         }
         // Claims that have ended come first, because they free slots.
         for (key, record) in update.claims where held[key] != record?.claim?.token { revoke(key, context) }
-        let mayBegin = !update.claims.isEmpty && takesClaims(at: parts.now)
+        let mayBegin = !update.claims.isEmpty && takesClaims()
         for case (let key, let record?) in update.claims {
             guard let token = record.claim?.token else { continue }
             let isCancelled = record.isCancelled && record.end == nil
@@ -161,10 +168,11 @@ struct JobRunner: Behavior {
 
     // MARK: Time
 
-    private mutating func takesClaims(at now: UInt64) -> Bool { graceEndsAt == nil && !isStalled(at: now) }
+    private mutating func takesClaims() -> Bool { graceEndsAt == nil && !isStalled() }
 
     /// Whether the lease has been over for longer than the options allow, or has never begun.
-    private mutating func isStalled(at now: UInt64) -> Bool {
+    private mutating func isStalled() -> Bool {
+        let now = parts.leaseTime
         if let deadline = parts.shared.withLock({ $0.lease.epoch(at: now) == nil ? nil : $0.lease.deadline }) {
             leaseEndsAt = deadline
             return false
@@ -176,7 +184,7 @@ struct JobRunner: Behavior {
 
     private mutating func tick(_ context: borrowing Context<Message>) {
         let now = parts.now
-        let mustEnd = isStalled(at: now) || now >= graceEndsAt ?? .max
+        let mustEnd = isStalled() || now >= graceEndsAt ?? .max
         for token in works.keys.sorted() {
             if mustEnd { cancel(token, .released, context) }
             guard let work = works[token], !work.isAbandoned, now >= work.savesCheckpointAt,

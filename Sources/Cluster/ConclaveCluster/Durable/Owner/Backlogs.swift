@@ -12,6 +12,7 @@ struct Backlogs {
 
     private let parts: ClusterParts
     private var countsAt: UInt64 = 0
+    private var countedRevision = 0
     private var upgradeWarnings = WarningLimit()
     /// Of the kinds that have had a backlog at each count since their first.
     private var warnings: [ClusterName: WarningLimit] = [:]
@@ -27,6 +28,7 @@ struct Backlogs {
         let now = parts.now
         guard now >= countsAt, parts.hasMajority else { return }
         countsAt = now + 5 * parts.times.lease
+        countedRevision = content.revision
         parts.readReplica(
             DurableQuery { [parts] table in
                 let hasOldJobs = !table.map.hasJobRecords && table.shards.keys.contains(where: \.kind.isKindOfJob)
@@ -34,6 +36,12 @@ struct Backlogs {
                 owner.send(.counted(backlogs, hasOldJobs: hasOldJobs, unhosted: table.unhostedKinds))
             }
         )
+    }
+
+    /// The nanoseconds until a count can lead to a warning, unless the replica changes.
+    func idleTime(_ content: ReplicaView.Content) -> UInt64 {
+        countedRevision == content.revision && warnings.isEmpty && unhosted.isEmpty
+            ? .max : parts.idleTime(until: countsAt)
     }
 
     /// - Parameter gap: why the table is not upgraded.

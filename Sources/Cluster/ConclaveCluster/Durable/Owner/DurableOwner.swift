@@ -46,6 +46,7 @@ struct DurableOwner: Behavior {
     private var upkeep: Upkeep
     private var backlogs: Backlogs
     private var isFollowing = false
+    private var ticker: Ticker<Message>
     var pendingCommits: PendingCommits
     var runners: TurnRunners
     var gates = Gates()
@@ -63,12 +64,14 @@ struct DurableOwner: Behavior {
     var outboxes: Outboxes
     /// The actors that must retry a suspect item alone. Only the first of them may do so now: see `TurnPlan`.
     var isolatedRetries: [GateID] = []
+    /// Since the last sweep.
     private var ticks = 0
     var alarmAt: Microseconds?
     private var shutdownWait: (reply: Reply<Void>, routers: [ServerProcess])?
 
     init(_ parts: ClusterParts, noticeSender: ActorRef<Notice>) {
         self.parts = parts
+        ticker = Ticker(parts, sending: .tick)
         self.noticeSender = noticeSender
         owned = OwnedShards(parts)
         upkeep = Upkeep(parts)
@@ -153,9 +156,11 @@ struct DurableOwner: Behavior {
         if shutdownWait?.routers.contains(where: { parts.reaches($0.server, process: $0.process) }) == false {
             shutdownWait.take()?.reply()
         }
+        ticker.batchEnded(idleTime: idleTime, context)
     }
 
     mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
+        ticker.stop(context)
         outboxes.pack()
         outboxes.send()
     }
@@ -166,12 +171,23 @@ struct DurableOwner: Behavior {
         if !exchange(&isFollowing, with: true) {
             parts.replicaView.changes.subscribe(myself) { .check }
             parts.replicaView.wakes.subscribe(myself) { .wakes($0) }
-            context.every(.nanoseconds(parts.times.tick)) { .tick }
+            ticker.start(context)
         }
         follow(myself)
     }
 
+    /// See `Ticker`. A commit in flight keeps its gate busy.
+    private var idleTime: UInt64 {
+        guard ticker.maySleep, owned.hostsAllKinds, callBytes == 0, gates.busyCount == 0, ready.isEmpty, waits.isEmpty,
+            runners.isEmpty
+        else { return 0 }
+        let sweep = gates.isEmpty ? .max : UInt64(parts.durable.idleTicks - ticks) * parts.times.tick
+        let mail = parts.idleTime(untilLogTime: owned.dueQueue.next)
+        return min(sweep, mail, upkeep.idleTime(owned.content), backlogs.idleTime(owned.content))
+    }
+
     mutating func tick(_ myself: ActorRef<Message>) {
+        ticks += ticker.ticked()
         follow(myself)
         pendingCommits.tick(myself)
         let slowGates = runners.tick()
@@ -186,8 +202,10 @@ struct DurableOwner: Behavior {
                 }
             )
         }
-        ticks += 1
-        if ticks.isMultiple(of: parts.durable.idleTicks) { gates.sweep() }
+        if ticks >= parts.durable.idleTicks {
+            ticks = 0
+            gates.sweep()
+        }
         outboxes.removeEmpty()
     }
 

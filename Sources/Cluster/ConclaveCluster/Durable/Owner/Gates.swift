@@ -36,6 +36,8 @@ struct Gates {
     /// The activations that are no longer needed. The owner takes them.
     var passivated: [Activation] = []
 
+    var isEmpty: Bool { slots.isEmpty }
+
     /// The gates that do not rest.
     var busyCount: Int { slots.count - restingCount }
 

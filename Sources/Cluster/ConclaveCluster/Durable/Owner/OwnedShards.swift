@@ -32,6 +32,12 @@ struct OwnedShards {
         content.ownership.memberships.first { $0.server == parts.id && $0.process == parts.process }
     }
 
+    /// Whether this process is active, and has no kind left to offer.
+    var hostsAllKinds: Bool {
+        guard let membership, membership.phase == .active else { return false }
+        return kinds.allSatisfy { recorded[$0] == membership.epoch }
+    }
+
     /// The times by which inbox items are due. This server hosts nothing until it has compared its clock.
     var now: (logTime: Microseconds, timeOfDay: Microseconds) {
         guard PlantedBug.ownClock.fires else { return parts.replicaView.steadyClock.now }

@@ -131,6 +131,8 @@ struct TurnRunners {
         warnings = WarningQuota(limit: 100, interval: 15 * parts.times.lease)
     }
 
+    var isEmpty: Bool { runnerStates.isEmpty }
+
     mutating func start(_ batch: TurnBatch, needsIsolation: Bool, _ context: borrowing Context<DurableOwner.Message>) {
         let isGuarded = needsIsolation && context.system.forgoesTrapIsolation
         // Spawning fails only while this server stops.

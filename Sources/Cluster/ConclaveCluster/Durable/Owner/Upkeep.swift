@@ -37,6 +37,14 @@ struct Upkeep {
         quietUntil = parts.now + (gap?.found == nil ? parts.times.tick / 2 : parts.times.patience)
     }
 
+    /// The time until `follow` has something to do, unless the replica changes.
+    func idleTime(_ content: ReplicaView.Content) -> UInt64 {
+        guard latestEpoch == content.ownership.memberships.map(\.epoch).max(), parts.replicaView.steadyClock.isSettled
+        else { return 0 }
+        let times = [content.reviewsJobsAt, content.upkeepAt, wantedBytes > 0 ? content.freesMemoryAt : nil]
+        return parts.idleTime(untilLogTime: times.compactMap(\.self).min())
+    }
+
     /// 0 unless this server is short of memory. The steps are small, so that no more ids leave than necessary.
     private var wantedBytes: Int {
         guard let limit = parts.server.memoryLimit?.stateBytes, parts.server.status.stateBytes > limit - limit / 8

@@ -54,10 +54,12 @@ struct DurableRouter: Behavior {
     /// Set once this server stops.
     private var drainLimit: DrainLimit?
     private var isFollowing = false
+    private var ticker: Ticker<Message>
     private var unhosted: UnhostedKinds
 
     init(_ parts: ClusterParts, owner: ActorRef<DurableOwner.Message>, _ room: RouterRoom) {
         self.parts = parts
+        ticker = Ticker(parts, sending: .tick)
         self.owner = owner
         self.room = room
         keys = KeyQueues(parts.durable)
@@ -91,6 +93,7 @@ struct DurableRouter: Behavior {
             giveUp(busyRoutes.filter { routes[$0]?.isAimed(at: server) == true })
         case .check: follow(context)
         case .tick:
+            ticker.ticked()
             let now = context.now.nanoseconds
             for id in busyRoutes { removeAbandoned(id, at: now) }
             for pending in keys.removeWaiting(onlyAsks: true, where: { [parts] in parts.abandons($0, at: now) }) {
@@ -123,9 +126,12 @@ struct DurableRouter: Behavior {
         for index in links.indices { flush(index, context) }
         side.takeFreed { [room] in room.free($0) }
         if pendingCalls.isEmpty, fronts.isEmpty { drained.take()?() }
+        let isIdle = ticker.maySleep && pendingCalls.isEmpty && !side.hasSlowKeys && unhosted.isEmpty
+        ticker.batchEnded(idleTime: isIdle ? .max : 0, context)
     }
 
     mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
+        ticker.stop(context)
         for front in fronts { front.untyped.stopAfterMail() }
         failAll(because: "the server has stopped")
     }
@@ -136,7 +142,9 @@ struct DurableRouter: Behavior {
     private var unhostedKinds: Set<ClusterName> {
         guard !pendingCalls.isEmpty, parts.hasMajority, content.ownership.membership(of: parts.own)?.phase == .active
         else { return [] }
-        return Set(routes.compactMap { $1.hasWaitingCalls && content.shards[$0.shard].owner == 0 ? $0.shard.kind : nil })
+        return Set(
+            routes.compactMap { $1.hasWaitingCalls && content.shards[$0.shard].owner == 0 ? $0.shard.kind : nil }
+        )
     }
 
     private mutating func adopt(_ front: ActorHandle, _ context: borrowing Context<Message>) {
@@ -146,7 +154,7 @@ struct DurableRouter: Behavior {
         guard !exchange(&isFollowing, with: true) else { return }
         parts.replicaView.changes.subscribe(myself) { .check }
         parts.remoteEvents.subscribe(myself) { _ in .check }
-        context.every(.nanoseconds(parts.times.tick)) { .tick }
+        ticker.start(context)
         follow(context)
     }
 

@@ -21,6 +21,8 @@ struct SideRoom {
         reserveEndBytes = options.reserveEndBytes
     }
 
+    var hasSlowKeys: Bool { !slowKeys.isEmpty }
+
     func isSlow(_ actor: ActorKey) -> Bool { !slowKeys.isEmpty && slowKeys[actor] != nil }
 
     /// Returns the keys that were not known to be slow.
