@@ -1,5 +1,6 @@
+// swift-format-ignore-file: AllPublicDeclarationsHaveDocumentation
+
 package import ConclaveCoding
-public import ConclaveRaft
 public import ConclaveRemote
 
 #if canImport(FoundationEssentials)
@@ -8,8 +9,8 @@ public import ConclaveRemote
     public import Foundation
 #endif
 
-extension ClusterError: ConclaveError, LocalizedError {}
-extension CodingFailure: ConclaveError, LocalizedError {}
-extension JobFailure: ConclaveError, LocalizedError {}
-extension JobRetry: ConclaveError, LocalizedError {}
-extension RemoteError: ConclaveError, LocalizedError {}
+extension ClusterError: LocalizedError { public var errorDescription: String? { "\(self)" } }
+extension CodingFailure: LocalizedError { package var errorDescription: String? { "\(self)" } }
+extension JobFailure: LocalizedError { public var errorDescription: String? { "\(self)" } }
+extension JobRetry: LocalizedError { public var errorDescription: String? { "\(self)" } }
+extension RemoteError: LocalizedError { public var errorDescription: String? { "\(self)" } }

@@ -1,6 +1,7 @@
+// swift-format-ignore-file: AllPublicDeclarationsHaveDocumentation
+
 public import ConclaveActorSimulation
 public import ConclaveLinearizability
-public import ConclaveRaft
 
 #if canImport(FoundationEssentials)
     public import FoundationEssentials
@@ -8,6 +9,6 @@ public import ConclaveRaft
     public import Foundation
 #endif
 
-extension ExplorationFailure: ConclaveError, LocalizedError {}
-extension HistoryFileError: ConclaveError, LocalizedError {}
-extension SimulationError: ConclaveError, LocalizedError {}
+extension ExplorationFailure: LocalizedError { public var errorDescription: String? { "\(self)" } }
+extension HistoryFileError: LocalizedError { public var errorDescription: String? { "\(self)" } }
+extension SimulationError: LocalizedError { public var errorDescription: String? { "\(self)" } }
