@@ -15,6 +15,7 @@ import Synchronization
 ///     #expect(try turn.reply == true)
 ///
 /// Nothing is sent, scheduled or started. `Value` is the type of the reply, or `Never` for a message without one.
+/// The incoming message is not encoded, so this tests neither its `Codable` conformance nor its size.
 /// See <doc:ModelsAndTests>.
 public struct TestTurn<Actor: DurableBehavior, Value: Codable> {
     /// A timer that the turn has started.
@@ -31,6 +32,8 @@ public struct TestTurn<Actor: DurableBehavior, Value: Codable> {
     public let state: Actor
     /// Whether the turn has deleted the actor, and with it all timers.
     public let isDeleted: Bool
+    /// Whether the turn's deletion also cancels the actor's jobs. See ``Turn/delete(keepingJobs:)``.
+    public let cancelsJobs: Bool
     /// The timers that the turn has started and not ended, by name.
     public private(set) var timers: [String: Timer] = [:]
     /// The names of the timers that the turn has cancelled and not started again.
@@ -102,7 +105,7 @@ public struct TestTurn<Actor: DurableBehavior, Value: Codable> {
         }
     }
 
-    /// Whether the turn has passed this job to ``Turn/cancel(_:)``.
+    /// Whether the turn has passed this job to ``Turn/cancel(_:)``. For a deletion, see ``cancelsJobs``.
     public func cancels(_ job: JobID) -> Bool { (try? steps.contains(.cancelJob(job.stored))) ?? false }
 
     private init(running message: Actor.Message, on state: Actor, key: String, at now: Date) throws {
@@ -116,6 +119,7 @@ public struct TestTurn<Actor: DurableBehavior, Value: Codable> {
         try opened.value.receive(message, &turn)
         self.state = try OpenedState<Actor>(turn.isDeleted ? nil : opened.save(), of: actor).value
         isDeleted = turn.isDeleted
+        cancelsJobs = turn.cancelsJobs
         log = turn.lines.map { String(decoding: $0.text, as: UTF8.self) }
         steps = turn.steps
         notices = turn.keptNotices

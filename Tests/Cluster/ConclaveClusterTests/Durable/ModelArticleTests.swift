@@ -139,6 +139,12 @@ private struct Stool: DurableBehavior {
         #expect(jobs.map { second.cancels($0.id) } == [false, true])
     }
 
+    @Test("a test turn shows whether its deletion cancels the jobs", arguments: [false, true])
+    func deletion(keepsJobs: Bool) throws {
+        let turn = try TestTurn(Errands(), key: "a", at: now) { .delete(keepsJobs: keepsJobs, $0) }
+        #expect(turn.isDeleted && turn.cancelsJobs == !keepsJobs)
+    }
+
     @Test("the localized description of an error is its text")
     func localizedDescription() {
         let errors: [any Error] = [
