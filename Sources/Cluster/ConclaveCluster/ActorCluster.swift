@@ -116,8 +116,10 @@ public final class ActorCluster: Sendable {
         } catch AdminRefusal.tooManyMembers {
             throw ClusterError(.limit, "a cluster has at most \(ClusterState.serverLimit) servers. Remove one first")
         } catch let refusal as ChangeRefused where refusal.reason == .alreadyMember {
-            // The query brings this server's list of members up to date.
-            _ = try await client.query(.membership(server), timeout: remaining)
+            // The query brings this server's list of members up to date. Without it, the list cannot prove a conflict.
+            do { _ = try await client.query(.membership(server), timeout: remaining) } catch {
+                guard knows(server, at: address), !Task.isCancelled, !parts.isStopped else { throw error }
+            }
             guard knows(server, at: address) else { throw refusal }
         } catch let error where error is NotDone || error is OutcomeUnknown {
             // A vote proves that the addition was committed.

@@ -7,7 +7,7 @@ struct Ticker<Message: Sendable> {
     private let parts: ClusterParts
     private let tick: Message
     private var timer: ActorTimer?
-    private var isAsleep = false
+    private(set) var isAsleep = false
     /// The time and the replica's revision at the last tick.
     private var last: (at: UInt64, revision: Int)
     /// Whether this batch has a tick, and the replica has not changed since the tick before it.

@@ -81,7 +81,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
 
     package func answer(_ query: ClusterQuery) -> ClusterAnswer {
         if case .durable(let query) = query { query.read(durable) }
-        // Only a renewal of the lease asks this.
+        // This query is always linearizable, so the replica is current.
         if case .membership = query, durable.map.hasJobRecords { replicaView.steadyClock.renew(durable.time) }
         return state.answer(query)
     }

@@ -1,5 +1,6 @@
 import ConclaveSimulation
 import ConclaveTestSupport
+import Foundation
 import Synchronization
 import Testing
 
@@ -21,6 +22,23 @@ private struct Forwarder: DurableBehavior {
 
     func receive(_ key: consuming String, _ turn: inout Turn<Self>) throws {
         try turn.send(.ignore([]), to: DurableSum.self, key: key)
+    }
+}
+
+/// Rings at a date that is some seconds after it is set.
+private struct AlarmClock: DurableBehavior {
+    static let kind = "alarm-clock"
+    enum Message: Codable {
+        case set(Double)
+        case ring
+    }
+    var hasRung = false
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+        switch message {
+        case .set(let seconds): try turn.startTimer("t", at: turn.now + seconds, send: .ring)
+        case .ring: hasRung = true
+        }
     }
 }
 
@@ -113,6 +131,33 @@ private struct Forwarder: DurableBehavior {
         #expect(try entries(world, after: .milliseconds(100)) == [1])
     }
 
+    @Test("a date is met if the clock stepped while the server slept", arguments: [3600, -3600], [1.5, 600])
+    func dateAfterStep(step: Int, seconds: Double) throws {
+        let world = try loneWorld()
+        let alarms = try world.cluster(n1).host(AlarmClock.self)
+        try world.simulation.advance(by: .seconds(30))
+        world.servers.setClockShift(of: n1, seconds: step)
+        try world.simulation.advance(by: .seconds(30))
+        try world.simulation.run { alarms.send(.set(seconds), to: "a") }
+        try world.simulation.advance(by: .seconds(seconds - 0.1))
+        #expect(try world.servers.state(of: AlarmClock.self, key: "a")?.hasRung != true)
+        try world.simulation.advance(by: .seconds(0.2))
+        #expect(try world.servers.state(of: AlarmClock.self, key: "a")?.hasRung == true)
+    }
+
+    @Test("a job is retried on time if the clock stepped while the server slept", arguments: [3600, -3600])
+    func jobAfterStep(step: Int) throws {
+        let world = try JobWorld(seed: 2, servers: 1) { _, _, _ in throw JobRetry("later", after: .seconds(42)) }
+        try world.servers.crashFirst()
+        try world.simulation.advance(by: .seconds(30))
+        world.servers.setClockShift(of: n1, seconds: step)
+        try world.start(["a"])
+        try world.simulation.advance(by: .seconds(41))
+        #expect(world.attempts.count == 1)
+        try world.simulation.advance(by: .seconds(2))
+        #expect(world.attempts.count == 2)
+    }
+
     @Test("a message for a kind that no server hosts causes one warning", arguments: [false, true])
     func unhosted(isFromTurn: Bool) throws {
         let world = try loneWorld()
@@ -186,6 +231,17 @@ private struct Forwarder: DurableBehavior {
         world.servers.kill(NodeID(2))
         try add(at: address)
         #expect(throws: (any Error).self) { try add(at: first.address) }
+    }
+
+    @Test("adding a voter again succeeds, in whichever step its time runs out")
+    func addingAgainInHaste() throws {
+        let world = try CounterCluster()
+        let address = try world.cluster(n1).address
+        for cluster in try world.servers.servers.map(world.cluster) {
+            for time in stride(from: 1000, through: 20_000, by: 250) {
+                try world.simulation.run { try await cluster.add(n1, at: address, timeout: .microseconds(time)) }
+            }
+        }
     }
 
     @Test("a sleep of the machine ends a lease, unless the server runs alone", arguments: [false, true])

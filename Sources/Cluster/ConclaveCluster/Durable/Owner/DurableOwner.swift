@@ -84,6 +84,8 @@ struct DurableOwner: Behavior {
     func started(_ context: borrowing Context<Message>) { context.runAfterReadyActors() }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        // The clock may have stepped during the sleep. The log must learn that before it stores a timer with a date.
+        if ticker.isAsleep { upkeep.follow(parts.replicaView.content, context.myself) }
         switch consume message {
         case .router(let router): outboxes.router = router
         case .host(let kind, let hosted):
