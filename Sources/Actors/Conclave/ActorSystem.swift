@@ -288,7 +288,8 @@ public final class ActorSystem: @unchecked Sendable {
     /// - Parameter time: the shutdown timeout, after which remaining actors are killed. If nil, only each actor's own
     ///   shutdown timeout applies.
     /// - Throws: `SupervisionError` if the actors exceeded the system's restart intensity. If the system's `RaftNode`
-    ///   or `ActorCluster` fails, for example because of its disk, this call shuts the system down and throws why.
+    ///   or `ActorCluster` fails, for example because of its disk, this call shuts the system down and throws that
+    ///   error.
     public func run(shutdownWithin time: Duration? = ActorSystem.shutdownTime) async throws {
         checkCallerIsOutside()
         shutDownIfServerFails(within: time)

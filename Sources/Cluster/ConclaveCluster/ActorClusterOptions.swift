@@ -230,6 +230,7 @@ public struct ActorClusterOptions: Sendable {
         raft.isNewCluster = (isNewCluster && isFounder) || runsAlone
         raft.internals.runsAlone = runsAlone
         raft.internals.refusals = refusals
+        raft.internals.serviceError = { ClusterError(.stopped, "Raft has stopped (\($0)). Restart the program") }
         // Jobs need the current version of the state machine, and a majority may found the cluster alone.
         raft.internals.ignoresUnseenFounders = raft.isNewCluster
         raft.heartbeat = .nanoseconds(times.tick)

@@ -14,7 +14,7 @@ public struct Secret: Sendable {
         digest = SHA256.hash(revealed)
     }
 
-    /// Makes a secret of the UTF-8 of a text, which must not be empty.
+    /// Makes a secret from a string's UTF-8 bytes. The string must not be empty.
     public init(_ text: some StringProtocol) { self.init(text.utf8) }
 
     /// Whether `candidate` is this secret.

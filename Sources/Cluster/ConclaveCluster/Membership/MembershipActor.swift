@@ -79,6 +79,8 @@ struct MembershipActor: Behavior {
         parts.replicaView.changes.subscribe(context.myself) { .check }
         parts.remoteEvents.subscribe(context.myself) { .remote($0) }
         context.monitor(parts.server.node) { .raftEnded($0) }
+        // A lease without a time limit must end with the lock.
+        if parts.runsAlone { parts.server.monitorActors(from: context) { .raftEnded($0) } }
     }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
@@ -160,6 +162,7 @@ struct MembershipActor: Behavior {
         let error = ClusterError(.stopped, "Raft has stopped (\(reason)). Restart the program")
         parts.shared.withLock { $0.failure = .failed(error) }
         singletons.killInstances()
+        parts.system.serverFailed(error)
         throw error
     }
 

@@ -11,6 +11,8 @@ package struct NodeInternals: Sendable {
     package var clientAddress: HostAddress?
     /// Receives what the node would otherwise publish as events and log lines.
     package var observer: (any NodeObserver)?
+    /// Makes the error that `ActorSystem.run` throws after a failure of the node.
+    package var serviceError: @Sendable (RaftNodeError) -> any Error = { $0 }
     /// See `ConsensusOptions.waitsForLeader`. A `RaftClient` retries instead.
     package var waitsForLeader = false
     /// See `ConsensusOptions.memberLimit`.

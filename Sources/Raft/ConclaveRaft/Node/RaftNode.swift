@@ -191,7 +191,8 @@ public struct RaftNodeError: Error, Sendable, CustomStringConvertible {
 ///
 /// Its actors form a supervision tree under the root of an actor system, which hosts at most one node. The node stops
 /// when the system shuts down. If one of its actors fails, for example because of a disk error, the whole node stops.
-/// Restart it from its storage.
+/// `ActorSystem.run` then shuts the system down and throws, so that the process can restart. To start a new node from
+/// the storage in the same system, wait with `ActorSystem.terminated()` in place of `run`.
 public struct RaftNode<Machine: StateMachine>: Sendable {
     package let server: RaftServer<Machine>
     let clock: AgreedClock
@@ -243,11 +244,14 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
         configuration.onOpen = { observer.opened($0) }
         configuration.onEvent = { observer.note($0) }
         configuration.onStanding = { observer.note($0) }
-        configuration.onFailure = { [weak system] reason in
+        let failService: @Sendable (RaftNodeError) -> Void = { [weak system, wrap = options.internals.serviceError] in
+            system?.serverFailed(wrap($0))
+        }
+        configuration.onFailure = { reason in
             failure.note(reason)
             observer.failed(reason)
             // The exit reason of a supervisor that gives up does not tell the cause.
-            if case .failed(let error as NodeGaveUp) = reason { system?.serverFailed(RaftNodeError(.system, error)) }
+            if case .failed(let error as NodeGaveUp) = reason { failService(RaftNodeError(.system, error)) }
         }
         configure(&configuration)
         clock = (machine as? any CommandStamper)?.clock ?? options.internals.clock ?? AgreedClock()
@@ -264,10 +268,10 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
             throw RaftNodeError(starting: error)
         }
         system.serverStarted()
-        ActorHandle(server.node).watch { [weak system] reason in
+        ActorHandle(server.node).watch { reason in
             guard !reason.isNormal else { return }
             let cause: any Error = if case .failed(let error) = reason { error } else { AskError.stopped(reason) }
-            system?.serverFailed(RaftNodeError(starting: cause))
+            failService(RaftNodeError(starting: cause))
         }
         recoveryNotes = server.recoveryNotes
         events = publisher.events

@@ -176,6 +176,19 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
     /// Waits until the server has stopped, and returns the reason.
     package func terminated() async -> ExitReason { await node.terminatedRegardless() }
 
+    /// Reports the end of each main actor. The first report has the cause of a failure.
+    ///
+    /// The log writer unlocks the storage when it ends. `node` may end much later, because it waits for a snapshot.
+    package func monitorActors<Message>(
+        from context: borrowing Context<Message>,
+        _ ended: @escaping @Sendable (ExitReason) -> Message
+    ) where Message: Sendable {
+        context.monitor(writer) { ended($0) }
+        context.monitor(consensus) { ended($0) }
+        context.monitor(applier) { ended($0) }
+        context.monitor(snapshots) { ended($0) }
+    }
+
     /// Whether commands that add data may be refused. If so, do not batch them with commands that free space.
     package var isShortOfSpace: Bool {
         if disk.space != .ample { return true }

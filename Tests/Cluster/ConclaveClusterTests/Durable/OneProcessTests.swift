@@ -1,8 +1,10 @@
-import ConclaveCluster
 import ConclaveTestSupport
 import Foundation
 import Synchronization
 import Testing
+
+@testable import ConclaveCluster
+@testable import ConclaveRaft
 
 /// Real files and sockets. The lease is long and so are the timeouts, so that a busy machine changes nothing.
 @Suite final class OneProcessTests: Sendable {
@@ -143,7 +145,31 @@ import Testing
         if failsFirst { try await startAndLoseLog(in: system) }
         let service = Task { try await system.run() }
         if !failsFirst { try await startAndLoseLog(in: system) }
-        await #expect(throws: (any Error).self) { try await service.value }
+        await #expect(throws: ClusterError.self) { try await service.value }
+    }
+
+    @Test("its lease ends with its lock, also while a snapshot delays the end of Raft", .timeLimit(.minutes(1)))
+    func slowSnapshot() async throws {
+        let system = ActorSystem("alone", workers: 2, failureOutput: .none)
+        let cluster = try await ActorCluster(directory: directory, in: system)
+        let named = try system.spawn { LedgerCounter(token: 1) }
+        _ = try await cluster.register(named, as: "a", timeout: patience)
+        let snapshot = DispatchSemaphore(value: 0)
+        await withCheckedContinuation { began in
+            cluster.parts.server.snapshots.send(
+                .run {
+                    began.resume()
+                    snapshot.wait()
+                }
+            )
+        }
+        try FileManager.default.removeItem(atPath: directory)
+        while (try? await add(1, on: cluster)) != nil {}
+        _ = try? await named.terminated()
+        #expect(cluster.parts.epoch == nil)
+        #expect(system.serverFailure is ClusterError)
+        snapshot.signal()
+        await system.shutdown()
     }
 
     @Test("a service does not throw after its server was stopped on purpose")
