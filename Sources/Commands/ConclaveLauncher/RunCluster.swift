@@ -39,7 +39,7 @@ package func runCluster(_ options: ClusterOptions) async throws -> ExitCode {
             )
         }
         try PortCheck.requireFree(plan)
-        for server in plan.servers { try makeDirectory(server.directory) }
+        for server in plan.servers { try makeDataDirectory(server.directory) }
         if let notice = unoptimizedBuildNotice { StandardStreams.writeError("conclave: \(notice)\n") }
         let code = try await ClusterShell(plan, options: options, directory).run()
         // Keeps the directory locked until here, because servers were writing to it.

@@ -55,7 +55,7 @@ struct ServerReplacement: Sendable {
         let old = "\(server.directory).replaced"
         try? FileManager.default.removeItem(atPath: old)
         try attempt("rename \(server.directory)", FileSystem.rename(server.directory, to: old))
-        try makeDirectory(server.directory)
+        try makeDataDirectory(server.directory)
         try synchronizeDirectory("\(server.directory)/..")
     }
 }

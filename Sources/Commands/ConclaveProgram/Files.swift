@@ -1,7 +1,16 @@
 package import ConclaveSystem
 
 /// Creates a directory and any missing parents. `option` names the flag in error messages.
-package func makeDirectory(_ path: String, option: String = "--data") throws(CommandFailure) {
+package func makeDirectory(_ path: String, option: String) throws(CommandFailure) {
+    try makeDirectory(path, option: option, permissions: 0o777)
+}
+
+/// Creates a directory that only this user can read, and any missing parents. An existing one keeps its mode.
+package func makeDataDirectory(_ path: String) throws(CommandFailure) {
+    try makeDirectory(path, option: "--data", permissions: 0o700)
+}
+
+private func makeDirectory(_ path: String, option: String, permissions: UInt32) throws(CommandFailure) {
     if let status = try? FileStatus(of: path) {
         guard status.isDirectory else {
             throw CommandFailure(
@@ -12,15 +21,16 @@ package func makeDirectory(_ path: String, option: String = "--data") throws(Com
         return
     }
     // Creates the parents one by one, because `mkdir` gives a clear reason for a failure.
-    for end in path.indices where path[end] == "/" && end > path.startIndex {
+    for end in path.indices where path[end] == "/" && end > path.startIndex && !path[end...].allSatisfy({ $0 == "/" }) {
         try? FileSystem.makeDirectory(String(path[..<end]))
     }
-    do { try FileSystem.makeDirectory(path) } catch {
+    do { try FileSystem.makeDirectory(path, permissions: permissions) } catch {
         guard error == .fileExists else { throw CommandFailure(cannot: "create the directory \(path)", error) }
     }
 }
 
 /// Replaces a file atomically. With `durably`, the new content survives a power failure once this returns.
+/// A new file is private.
 package func replaceFile(
     directory: String,
     name: String,
@@ -30,7 +40,7 @@ package func replaceFile(
 ) throws(CommandFailure) {
     let temporary = "\(directory)/\(temporaryName)"
     do throws(Errno) {
-        let file = try FileDescriptor.open(temporary, [.writeOnly, .create, .truncate])
+        let file = try FileDescriptor.open(temporary, [.writeOnly, .create, .truncate], permissions: 0o600)
         defer { file.close() }
         // A user who may only write to the directory becomes the owner.
         try? FileOwnership(of: "\(directory)/\(name)")?.give(to: file)

@@ -28,8 +28,7 @@ package final class DataDirectory {
     let isNewCluster: Bool
     /// Servers without data in a cluster that had data.
     let serversWithoutData: [Int]
-    /// An advisory lock. It ends with the process, even after a crash.
-    private let lock: FileDescriptor
+    private let lock: LauncherLock
 
     /// Opens the directory, or creates it with a new cluster id. A damaged or missing manifest is rebuilt from the
     /// servers' data.
@@ -37,10 +36,10 @@ package final class DataDirectory {
     ///   read or written.
     package init(path: String, nodes: Int) throws(CommandFailure) {
         self.path = path
-        try makeDirectory(path)
+        try makeDataDirectory(path)
         try Self.refuseIncompleteRestore(path)
         try Self.refuseStrangers(path)
-        lock = try Self.acquireLock("\(path)/\(Self.lockName)", directory: path)
+        lock = try LauncherLock(path)
         do throws(CommandFailure) {
             // Check again, because a restore may have begun before the lock was taken.
             try Self.refuseIncompleteRestore(path)
@@ -118,22 +117,6 @@ package final class DataDirectory {
                 '\(first)'; choose an empty directory with --data DIR
                 """
         )
-    }
-
-    static func acquireLock(_ file: String, directory: String) throws(CommandFailure) -> FileDescriptor {
-        let descriptor = try attempt("open \(file)", FileDescriptor.open(file, [.readWrite, .create]))
-        do { try descriptor.lock() } catch {
-            descriptor.close()
-            guard error == .wouldBlock else { throw CommandFailure(cannot: "lock \(file)", error) }
-            throw CommandFailure(
-                code: .unavailable,
-                message: """
-                    another 'conclave cluster' is running on \(directory); stop it, or choose another directory with \
-                    --data DIR (and other ports with --port)
-                    """
-            )
-        }
-        return descriptor
     }
 
     /// Finds the cluster's id in the manifest or else in the servers' data. If neither has one, creates a new one.

@@ -24,10 +24,10 @@ extension DataDirectory {
     {
         let path = options.dataDirectory
         let backup = try openBackup(file)
-        try makeDirectory(path)
+        try makeDataDirectory(path)
         // Check first, to leave no lock file among other data. Check again under the lock.
         try requireNoData(path)
-        let lock = try acquireLock("\(path)/\(lockName)", directory: path)
+        let lock = try LauncherLock(path)
         defer { lock.close() }
         try requireNoData(path)
 

@@ -26,7 +26,10 @@ package struct ChildProcess {
         logFile: String,
         ignoresHangup: Bool
     ) throws(CommandFailure) -> ChildProcess {
-        let log = try attempt("open \(logFile)", FileDescriptor.open(logFile, [.writeOnly, .create, .append]))
+        let log = try attempt(
+            "open \(logFile)",
+            FileDescriptor.open(logFile, [.writeOnly, .create, .append], permissions: 0o600)
+        )
         var unneeded = [log]
         defer { for descriptor in unneeded { descriptor.close() } }
         // No other process can start meanwhile: only the current loop starts processes.

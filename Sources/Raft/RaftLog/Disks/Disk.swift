@@ -60,6 +60,8 @@ package struct DiskFile: Hashable, Sendable {
     /// On `PosixDisk`, the file descriptor.
     package let number: Int32
     package let name: String
+    /// Only in the lock of a `PosixDisk`: the descriptor that locks the directory itself.
+    var lockedDirectory: Int32?
 
     package init(number: Int32, name: String) {
         self.number = number

@@ -3,6 +3,8 @@ import ConclaveSystem
 /// A directory of the operating system. Any thread may call it, because its only state is the directory's descriptor.
 package final class PosixDisk: Disk {
     /// Locked with `flock` while a process uses the directory. Contains the id of that process.
+    ///
+    /// A script may remove this file, so the directory itself is locked too. Releases up to 0.4.0 lock only the file.
     package static let lockName = "LOCK"
 
     package let location: String
@@ -12,16 +14,20 @@ package final class PosixDisk: Disk {
     private let absolutePath: String?
     /// Whether `open` opens files read-only.
     private let opensReadOnly: Bool
+    /// For new files. New data is private. Existing data keeps its mode, because a backup job may depend on it.
+    private let permissions: UInt32
 
     /// Opens a directory. With `createIfMissing`, creates it and its parents durably if necessary.
     package init(directory path: String, createIfMissing: Bool, opensReadOnly: Bool = false) throws(DiskError) {
         self.opensReadOnly = opensReadOnly
         location = path
-        if createIfMissing { try Self.createDirectories(path) }
+        if createIfMissing { try Self.createDirectories(path, permissions: 0o700) }
         directory = try Self.openDirectory(path)
         // Many drives report smaller sectors than they have, and the system writes whole pages anyway.
         medium = DiskMedium(sectorBytes: 4096, copiesOnWrite: directory.copiesOnWrite)
         absolutePath = FileSystem.resolve(path)
+        let identity = try? FileStatus(of: IdentityFile.name, in: directory)
+        permissions = 0o600 | (identity?.permissions ?? 0) & 0o066
     }
 
     deinit { directory.close() }
@@ -39,12 +45,28 @@ package final class PosixDisk: Disk {
     }
 
     package func lock() throws(DiskError) -> DiskFile {
+        // A lock belongs to its descriptor, so each attempt needs a new one.
+        let folder = try perform(.lock, nil, FileDescriptor.open(".", .directory, in: directory))
+        do throws(DiskError) {
+            do throws(Errno) { try folder.lock() } catch {
+                // Some network file systems lock only files.
+                if error == .wouldBlock { throw lockIsHeld() }
+            }
+            var file = try lockFile()
+            file.lockedDirectory = folder.rawValue
+            return file
+        } catch {
+            folder.close()
+            throw error
+        }
+    }
+
+    private func lockFile() throws(DiskError) -> DiskFile {
         let file = try openFile(Self.lockName, [.readWrite, .create], .lock)
         do { try file.descriptor.lock() } catch {
-            let holder = holderOfLock(file)
             close(file)
             guard error == .wouldBlock else { throw failure(.lock, Self.lockName, error) }
-            throw DiskError(.lock, path: location, cause: .lockHeld(by: holder))
+            throw lockIsHeld()
         }
         try? file.descriptor.resize(to: 0)
         try? file.descriptor.writeAll(Array("\(CurrentProcess.id)\n".utf8))
@@ -93,7 +115,10 @@ package final class PosixDisk: Disk {
 
     package func dropCache(of file: DiskFile) -> Bool { file.descriptor.dropCache() }
 
-    package func close(_ file: DiskFile) { file.descriptor.close() }
+    package func close(_ file: DiskFile) {
+        file.descriptor.close()
+        if let number = file.lockedDirectory { FileDescriptor(number).close() }
+    }
 
     package func rename(_ name: String, to newName: String) throws(DiskError) {
         try perform(.rename, name, FileSystem.rename(name, to: newName, in: directory))
@@ -116,19 +141,19 @@ extension PosixDisk {
         _ name: String,
         _ options: FileDescriptor.OpenOptions,
         _ operation: DiskError.Operation,
-        permissions: UInt32 = 0o644
+        permissions: UInt32? = nil
     ) throws(DiskError) -> DiskFile {
         let file = try perform(
             operation,
             name,
-            FileDescriptor.open(name, options, permissions: permissions, in: directory)
+            FileDescriptor.open(name, options, permissions: permissions ?? self.permissions, in: directory)
         )
         return DiskFile(number: file.rawValue, name: name)
     }
 
-    private func holderOfLock(_ file: DiskFile) -> Int32? {
-        let bytes = (try? file.descriptor.read(0..<16)) ?? []
-        return Int32(String(decoding: bytes.prefix { $0 != UInt8(ascii: "\n") }, as: UTF8.self))
+    private func lockIsHeld() -> DiskError {
+        let content = (try? text(of: Self.lockName, maximumSizeBytes: 16)) ?? ""
+        return DiskError(.lock, path: location, cause: .lockHeld(by: Int32(content.prefix { $0 != "\n" })))
     }
 
     /// Makes a system call, and adds the operation and the file's name to its error.
@@ -162,14 +187,14 @@ extension PosixDisk {
     }
 
     /// Creates the directory and its missing parents, and syncs the parent of each.
-    private static func createDirectories(_ path: String) throws(DiskError) {
-        do { try FileSystem.makeDirectory(path, permissions: 0o755) } catch {
+    private static func createDirectories(_ path: String, permissions: UInt32) throws(DiskError) {
+        do { try FileSystem.makeDirectory(path, permissions: permissions) } catch {
             if error == .fileExists { return }
             guard error == .noSuchFile, let parent = parent(of: path) else {
                 throw failure(.createDirectory, path, error)
             }
-            try createDirectories(parent)
-            do { try FileSystem.makeDirectory(path, permissions: 0o755) } catch {
+            try createDirectories(parent, permissions: 0o755)
+            do { try FileSystem.makeDirectory(path, permissions: permissions) } catch {
                 guard error == .fileExists else { throw failure(.createDirectory, path, error) }
             }
         }
@@ -185,7 +210,8 @@ extension PosixDisk {
 
     /// The path without its last component; nil for a single relative name and for the root.
     private static func parent(of path: String) -> String? {
-        let trimmed = path.hasSuffix("/") ? path.dropLast() : path[...]
+        var trimmed = path[...]
+        while trimmed.hasSuffix("/") { trimmed.removeLast() }
         guard let slash = trimmed.lastIndex(of: "/") else { return nil }
         if slash == trimmed.startIndex { return trimmed.count > 1 ? "/" : nil }
         return String(trimmed[..<slash])
