@@ -3,8 +3,9 @@ package import RaftCore
 /// Why the log cannot be opened or written. The description says what to do.
 package enum LogError: Error, Hashable, Sendable {
     case missing(location: String)
-    /// The identity file exists, but the log does not.
-    case lost(location: String, identity: LogIdentity)
+    /// The identity file or the mark exists, but the log does not.
+    case lost(location: String, file: String)
+    case lostEnd(LostEnd)
     /// The directory may have a mix of old and recovered files.
     case incompleteRecovery(location: String)
     /// Another process, or another log in this process, uses the directory.
@@ -17,7 +18,7 @@ package enum LogError: Error, Hashable, Sendable {
     /// Only other servers could repair the damage, but this seems to be the only server of its cluster.
     case noServerToRepairFrom(Corruption)
     /// The log starts with entry `first`, and no snapshot covers the entries before it (rule P30).
-    case gap(location: String, first: LogIndex, snapshot: LogIndex)
+    case gap(location: String, first: LogIndex, snapshot: LogIndex, missingFile: String)
     /// A snapshot file is damaged, or its content does not match its name.
     case snapshotDamaged(file: String, offset: Int)
     /// There is no space, or too many files are open. Buffered data stays buffered, and a later `sync` tries again.
@@ -61,15 +62,22 @@ package struct Corruption: Hashable, Sendable {
 
 extension LogError: CustomStringConvertible {
     private static let replaceServer =
-        "remove this server from the cluster and add it again, under a new id, with an empty directory"
+        "remove this server from the cluster and add it again, under a new id, with an empty directory. "
+        + "If it is the only server, restore a backup"
+
+    private static func recover(_ location: String) -> String {
+        "keep what is left with 'conclave recover --data \(location)'"
+    }
 
     package var description: String {
         switch self {
         case .missing(let location):
             "there is no log in \(location); create one for a new server, or correct the path"
-        case .lost(let location, let identity):
-            "the log of server \(identity.node) in \(location) is missing; only \(IdentityFile.name) is left. "
-                + "Restore the files, or \(Self.replaceServer)"
+        case .lost(let location, let file):
+            "the log in \(location) is missing: there is no \(file). Restore the files, or \(Self.replaceServer)"
+        case .lostEnd(let loss):
+            "\(loss). Acknowledged data may be lost on this server. Restore that file, or \(Self.replaceServer), "
+                + "or \(Self.recover(loss.location))"
         case .incompleteRecovery(let location):
             "the recovery of \(location) was interrupted. Run it again to complete it"
         case .alreadyInUse(let location, let pid):
@@ -88,12 +96,12 @@ extension LogError: CustomStringConvertible {
                 + "Restore an intact copy of it, or \(Self.replaceServer). Never start an empty server under the same id"
         case .noServerToRepairFrom(let corruption):
             "\(corruption). This seems to be the only server of its cluster, so no other can repair it. Keep the "
-                + "directory. Restore an intact copy of it, or start a new cluster in another directory. "
+                + "directory. Restore an intact copy of it, or \(Self.recover(corruption.location)). "
                 + "If there are other servers, \(Self.replaceServer)"
-        case .gap(let location, let first, let snapshot):
+        case .gap(let location, let first, let snapshot, let file):
             "the log in \(location) starts at entry \(first), but "
                 + (snapshot == .zero ? "there is no snapshot" : "the snapshot ends at \(snapshot)")
-                + ". The entries between are missing. Restore the missing files, or \(Self.replaceServer)"
+                + ". The entries between are missing. Restore \(file), or \(Self.replaceServer)"
         case .snapshotDamaged(let file, let offset):
             "\(file) is damaged at byte \(offset). Restore an intact copy, or \(Self.replaceServer)"
         case .diskFull(let error) where error.cause == .tooManyOpenFiles,
@@ -105,8 +113,7 @@ extension LogError: CustomStringConvertible {
         case .io(let error):
             "\(error). Check the disk and the directory's permissions"
         case .failed(let error) where error.cause == .deleted:
-            "\(error). The server has lost its data, so it stops. If there are other servers, \(Self.replaceServer). "
-                + "Otherwise restore a backup"
+            "\(error). The server has lost its data, so it stops. If there are other servers, \(Self.replaceServer)"
         case .failed(let error):
             "the log stopped after a failed write (\(error)). Restart the server so that it checks its data. "
                 + "If it fails again, replace the disk"

@@ -21,12 +21,14 @@ extension WriteAheadLog {
             "the log does not contain \(position); pass replacingLog"
         )
         if !isReplacement { try record(position, replacingLog: replacingLog) }
+        do { try files.moveMark() } catch { throw stop(after: error) }
         do {
             try disk.rename(sealed.temporaryName, to: sealed.info.fileName)
             try disk.syncDirectory()
         } catch {
             throw stop(after: .failed(error))
         }
+        files.hasUnsyncedMark = false
         if let old = snapshot, !isReplacement { try? disk.remove(old.fileName) }
         snapshot = sealed.info
         bytesAtSnapshot = (files.totalBytes, files.paddingBytes)
@@ -52,6 +54,18 @@ extension WriteAheadLog {
 
     /// Frees the space of the spare segments until the next `allocateSpareSegment`.
     package func removeSpareSegments() { files.removeSpares() }
+
+    /// How much space the files take beyond twice what a quiet log needs for such a state. May be negative.
+    package func surplusBytes(forStateBytes bytes: Int) -> Int { files.surplusBytes(forStateBytes: bytes) }
+
+    /// The size of the log when it was opened, plus all bytes written since.
+    package var writtenBytes: Int { files.totalBytes }
+
+    /// Continues in the smallest segment that suits `stateBytes`, so that the next snapshot frees all earlier ones.
+    package func startFittedSegment() throws(LogError) {
+        try requireHealthy()
+        do { try files.startFittedSegment() } catch { throw stop(after: error) }
+    }
 
     /// Frees unused space of the last segment for a snapshot of about this size, which can then free the older
     /// segments. Returns false if it has freed nothing.

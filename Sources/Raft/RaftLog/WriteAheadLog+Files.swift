@@ -8,9 +8,16 @@ extension WriteAheadLog {
 
     /// Whether a file with this name is part of a server's data. The lock is not.
     package static func isDataFile(_ name: String) -> Bool {
-        SpareSegments.isSpare(name) || SnapshotFormat.parse(name) != nil
+        SpareSegments.isSpare(name) || SnapshotFormat.parse(name) != nil || isEndMark(name)
             || SegmentHeader.id(fromFileName: name.hasSuffix(".tmp") ? String(name.dropLast(4)) : name) != nil
             || [IdentityFile.name, LossFile.name].contains { name == $0 || name == $0 + ".tmp" }
+    }
+
+    package static func isEndMark(_ name: String) -> Bool { EndMark(name: name) != nil }
+
+    /// The name of the newest segment that a directory with these names should have, or a pattern if that is unknown.
+    package static func expectedSegment(among names: [String]) -> String {
+        EndMark.latest(among: names).map { SegmentHeader.fileName($0.segment) } ?? "segment-*.wal"
     }
 
     /// Whether a directory with these names once had a log, and has none now.

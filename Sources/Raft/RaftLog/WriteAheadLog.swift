@@ -45,6 +45,17 @@ package final class WriteAheadLog {
         case quarantine
     }
 
+    /// What to do with a log that ends before its `EndMark`.
+    package enum IfEndIsLost: Hashable, Sendable {
+        /// Throw `LogError.lostEnd`.
+        case refuse
+        /// If the newest segment is only outdated and the cluster has other voters, store the loss in
+        /// `RaftHardState.lost`. Otherwise refuse. `founders` applies if the log has no configuration.
+        case quarantine(founders: Configuration)
+        /// Return what is left, and keep the evidence of the loss. The caller must not write to the log.
+        case salvage
+    }
+
     package static let maximumPayloadBytes = FrameHeader.maximumPayloadBytes
 
     /// The log's owner, with the incarnation in the files.
@@ -117,7 +128,34 @@ package final class WriteAheadLog {
         writtenLoss = lost
     }
 
+    /// Stores that the log once reached `end`. Writes no batch.
+    func storeLoss(upTo end: LogPosition) throws(LogError) {
+        guard terms.last < end else { return }
+        let known = hardState.lost ?? end
+        hardState.lost = LogPosition(index: max(known.index, end.index), term: max(known.term, end.term))
+        try writeLoss()
+    }
+
     deinit { close() }
+
+    /// Marks the durable end of the log, and closes it. The next `open` then notices the loss of any batch.
+    package func markEndAndClose() {
+        // The file's handle is invalid after a simulated crash. After an error, the older mark is still true.
+        if case .healthy = condition, !files.isActiveFileGone, (try? disk.size(of: files.active.file)) != nil {
+            try? files.moveMark()
+            try? files.syncMark()
+        }
+        close()
+    }
+
+    /// Whether a new segment has moved the mark, and a power failure could undo that.
+    package var hasUnsyncedMark: Bool { files.hasUnsyncedMark }
+
+    /// Call it between batches. No acknowledgement has to wait for it.
+    package func syncMark() throws(LogError) {
+        try requireHealthy()
+        do { try files.syncMark() } catch { throw stop(after: error) }
+    }
 
     /// Closes the files and discards what was not synced.
     package func close() {

@@ -28,6 +28,20 @@ struct DataDirectoryTests {
         }
     }
 
+    @Test("a cluster's new directory is private, and stays locked without its lock file")
+    func launcherDirectory() throws {
+        let files = FileManager.default
+        let path = files.temporaryDirectory.path + "/conclave-\(UUID().uuidString)/"
+        defer { try? files.removeItem(atPath: path) }
+        let directory = try DataDirectory(path: path, nodes: 3)
+        defer { withExtendedLifetime(directory) {} }
+        for (name, mode) in ["": 0o700, "lock": 0o600, "cluster.json": 0o600] {
+            #expect(try files.attributesOfItem(atPath: path + name)[.posixPermissions] as? Int == mode)
+        }
+        try files.removeItem(atPath: path + "lock")
+        #expect(throws: CommandFailure.self) { try DataDirectory(path: path, nodes: 3) }
+    }
+
     @Test("a new directory gets an identity and keeps it")
     func keepsIdentity() throws {
         try withFreshPath { path in

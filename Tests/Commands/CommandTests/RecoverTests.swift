@@ -65,7 +65,7 @@ import Testing
         #expect(FileOwnership(of: data + ".old") == before[0])
     }
 
-    @Test("the same command completes a recovery that was interrupted", arguments: 1...12)
+    @Test("the same command completes a recovery that was interrupted", arguments: 1...14)
     func interrupted(step: Int) async throws {
         let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
         defer { try? FileManager.default.removeItem(atPath: path) }
@@ -81,7 +81,7 @@ import Testing
             }
         }
         do { try await run(crashingAt: step) } catch is Crash {
-            #expect(text.isEmpty && step < 12)
+            #expect(text.isEmpty && step < 14)
             let disk = try PosixDisk(directory: options.dataDirectory, createIfMissing: false)
             if step > 1 {
                 #expect(throws: LogError.incompleteRecovery(location: options.dataDirectory)) {

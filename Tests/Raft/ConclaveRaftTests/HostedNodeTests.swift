@@ -102,8 +102,10 @@ import Testing
         await first.shutdown()
         #expect(lines.withLock { $0 }.contains { $0.text.hasPrefix("n1: the node is leader in term") })
 
-        // Damages the last batch, as a crash during a write does.
+        // Damages the last batch, as a crash during a write does. A crash does not mark the log's end.
         let names = try FileManager.default.contentsOfDirectory(atPath: directory.path)
+        let mark = try #require(names.first { $0.hasPrefix("END-") })
+        try FileManager.default.removeItem(at: directory.appending(path: mark))
         let segment = try #require(names.filter { $0.hasPrefix("segment-") }.min())
         let file = try FileHandle(forUpdating: directory.appending(path: segment))
         let bytes = try #require(try file.read(upToCount: 1 << 17))

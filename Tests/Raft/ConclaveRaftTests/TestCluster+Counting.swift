@@ -65,9 +65,10 @@ extension TestCluster<CountingMachine> {
     }
 
     /// Removes the end of a stopped server's log, starting at the batch with these bytes, as a drive does that lied
-    /// about its syncs.
-    func forget(_ id: NodeID, from command: [UInt8]) {
+    /// about its syncs. With `keepsMark`, the server notices that by itself.
+    func forget(_ id: NodeID, from command: [UInt8], keepsMark: Bool = false) {
         guard let disk = disks[id], let names = try? disk.list() else { return }
+        for name in names where !keepsMark && WriteAheadLog.isEndMark(name) { try? disk.remove(name) }
         for name in names where name.hasPrefix("segment-") {
             guard let found = disk.contents(of: name)?.firstRange(of: command) else { continue }
             let lost = disk.batches(of: name).filter { $0.upperBound > found.lowerBound }

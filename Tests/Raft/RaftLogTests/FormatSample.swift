@@ -95,7 +95,7 @@ struct FormatFixture {
 
     init(of disk: MemoryDisk) throws {
         var lines: [String] = []
-        for name in try disk.list() {
+        for name in try disk.listWithoutMark() {
             let file = try disk.open(name)
             defer { disk.close(file) }
             lines.append("file \(name) \(try disk.size(of: file))")

@@ -122,7 +122,7 @@ struct LogRefusalTests {
         }
         let file = "memory/segment-0000000000000002.wal.tmp"
         #expect(refusal == .diskFull(DiskError(.reserve, path: file, cause: .noSpace)))
-        #expect(try disk.list() == ["IDENTITY", "segment-0000000000000001.wal"])
+        #expect(try disk.listWithoutMark() == ["IDENTITY", "segment-0000000000000001.wal"])
         #expect(throws: LogError.self) { try log.sync() }
         let crashed = disk.copy()
         crashed.crash { _ in true }
@@ -262,7 +262,7 @@ struct LogRefusalTests {
             let before = try disk.list()
             let error = #expect(throws: LogError.self) { try open(disk) }
             switch error {
-            case .gap(_, let first, let snapshot):
+            case .gap(_, let first, let snapshot, name):
                 #expect(lost == 1 && first > LogIndex(1) && snapshot == .zero)
                 #expect("\(String(describing: error))".contains("there is no snapshot"))
             case .corrupt(let corruption):
@@ -277,7 +277,7 @@ struct LogRefusalTests {
     func logLost() throws {
         let disk = try diskWithLog()
         try disk.remove(disk.segmentName(1))
-        let expected = LogError.lost(location: "memory", identity: identity)
+        let expected = LogError.lost(location: "memory", file: disk.segmentName(1))
         #expect(throws: expected) { try open(disk, identity, .create) }
         #expect("\(expected)".contains("under a new id"))
         #expect(try WriteAheadLog.identity(on: disk) == identity)

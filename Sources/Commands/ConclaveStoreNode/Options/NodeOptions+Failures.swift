@@ -40,8 +40,7 @@ extension LogError {
     fileprivate var exitCode: ExitCode {
         switch self {
         case .wrongCluster, .wrongNode, .unknownVersion, .corrupt, .noServerToRepairFrom, .missing, .lost, .gap,
-            .incompleteRecovery,
-            .snapshotDamaged:
+            .lostEnd, .incompleteRecovery, .snapshotDamaged:
             .dataError
         case .alreadyInUse: .unavailable
         case .diskFull, .io, .failed: .ioError

@@ -15,6 +15,8 @@ extension RaftWorld {
             guard let last = batches.last else { return disk }
             let count = site.draw { Int.random(in: 1...min(5, batches.count), using: &$0) }
             disk.erase(segment, batches[batches.count - count].lowerBound..<last.upperBound)
+            // The mark would reveal the loss.
+            for name in (try? disk.list()) ?? [] where WriteAheadLog.isEndMark(name) { try? disk.remove(name) }
             return disk
         }
     }

@@ -1,4 +1,4 @@
-import ConclaveRaftLog
+package import ConclaveRaftLog
 import RaftCore
 
 extension RaftNodeOptions {
@@ -19,7 +19,7 @@ extension RaftNodeOptions {
 
 extension ClusterID {
     /// 128-bit FNV-1a of the UTF-8 bytes. Stable across processes and builds.
-    init(name: String) {
+    package init(name: String) {
         let prime = UInt128(1) << 88 + 0x13B
         var hash = UInt128(0x6C62_272E_07BB_0142) << 64 | UInt128(0x62B8_2175_6295_C58D)
         for byte in name.utf8 { hash = (hash ^ UInt128(byte)) &* prime }

@@ -7,7 +7,7 @@ extension RaftStorage {
     /// Marks storage that is being filled. No node starts from it, and the next attempt discards its content.
     static let incompleteName = "INCOMPLETE"
     /// Begins the name of an empty file, which ends with `restoreTime`.
-    private static let restoredPrefix = "RESTORED-"
+    package static let restoredPrefix = "RESTORED-"
 
     /// When `restore` or `recover` filled this storage, in microseconds since 1970. Nil for all other storage.
     package func restoreTime() throws(RaftNodeError) -> UInt64? {

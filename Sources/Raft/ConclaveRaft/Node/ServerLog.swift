@@ -10,6 +10,7 @@ extension WriteAheadLog {
         of cluster: ClusterID,
         on disk: any Disk,
         newIncarnation: UInt64? = nil,
+        ifEndIsLost: IfEndIsLost = .refuse,
         options: Options = Options()
     ) throws(LogError) -> (log: WriteAheadLog, recovered: Recovered) {
         let incarnation = newIncarnation ?? UInt64.random(in: .min ... .max)
@@ -19,6 +20,7 @@ extension WriteAheadLog {
             identity: identity,
             ifMissing: .create,
             ifDamaged: .quarantine,
+            ifEndIsLost: ifEndIsLost,
             options: options
         )
         recovered.dropEntriesInSnapshot()
@@ -41,6 +43,6 @@ extension Recovered {
 
     /// Problems that were found in the log, for operators, one per element.
     package var notes: [String] {
-        (tornTail.map { ["\($0)"] } ?? []) + corruptions.map { "\($0)" }
+        [lostEnd?.description, tornTail?.description].compactMap { $0 } + corruptions.map { "\($0)" }
     }
 }

@@ -13,8 +13,8 @@ package struct Survivor {
     }
 
     package let identity: LogIdentity
-    private let log: WriteAheadLog
-    private let recovered: Recovered
+    private let log: SalvagedLog
+    private var recovered: Recovered { log.recovered }
 
     /// Accepts a damaged log, and keeps the entries before the damage.
     ///
@@ -25,13 +25,7 @@ package struct Survivor {
             throw NoData(location: disk.location, hasLog: false)
         }
         self.identity = identity
-        (log, recovered) = try WriteAheadLog.open(
-            disk: disk,
-            identity: identity,
-            ifMissing: .refuse,
-            ifDamaged: .quarantine,
-            options: storage.logOptions
-        )
+        log = try SalvagedLog(disk: disk, identity: identity)
         guard last > .zero else { throw NoData(location: disk.location, hasLog: true) }
     }
 
@@ -44,6 +38,33 @@ package struct Survivor {
 
     /// Entries that the server had, and has lost.
     package var missing: ClosedRange<LogIndex>? { recovered.missing }
+
+    package var lostEnd: LostEnd? { recovered.lostEnd }
+
+    /// Whether the cluster had no other member. See `CannotRunAlone` for a log without a configuration.
+    package func wasAlone() throws -> Bool {
+        let members = try configuration().members
+        return members.isEmpty ? recovered.hardState.vote == identity.node : members == [identity.node]
+    }
+
+    /// Whether a machine that has applied nothing can read the snapshot and all commands.
+    ///
+    /// - Throws: `LogError` if the snapshot is damaged.
+    package func isReadable<Machine: StateMachine>(by fresh: Machine) throws -> Bool {
+        for entry in recovered.intactEntries where entry.kind == .command {
+            let (header, start) = try ProposalHeader.decode(entry.payload)
+            switch header.purpose {
+            case .command, .sessionCommand: guard Machine.canApply(entry.payload[start...]) else { return false }
+            case .registerSession, .keepSessionAlive, .endSession: break
+            }
+        }
+        guard let snapshot = recovered.snapshot else { return true }
+        do { _ = try AppliedState(fresh, snapshot: snapshot, from: log.snapshotFiles) } catch {
+            guard error is LogError else { return false }
+            throw error
+        }
+        return true
+    }
 
     /// The last configuration of the old cluster, committed or not.
     package func configuration() throws -> Configuration {

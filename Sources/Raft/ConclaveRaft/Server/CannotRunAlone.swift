@@ -10,9 +10,11 @@ struct CannotRunAlone: Error, CustomStringConvertible {
 
     /// Throws if only the remains of a log are left.
     static func check(filesOn disk: any Disk) throws {
-        guard WriteAheadLog.hasLostItsLog(try disk.list()) else { return }
+        let names = try disk.list()
+        guard WriteAheadLog.hasLostItsLog(names) else { return }
         throw CannotRunAlone(
-            description: "\(disk.location) has files of a server, but its log is missing. Put the files back, or "
+            description: "\(disk.location) has files of a server, but its log is missing: there is no "
+                + "\(WriteAheadLog.expectedSegment(among: names)). Put the files back, or "
                 + "restore a backup into an empty directory"
         )
     }

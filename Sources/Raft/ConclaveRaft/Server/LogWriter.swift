@@ -27,6 +27,7 @@ enum LogWriterMessage: Sendable {
     case snapshotWanted(AdminCompletion)
     case snapshotDamaged(LogPosition)
     case lookForSpace
+    case reclaimSpace
     case checkFiles(consensus: ActorRef<ConsensusMessage>)
     /// The background sync has finished.
     case synced
@@ -86,6 +87,7 @@ struct LogWriter: Behavior {
     /// snapshot is adopted.
     private var snapshotLackedSpaceAt: UInt64?
     private var unfinishedSnapshotBytes = 0
+    private var reclamation: Reclamation
 
     init(
         _ log: WriteAheadLog,
@@ -101,6 +103,7 @@ struct LogWriter: Behavior {
         self.snapshots = snapshots
         self.status = status
         self.gauge = gauge
+        reclamation = Reclamation(peakStateBytes: log.stateBytes)
     }
 
     mutating func started(_ context: borrowing Context<LogWriterMessage>) throws {
@@ -128,7 +131,16 @@ struct LogWriter: Behavior {
         switch message {
         case .synced: preconditionFailure("the end of a sync does not use the disk")
         case .write(let write): try append(write)
-        case .adopt(let sealed, let metadata): try adopt(sealed, metadata)
+        case .adopt(let sealed, let metadata):
+            let freesSpares = reclamation.isUnderWay
+            try adopt(sealed, metadata)
+            if freesSpares {
+                log.removeSpareSegments()
+                try provideSpace(context)
+            } else {
+                // The state may have shrunk while the snapshot was written.
+                reclaimSpaceLater(context)
+            }
         case .snapshotFailed(let lacksSpace):
             snapshotEnded(.failure(.refused(.snapshotFailed)))
             if lacksSpace, gauge.space != .ample, try log.freeSpace(forSnapshotBytes: status.stateBytes) {
@@ -144,6 +156,7 @@ struct LogWriter: Behavior {
             takeSnapshot(context)
         case .snapshotDamaged(let position): if log.snapshot?.position == position { takeSnapshot(context) }
         case .checkFiles(let consensus): consensus.send(.health(.filesChecked(missing: log.missingData())))
+        case .reclaimSpace: try reclaimSpace(context)
         case .lookForSpace:
             isLookingForSpace = false
             try provideSpace(context)
@@ -187,11 +200,14 @@ struct LogWriter: Behavior {
         if gauge.space == .none || isRoomEnding || (log.needsSpareSegment && !isLookingForSpace) {
             try usingDisk { try provideSpace(context) }
         }
+        if log.hasUnsyncedMark { try usingDisk { try log.syncMark() } }
         if isSnapshotDue { takeSnapshot(context) }
+        reclamation.peakStateBytes = max(reclamation.peakStateBytes, log.stateBytes)
+        reclaimSpaceLater(context)
     }
 
     mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<LogWriterMessage>) {
-        try? usingDisk { log.close() }
+        try? usingDisk { log.markEndAndClose() }
     }
 
     var isCaughtUp: Bool { writes == 0 && postponed.isEmpty }
@@ -274,6 +290,7 @@ struct LogWriter: Behavior {
     private mutating func takeSnapshot(_ context: borrowing Context<LogWriterMessage>) {
         guard !isSnapshotUnderWay else { return }
         isSnapshotUnderWay = true
+        reclamation.peakStateBytes = status.stateBytes
         snapshots.applier.send(.takeSnapshot(writer: context.myself))
     }
 
@@ -297,13 +314,14 @@ struct LogWriter: Behavior {
         announce(sealed.info)
         isSnapshotNeeded = false
         consensus?.send(.snapshotTaken(metadata))
-        try log.removeOldSegments(keeping: gauge.space == .ample ? snapshots.tail : .none)
+        try log.removeOldSegments(keeping: gauge.space == .ample && !reclamation.isUnderWay ? snapshots.tail : .none)
         publish()
         snapshotEnded(.success(()))
     }
 
     private mutating func snapshotEnded(_ result: AdminResult) {
         isSnapshotUnderWay = false
+        reclamation.isUnderWay = false
         let waiters = snapshotWaiters
         snapshotWaiters = []
         for waiter in waiters { waiter.end(result) }
@@ -370,6 +388,27 @@ struct LogWriter: Behavior {
         guard !isLookingForSpace else { return }
         isLookingForSpace = true
         _ = context.after(Self.spaceInterval, send: .lookForSpace)
+    }
+
+    /// Only a write or a snapshot starts the timer, so an idle server does not wake for it.
+    private mutating func reclaimSpaceLater(_ context: borrowing Context<LogWriterMessage>) {
+        guard reclamation.waitingSinceBytes == nil, Reclamation.mayBecomeDue(in: log) else { return }
+        reclamation.waitingSinceBytes = log.writtenBytes
+        _ = context.after(Reclamation.interval, send: .reclaimSpace)
+    }
+
+    private mutating func reclaimSpace(_ context: borrowing Context<LogWriterMessage>) throws {
+        let isQuiet = reclamation.isQuiet(writtenBytes: log.writtenBytes)
+        reclamation.waitingSinceBytes = nil
+        // The snapshot must cover the whole log. On a full disk, `provideSpace` decides.
+        guard isQuiet, status.appliedIndex >= log.lastIndex, !isSnapshotUnderWay, gauge.space == .ample else {
+            return reclaimSpaceLater(context)
+        }
+        log.stateBytes = status.stateBytes
+        guard reclamation.isDue(in: log) else { return }
+        _ = try unlessDiskIsFull { () throws(LogError) in try log.startFittedSegment() }
+        reclamation.isUnderWay = true
+        takeSnapshot(context)
     }
 }
 

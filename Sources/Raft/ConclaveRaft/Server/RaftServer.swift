@@ -68,6 +68,7 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
         let files = log.snapshotFiles
         let state = try Self.restoredState(machine, recovered, from: files, configuration)
         let core = try Self.restoredCore(configuration, options, recovered, state.configuration, seed: seed)
+        log.stateBytes = state.memoryBytes
         beganEmpty = core.lastIndex == .zero
         if configuration.runsAlone { try CannotRunAlone.check(core, recovered, location: disk.location) }
         status = StatusBoard(RaftStatus(id: configuration.id, configuration: configuration.founders))

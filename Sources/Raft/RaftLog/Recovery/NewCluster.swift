@@ -17,7 +17,7 @@ extension WriteAheadLog {
         options: Options = Options()
     ) throws {
         let (log, _) = try open(disk: disk, identity: identity, ifMissing: .create, options: options)
-        defer { log.close() }
+        defer { log.markEndAndClose() }
         try log.append(hardState: RaftHardState(term: term))
         var first = LogIndex(1)
         if let reader {

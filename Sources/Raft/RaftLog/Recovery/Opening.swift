@@ -10,6 +10,7 @@ extension WriteAheadLog {
         identity: LogIdentity,
         ifMissing: IfMissing,
         ifDamaged: IfDamaged = .refuse,
+        ifEndIsLost: IfEndIsLost = .refuse,
         options: Options = Options()
     ) throws(LogError) -> (log: WriteAheadLog, recovered: Recovered) {
         let options = options.adapted(to: disk.medium)
@@ -21,7 +22,9 @@ extension WriteAheadLog {
             let identityFile = try io { () throws(DiskError) in try IdentityFile.read(disk, among: names) }
             let ids = names.compactMap(SegmentHeader.id(fromFileName:)).sorted()
             if ids.isEmpty {
-                if case .identity(let lost) = identityFile { throw .lost(location: disk.location, identity: lost) }
+                let lost = LogError.lost(location: disk.location, file: expectedSegment(among: names))
+                if case .identity = identityFile { throw lost }
+                if names.contains(where: isEndMark) { throw lost }
                 guard ifMissing == .create else { throw .missing(location: disk.location) }
                 opened = try create(disk, lockFile, identity, options)
             } else {
@@ -30,6 +33,7 @@ extension WriteAheadLog {
                     lockFile: lockFile,
                     expected: identity,
                     ifDamaged: ifDamaged,
+                    ifEndIsLost: ifEndIsLost,
                     options: options,
                     names: names,
                     ids: ids,
@@ -42,7 +46,7 @@ extension WriteAheadLog {
             throw error
         }
         // From here on, the log closes the files if an error is thrown.
-        return (opened.log, try opened.finish())
+        return (opened.log, ifEndIsLost == .salvage ? opened.content : try opened.finish())
     }
 
     /// The owner of the log on this disk; nil if there is no log. Takes no lock.
@@ -77,7 +81,7 @@ extension WriteAheadLog {
         return withExtendedLifetime(page) { page.bytes.prefix(count).allSatisfy { $0 == 0 } }
     }
 
-    private static func lock(_ disk: any Disk) throws(LogError) -> DiskFile {
+    static func lock(_ disk: any Disk) throws(LogError) -> DiskFile {
         do {
             return try disk.lock()
         } catch {
@@ -123,16 +127,30 @@ private struct OpenedLog {
     /// Whether a torn batch is the only proof that the damaged data before it was synced.
     var needsNextSegment = false
     var needsIdentity = true
+    /// Where the log ended before it lost its last batches.
+    var formerEnd: LogPosition?
 
     func finish() throws(LogError) -> Recovered {
+        // This comes first, because each of the next steps may destroy the evidence of the loss.
+        if let formerEnd { try log.storeLoss(upTo: formerEnd) }
         if needsNextSegment { try log.files.startNextSegment() }
         if needsRecord, let snapshot = log.snapshot { try log.record(snapshot.position, replacingLog: true) }
-        // The identity file is written last. After a crash at this point, the next `open` adds the file.
+        if formerEnd != nil {
+            try log.append(hardState: log.hardState)
+            try log.sync()
+        }
+        // The identity file and the mark are written last. After a crash at this point, the next `open` adds them.
         if needsIdentity {
             do { try IdentityFile.write(recovered.identity, log.disk) } catch {
                 throw error.isShortage ? .diskFull(error) : .io(error)
             }
         }
+        try log.files.moveMark()
+        try log.files.syncMark()
+        return content
+    }
+
+    var content: Recovered {
         var recovered = recovered
         recovered.hardState = log.hardState
         recovered.damaged = log.damagedEntries
@@ -146,6 +164,7 @@ private struct Opening {
     let lockFile: DiskFile
     let expected: LogIdentity
     let ifDamaged: WriteAheadLog.IfDamaged
+    let ifEndIsLost: WriteAheadLog.IfEndIsLost
     let options: WriteAheadLog.Options
     let names: [String]
     /// The ids of the segments, ascending. At least one.
@@ -154,6 +173,14 @@ private struct Opening {
 
     func run() throws(LogError) -> OpenedLog {
         var recovery = Recovery(disk: disk, expected: expected)
+        var ids = ids
+        // Without its header, the newest segment has nothing to salvage.
+        if ifEndIsLost == .salvage, let newest = ids.last,
+            try sizeBytes(of: SegmentHeader.fileName(newest)) < SegmentHeader.batchesOffset
+        {
+            ids.removeLast()
+            if ids.isEmpty { throw .lost(location: disk.location, file: SegmentHeader.fileName(newest)) }
+        }
         // A crash while removing old segments may leave any subset of them. Segments before a gap are not needed.
         var first = ids.count - 1
         while first > 0, ids[first - 1] + 1 == ids[first] { first -= 1 }
@@ -177,6 +204,12 @@ private struct Opening {
             throw .corrupt(Corruption(kind: .mixedIdentities, location: disk.location, file: file, offset: 0))
         }
         let survey = try SnapshotSurvey(disk, names, cluster: identity.cluster, recorded: recovery.replay.snapshot)
+        let mark = EndMark.latest(among: names, of: identity.incarnation)
+        let lostEnd = mark?.loss(in: tail, recovery.replay)
+        if let mark, let lostEnd {
+            guard accepts(lostEnd, recovery.replay, survey) else { throw .lostEnd(lostEnd) }
+            recovery.assumeVote(in: mark.term)
+        }
         let needsRecord = try reconcile(&recovery, survey, leftOver)
         try refuseDamage(&recovery)
 
@@ -186,22 +219,24 @@ private struct Opening {
         // the same proof and appears atomically.
         let needsNextSegment = torn != nil && recovery.corruptions.contains { $0.file == tail.reader.file.name }
         var remaining: TornTail?
-        if let torn, !needsNextSegment, try !recovery.remove(torn, tail) { remaining = torn }
+        if let torn, !needsNextSegment, ifEndIsLost != .salvage, try !recovery.remove(torn, tail) { remaining = torn }
         try survey.complete(disk)
         try recovery.makeDurable(&tail)
         let lost = try io { () throws(DiskError) in
             try LossFile.read(disk, among: names, term: recovery.replay.hardState.term)
         }
+        let sizes = SegmentSizes(options, fileBytes: tail.reader.sizeBytes)
         var files = SegmentFiles(
             disk: disk,
             identity: identity,
             options: options,
             active: ActiveSegment(tail),
             sealed: recovery.sealed,
-            spares: try removeStale(survey, leftOver, SegmentSizes(options, fileBytes: tail.reader.sizeBytes)),
+            spares: ifEndIsLost == .salvage ? SpareSegments([]) : try removeStale(survey, leftOver, sizes, mark),
             replay: recovery.replay
         )
         files.tornTail = remaining
+        files.mark = mark
         let log = WriteAheadLog(files: files, lockFile: lockFile, replay: recovery.replay)
         log.snapshot = survey.best
         log.restore(lost: lost)
@@ -214,14 +249,36 @@ private struct Opening {
         )
         recovered.snapshot = survey.best
         recovered.tornTail = torn
+        recovered.lostEnd = lostEnd
         recovered.corruptions = recovery.corruptions
         return OpenedLog(
             log: log,
             recovered: recovered,
             needsRecord: needsRecord,
             needsNextSegment: needsNextSegment,
-            needsIdentity: identityFile != .identity(identity)
+            needsIdentity: identityFile != .identity(identity),
+            formerEnd: lostEnd == nil ? nil : mark?.last
         )
+    }
+
+    private func accepts(_ loss: LostEnd, _ replay: Replay, _ survey: SnapshotSurvey) -> Bool {
+        guard case .quarantine(let founders) = ifEndIsLost else { return ifEndIsLost == .salvage }
+        guard loss.kind == .outdated else { return false }
+        let covered = survey.best?.position.index ?? .zero
+        var stored = replay.entries.last { $0.kind == .configuration && $0.index > covered }?.payload
+        if stored == nil, let snapshot = survey.best {
+            stored = (try? SnapshotFiles(disk: disk, cluster: expected.cluster).read(snapshot).configuration()) ?? []
+        }
+        guard let members = stored.map({ Configuration(decoding: $0) }) ?? founders else { return false }
+        return Set(members.voters + members.outgoing) != [expected.node]
+    }
+
+    private func sizeBytes(of name: String) throws(LogError) -> Int {
+        try io { () throws(DiskError) in
+            let file = try disk.open(name)
+            defer { disk.close(file) }
+            return try disk.size(of: file)
+        }
     }
 
     /// Checks that log and snapshot match (rule P30). Returns true if the snapshot has to replace the log.
@@ -237,10 +294,13 @@ private struct Opening {
                 let file = SegmentHeader.fileName(last + 1)
                 throw .corrupt(Corruption(kind: .missingSegment, location: disk.location, file: file, offset: 0))
             }
+            let recorded = recovery.replay.snapshot
             throw .gap(
                 location: disk.location,
                 first: start.next,
-                snapshot: survey.best?.position.index ?? .zero
+                snapshot: survey.best?.position.index ?? .zero,
+                missingFile: recorded.index >= start
+                    ? SnapshotFormat.fileName(recorded) : SegmentHeader.fileName(ids[0] &- 1)
             )
         }
         guard let snapshot = survey.best?.position else { return false }
@@ -269,19 +329,17 @@ private struct Opening {
     private func removeStale(
         _ survey: SnapshotSurvey,
         _ leftOver: ArraySlice<UInt64>,
-        _ sizes: SegmentSizes
+        _ sizes: SegmentSizes,
+        _ mark: EndMark?
     ) throws(LogError) -> SpareSegments {
         var stale = survey.stale + leftOver.map(SegmentHeader.fileName)
         stale += names.filter { name in
             ["segment-", "IDENTITY", LossFile.name].contains(where: name.hasPrefix) && name.hasSuffix(".tmp")
         }
+        stale += names.filter { WriteAheadLog.isEndMark($0) && $0 != mark?.name }
         var kept: [String] = []
         for name in names where SpareSegments.isSpare(name) {
-            let size = try io { () throws(DiskError) in
-                let file = try disk.open(name)
-                defer { disk.close(file) }
-                return try disk.size(of: file)
-            }
+            let size = try sizeBytes(of: name)
             let isUsable = options.recyclesSegments || !SpareSegments.isRecycled(name)
             if isUsable, size == sizes.nextBytes, kept.count < sizes.spareLimit {
                 kept.append(name)

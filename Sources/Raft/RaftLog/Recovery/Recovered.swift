@@ -11,6 +11,8 @@ package struct Recovered: Sendable {
     package var entries: [LogEntry]
     package var snapshot: SnapshotInfo?
     package var tornTail: TornTail?
+    /// Nil with `IfEndIsLost.refuse`.
+    package var lostEnd: LostEnd?
     /// Acknowledged entries whose content is lost, ascending. Empty without `IfDamaged.quarantine`. Until all are
     /// repaired (`WriteAheadLog.repair`), the server must not campaign or deny having them (rule P34).
     package var damaged: [DamagedEntry] = []

@@ -81,6 +81,12 @@ struct Recovery {
             replay.hardState = RaftHardState(term: snapshot.term, vote: expected.node)
         }
     }
+
+    /// Lost batches may have held a vote in `term`. Voting for itself keeps this server from voting for another.
+    mutating func assumeVote(in term: Term) {
+        guard term > replay.hardState.term || replay.hardState.vote == nil else { return }
+        replay.hardState = RaftHardState(term: max(term, replay.hardState.term), vote: expected.node)
+    }
 }
 
 // MARK: Headers

@@ -23,6 +23,9 @@ struct SegmentFiles {
     /// Invariant: each has the size `sizes.nextBytes`.
     private var spares: SpareSegments
     private var sizes: SegmentSizes
+    /// The mark in the directory.
+    var mark: EndMark?
+    var hasUnsyncedMark = false
     private(set) var isLowOnSpace = false
     /// The size of the log when it was opened, plus all bytes written since.
     private(set) var totalBytes: Int
@@ -364,12 +367,42 @@ extension SegmentFiles {
         tornTail = nil
         activeInode = try? disk.inode(of: next.file.name)
         if sizes.advance(snapshotBytes: max(snapshotBytes, stateBytes)) { removeSpares() }
+        try moveMark()
     }
 
     /// Waits for a batch in flight.
     func closeActive() {
         background?.closeFile()
         disk.close(active.file)
+    }
+}
+
+// MARK: The mark
+
+extension SegmentFiles {
+    /// Moves the mark to the durable end of the log. Does not sync. If the disk is too full, the older mark stays.
+    mutating func moveMark() throws(LogError) {
+        let new = EndMark(
+            incarnation: identity.incarnation,
+            segment: active.id,
+            sizeBytes: UInt64(active.sizeBytes),
+            nextSequence: nextSequence,
+            last: last,
+            term: hardState.term
+        )
+        guard new != mark else { return }
+        do { try new.write(replacing: mark, on: disk) } catch {
+            guard error.isShortage else { throw .failed(error) }
+            return
+        }
+        mark = new
+        hasUnsyncedMark = true
+    }
+
+    mutating func syncMark() throws(LogError) {
+        guard hasUnsyncedMark else { return }
+        do { try disk.syncDirectory() } catch { throw .failed(error) }
+        hasUnsyncedMark = false
     }
 }
 
@@ -448,7 +481,29 @@ extension SegmentFiles {
             return
         }
         spares.add(name)
+        hasUnsyncedMark = false
         isLowOnSpace = false
+    }
+}
+
+// MARK: Shrinking
+
+extension SegmentFiles {
+    /// The smallest sizes that suit the state.
+    private func fittedSizes(_ stateBytes: Int) -> SegmentSizes { SegmentSizes(options, fileBytes: 2 * stateBytes) }
+
+    /// By how much the files exceed four segments that suit the state. Zero if all segments have one size.
+    func surplusBytes(forStateBytes stateBytes: Int) -> Int {
+        guard options.smallestSegmentBytes != nil else { return 0 }
+        let bytes = sealed.reduce(active.sizeBytes) { $0 + $1.sizeBytes } + spares.names.count * sizes.nextBytes
+        return bytes - 4 * fittedSizes(stateBytes).activeBytes
+    }
+
+    /// Removes the spares, and starts a segment that suits the state.
+    mutating func startFittedSegment() throws(LogError) {
+        removeSpares()
+        try startNextSegment(sizeBytes: fittedSizes(stateBytes).activeBytes)
+        sizes = fittedSizes(stateBytes)
     }
 }
 
@@ -468,6 +523,8 @@ extension SegmentFiles {
         active.sizeBytes -= freed
         active.zeroedEnd = min(active.zeroedEnd, active.sizeBytes)
         do { try disk.sync(active.file) } catch { throw .failed(error) }
+        try moveMark()
+        try syncMark()
         return true
     }
 
@@ -497,6 +554,7 @@ extension SegmentFiles {
         }
         do { try disk.sync(active.file) } catch { throw .failed(error) }
         active.sizeBytes = sizes.activeBytes
+        try moveMark()
         return true
     }
 }

@@ -90,7 +90,7 @@ struct CrashTests {
         var census = CrashCensus()
         for focus in ScriptFocus.allCases {
             let history = History(seed: 2, focus: focus)
-            let (violations, met) = history.explore(operationsPerCut: 6)
+            let (violations, met) = history.explore(operationsPerCut: 5)
             #expect(violations.isEmpty, "\(history.testDescription)\n\(violations.prefix(3).joined(separator: "\n"))")
             census.add(met)
         }

@@ -284,7 +284,7 @@ struct DamageTests {
         }
         log.close()
         disk.crash { _ in true }
-        #expect(try disk.list() == ["IDENTITY", disk.segmentName(1), second])
+        #expect(try disk.listWithoutMark() == ["IDENTITY", disk.segmentName(1), second])
         #expect(try recover(disk, options: Self.options).entries == entries(1...(index - 1)))
         disk.flipBit(of: disk.segmentName(1), byte: end - 9, bit: 0)
         #expect(throws: LogError.self) { try recover(disk, options: Self.options) }

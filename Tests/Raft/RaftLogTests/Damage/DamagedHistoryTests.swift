@@ -39,6 +39,9 @@ struct DamagedHistoryTests {
             do throws(LogError) {
                 let outcome = try judge(damaged, promise, said)
                 outcomes[outcome, default: 0] += 1
+            } catch .lostEnd(let loss) {
+                #expect(loss.file == name, "\(said)")
+                outcomes[.refused, default: 0] += 1
             } catch {
                 guard case .corrupt = error, error.description.contains("Keep the directory for repair") else {
                     Issue.record("\(error), \(said)")

@@ -131,7 +131,7 @@ struct SnapshotTests {
         let name = try #require(try disk.list().first { $0.hasSuffix(".snap") })
         try disk.remove(name)
         let error = #expect(throws: LogError.self) { try recover(disk) }
-        guard case .gap(_, let first, .zero) = error else {
+        guard case .gap(_, let first, .zero, name) = error else {
             Issue.record("\(String(describing: error))")
             return
         }
@@ -139,7 +139,8 @@ struct SnapshotTests {
         // A snapshot that is too old for the log.
         let older = try writeSnapshot(position(3), disk).info
         try disk.rename(older.fileName + ".tmp", to: older.fileName)
-        #expect(throws: LogError.gap(location: "memory", first: first, snapshot: LogIndex(3))) { try recover(disk) }
+        let expected = LogError.gap(location: "memory", first: first, snapshot: LogIndex(3), missingFile: name)
+        #expect(throws: expected) { try recover(disk) }
     }
 
     @Test("a damaged snapshot is refused only if the log needs it")
@@ -288,6 +289,8 @@ struct SnapshotTests {
         log.close()
         let lost = disk.batches(of: segment)[kept...]
         disk.erase(segment, lost[lost.startIndex].lowerBound..<lost[lost.endIndex - 1].upperBound)
+        #expect(throws: LogError.self) { try recover(disk) }
+        try disk.removeMark()
         for _ in 1...2 {
             let recovered = try recover(disk)
             #expect(recovered.start == position(500, 4) && recovered.hardState == vote(4, identity.node.rawValue))

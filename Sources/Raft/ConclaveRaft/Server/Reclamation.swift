@@ -1,0 +1,34 @@
+import ConclaveRaftLog
+
+/// Decides when a server takes a snapshot only to give disk space back.
+///
+/// A busy log is compacted because it grows. A quiet one would keep a snapshot of deleted data, and the large segments
+/// of an earlier load.
+struct Reclamation {
+    static let interval = Duration.seconds(1)
+    /// Less space is not worth a snapshot.
+    private static let leastBytes = 4 << 20
+    /// A log is quiet if it grows by less than this in one `interval`.
+    private static let quietBytes = 512 << 10
+
+    /// The largest size of the state since the last snapshot began.
+    var peakStateBytes: Int
+    /// `WriteAheadLog.writtenBytes` when the timer was set. Nil if it is not set.
+    var waitingSinceBytes: Int?
+    /// The snapshot in progress was taken for this purpose, so no segment that it covers is kept.
+    var isUnderWay = false
+
+    /// Whether entries that are not applied yet could make a snapshot due.
+    static func mayBecomeDue(in log: WriteAheadLog) -> Bool {
+        max(log.snapshot?.sizeBytes ?? 0, log.surplusBytes(forStateBytes: 0)) >= leastBytes
+    }
+
+    func isQuiet(writtenBytes: Int) -> Bool { writtenBytes - (waitingSinceBytes ?? 0) < Self.quietBytes }
+
+    func isDue(in log: WriteAheadLog) -> Bool {
+        let stateBytes = log.stateBytes
+        if log.surplusBytes(forStateBytes: stateBytes) >= Self.leastBytes { return true }
+        let hasHalved = peakStateBytes - stateBytes >= max(stateBytes, Self.leastBytes)
+        return hasHalved && log.snapshot?.sizeBytes ?? 0 >= Self.leastBytes
+    }
+}
