@@ -200,6 +200,9 @@ enum HelpText {
         The new cluster has another id and refuses servers of the old one. Wipe these servers and add them again; the
         command prints how. Never start them with their old data: a majority of them would continue the old cluster.
 
+        It also keeps what is left of the damaged log of a cluster's only server. DIR may belong to the store, to an
+        ActorCluster or to a RaftNode. If a program's cluster had other servers, the command prints its new name.
+
         Exit codes: 0 done, 64 not confirmed, 65 the data cannot be used, 69 the server is running, 74 a file cannot be
         read or written.
         """

@@ -105,16 +105,19 @@ struct LaunchedCluster {
 
 // MARK: - The survivor
 
-/// A stopped server of the store: what the operator is asked and told, and the first start of its new cluster.
+/// A stopped server: what the operator is asked and told, and the first start of its new cluster.
 private struct SurvivingServer {
     private let data: Survivor
     private let configuration: Configuration
+    /// Nil for a server of the store.
+    private let program: SurvivingProgram?
 
     init(_ path: String) throws(CommandFailure) {
         do {
             let data = try Survivor(.directory(path))
             self.data = data
             configuration = try data.configuration()
+            program = try data.isReadable(by: KeyValueMachine()) ? nil : SurvivingProgram(data)
         } catch let error as Survivor.NoData {
             let lack =
                 error.hasLog
@@ -139,8 +142,9 @@ private struct SurvivingServer {
         let missing = data.missing.map {
             " It has lost entries \($0.lowerBound.rawValue) to \($0.upperBound.rawValue)."
         }
+        let end = data.lostEnd.map { "\n\($0). The writes that are missing there are lost." }
         return """
-            Server \(identity.node.rawValue) has everything up to entry \(last.rawValue).\(missing ?? "")
+            Server \(identity.node.rawValue) has everything up to entry \(last.rawValue).\(missing ?? "")\(end ?? "")
             Data that only the other servers had is lost, even if clients were told that it was written. Writes whose outcome was
             unknown may have been applied.
             """
@@ -148,7 +152,8 @@ private struct SurvivingServer {
 
     var question: String {
         """
-        Makes server \(identity.node.rawValue) the only member of a new cluster. Do this only if a majority of the servers is permanently lost.
+        Makes server \(identity.node.rawValue) the only member of a new cluster. Do this only if a majority of the servers is permanently lost,
+        or if this is the only server and its log is damaged.
         \(losses)
         To continue, type 'yes': 
         """
@@ -157,6 +162,9 @@ private struct SurvivingServer {
     /// Writes the new data and starts it once as a single server. This applies all entries and takes a snapshot, which
     /// other servers will get first.
     func beginNewCluster(in path: String) async throws -> LogIdentity {
+        if let program {
+            do { return try program.beginNewCluster(in: path) } catch { throw Self.cannotWrite(error) }
+        }
         let record = configuration.record(of: identity.node) ?? MemberRecord(identity.node)
         let system = ActorSystem("recover")
         let failure = FailureNote()
@@ -177,10 +185,14 @@ private struct SurvivingServer {
             try await takeSnapshot(server, failure)
         } catch {
             await system.shutdown()
-            throw CommandFailure(code: .dataError, message: "the new cluster's data cannot be written: \(error)")
+            throw Self.cannotWrite(error)
         }
         await system.shutdown()
         return new
+    }
+
+    private static func cannotWrite(_ error: any Error) -> CommandFailure {
+        CommandFailure(code: .dataError, message: "the new cluster's data cannot be written: \(error)")
     }
 
     /// Waits until all entries are applied, then takes a snapshot.
@@ -201,6 +213,8 @@ private struct SurvivingServer {
     // MARK: What to do next
 
     func advice(path: String, old: String, _ cluster: ClusterID, _ launcher: LaunchedCluster?) -> String {
+        let outcome = "\(losses)\nThe old data is in \(old); delete it when you are sure that you do not need it."
+        if let program { return "\(outcome)\n\n\(program.nextSteps)\n" }
         let own = AdvisedServer(configuration.record(of: identity.node))
         let id = identity.node.rawValue
         var steps: [String] = []
@@ -232,8 +246,7 @@ private struct SurvivingServer {
         }
         return """
             Server \(id) is the only member of the new cluster \(cluster).
-            \(losses)
-            The old data is in \(old); delete it when you are sure that you do not need it.
+            \(outcome)
 
             The other servers belong to the old cluster and are refused by the new one. Never start them with their old data: a majority
             of them would continue the old cluster. Wipe them and add them again, one at a time:

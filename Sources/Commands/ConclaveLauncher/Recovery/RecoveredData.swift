@@ -1,4 +1,5 @@
 import ConclaveProgram
+import ConclaveRaft
 import ConclaveRaftLog
 import ConclaveSystem
 
@@ -40,10 +41,10 @@ struct RecoveredData {
     private var readyPath: String { "\(path)/\(WriteAheadLog.exchangeNames.ready)" }
     private var movingPath: String { "\(path)/\(WriteAheadLog.exchangeNames.moving)" }
 
-    /// The owner and permissions of the log. Nil if there is no log.
+    /// The owner and permissions of the log, or else of the snapshot. Nil if there is neither.
     var ownership: FileOwnership? {
-        let segment = (try? dataFiles(in: path))?.first { $0.hasPrefix("segment-") }
-        return segment.flatMap { FileOwnership(of: "\(path)/\($0)") }
+        let file = (try? dataFiles(in: path))?.first { $0.hasPrefix("segment-") || $0.hasPrefix("snapshot-") }
+        return file.flatMap { FileOwnership(of: "\(path)/\($0)") }
     }
 
     /// Opening the old log may create files. If they stayed root's, the server could not use them.
@@ -161,7 +162,8 @@ struct RecoveredData {
     private func exists(_ path: String) -> Bool { FileManager.default.fileExists(atPath: path) }
 
     private func dataFiles(in directory: String) throws -> [String] {
-        try FileManager.default.contentsOfDirectory(atPath: directory).filter(WriteAheadLog.isDataFile).sorted()
+        try FileManager.default.contentsOfDirectory(atPath: directory)
+            .filter { WriteAheadLog.isDataFile($0) || $0.hasPrefix(RaftStorage.restoredPrefix) }.sorted()
     }
 
     private func moveDataFiles(from source: String, to target: String) throws {
