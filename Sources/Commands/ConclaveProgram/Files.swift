@@ -29,8 +29,12 @@ private func makeDirectory(_ path: String, option: String, permissions: UInt32) 
     }
 }
 
+/// The mode of a new file that has no user data, such as `pid`. It is private only in a private directory.
+package func newFilePermissions(in directory: String) -> UInt32 {
+    ((try? FileStatus(of: directory))?.permissions ?? 0) & 0o077 == 0 ? 0o600 : 0o644
+}
+
 /// Replaces a file atomically. With `durably`, the new content survives a power failure once this returns.
-/// A new file is private.
 package func replaceFile(
     directory: String,
     name: String,
@@ -40,7 +44,8 @@ package func replaceFile(
 ) throws(CommandFailure) {
     let temporary = "\(directory)/\(temporaryName)"
     do throws(Errno) {
-        let file = try FileDescriptor.open(temporary, [.writeOnly, .create, .truncate], permissions: 0o600)
+        let permissions = newFilePermissions(in: directory)
+        let file = try FileDescriptor.open(temporary, [.writeOnly, .create, .truncate], permissions: permissions)
         defer { file.close() }
         // A user who may only write to the directory becomes the owner.
         try? FileOwnership(of: "\(directory)/\(name)")?.give(to: file)

@@ -3,7 +3,7 @@ package import RaftCore
 /// Why the log cannot be opened or written. The description says what to do.
 package enum LogError: Error, Hashable, Sendable {
     case missing(location: String)
-    /// The identity file or the mark exists, but the log does not.
+    /// The identity file or the mark exists, but no log, and no snapshot that a recovery could keep.
     case lost(location: String, file: String)
     case lostEnd(LostEnd)
     /// The directory may have a mix of old and recovered files.
@@ -63,9 +63,9 @@ package struct Corruption: Hashable, Sendable {
 extension LogError: CustomStringConvertible {
     private static let replaceServer =
         "remove this server from the cluster and add it again, under a new id, with an empty directory. "
-        + "If it is the only server, restore a backup"
+        + "If it is the only server, restore a backup into an empty directory"
 
-    private static func recover(_ location: String) -> String {
+    package static func recover(_ location: String) -> String {
         "keep what is left with 'conclave recover --data \(location)'"
     }
 
@@ -77,7 +77,8 @@ extension LogError: CustomStringConvertible {
             "the log in \(location) is missing: there is no \(file). Restore the files, or \(Self.replaceServer)"
         case .lostEnd(let loss):
             "\(loss). Acknowledged data may be lost on this server. Restore that file, or \(Self.replaceServer), "
-                + "or \(Self.recover(loss.location))"
+                + "or \(Self.recover(loss.location)). To go back to an older copy of the whole directory, "
+                + "put it into an empty directory, not over these files"
         case .incompleteRecovery(let location):
             "the recovery of \(location) was interrupted. Run it again to complete it"
         case .alreadyInUse(let location, let pid):

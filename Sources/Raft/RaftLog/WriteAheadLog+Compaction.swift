@@ -55,7 +55,7 @@ extension WriteAheadLog {
     /// Frees the space of the spare segments until the next `allocateSpareSegment`.
     package func removeSpareSegments() { files.removeSpares() }
 
-    /// How much space the files take beyond twice what a quiet log needs for such a state. May be negative.
+    /// How much space the files take beyond four segments that suit such a state. May be negative.
     package func surplusBytes(forStateBytes bytes: Int) -> Int { files.surplusBytes(forStateBytes: bytes) }
 
     /// The size of the log when it was opened, plus all bytes written since.

@@ -20,6 +20,11 @@ extension WriteAheadLog {
         EndMark.latest(among: names).map { SegmentHeader.fileName($0.segment) } ?? "segment-*.wal"
     }
 
+    /// Whether a `SalvagedLog` can keep data of a directory with these names, even without any segment.
+    package static func hasRecoverableSnapshot(_ names: [String]) -> Bool {
+        names.contains(IdentityFile.name) && names.contains { SnapshotFormat.parse($0)?.1.isEmpty == true }
+    }
+
     /// Whether a directory with these names once had a log, and has none now.
     package static func hasLostItsLog(_ names: [String]) -> Bool {
         !names.contains { SegmentHeader.id(fromFileName: $0) != nil }

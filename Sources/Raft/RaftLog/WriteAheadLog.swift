@@ -47,11 +47,8 @@ package final class WriteAheadLog {
 
     /// What to do with a log that ends before its `EndMark`.
     package enum IfEndIsLost: Hashable, Sendable {
-        /// Throw `LogError.lostEnd`.
+        /// Throw `LogError.lostEnd`. A quarantine would be unsafe: entries and votes after the mark may be lost too.
         case refuse
-        /// If the newest segment is only outdated and the cluster has other voters, store the loss in
-        /// `RaftHardState.lost`. Otherwise refuse. `founders` applies if the log has no configuration.
-        case quarantine(founders: Configuration)
         /// Return what is left, and keep the evidence of the loss. The caller must not write to the log.
         case salvage
     }
@@ -126,14 +123,6 @@ package final class WriteAheadLog {
     func restore(lost: LogPosition?) {
         hardState.lost = lost
         writtenLoss = lost
-    }
-
-    /// Stores that the log once reached `end`. Writes no batch.
-    func storeLoss(upTo end: LogPosition) throws(LogError) {
-        guard terms.last < end else { return }
-        let known = hardState.lost ?? end
-        hardState.lost = LogPosition(index: max(known.index, end.index), term: max(known.term, end.term))
-        try writeLoss()
     }
 
     deinit { close() }

@@ -79,6 +79,22 @@ private struct Note: DurableBehavior {
         }
     }
 
+    @Test("a snapshot without any log is refused, and recovery keeps it")
+    func onlySnapshot() async throws {
+        try await run { cluster in
+            while try !names().contains(where: { $0.hasSuffix(".snap") }) {
+                try await write(3, sizes: [200_000, 200_001], on: cluster)
+            }
+        }
+        for name in try names() where name.hasPrefix("segment-") {
+            try FileManager.default.removeItem(atPath: "\(directory)/\(name)")
+        }
+        let error = try await #require(throws: RaftNodeError.self) { try await self.run { _ in } }
+        #expect(error.description.contains("conclave recover"))
+        #expect(try await recover().contains("keeps its name"))
+        #expect(try await run(nil, countKeys) == 3)
+    }
+
     @Test("the recovery of a cluster with other servers gives it a new name")
     func newName() async throws {
         try await run(ActorClusterOptions(directory: directory, isNewCluster: true)) { first in

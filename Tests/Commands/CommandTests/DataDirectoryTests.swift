@@ -42,6 +42,21 @@ struct DataDirectoryTests {
         #expect(throws: CommandFailure.self) { try DataDirectory(path: path, nodes: 3) }
     }
 
+    @Test("a new pid file is private only in a private directory", arguments: [(0o700, 0o600), (0o755, 0o644)])
+    func pidFile(directoryMode: Int, fileMode: Int) throws {
+        let files = FileManager.default
+        let path = files.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
+        defer { try? files.removeItem(atPath: path) }
+        func mode(_ path: String) throws -> Int {
+            try files.attributesOfItem(atPath: path)[.posixPermissions] as? Int ?? 0
+        }
+        try makeDirectory(path, option: "--data")
+        let allowedByUmask = try mode(path)
+        try files.setAttributes([.posixPermissions: directoryMode], ofItemAtPath: path)
+        try replaceFile(directory: path, name: "pid", temporaryName: "pid.new", content: [], durably: false)
+        #expect(try mode(path + "/pid") == fileMode & allowedByUmask)
+    }
+
     @Test("a new directory gets an identity and keeps it")
     func keepsIdentity() throws {
         try withFreshPath { path in

@@ -1,4 +1,5 @@
 import ConclaveRaft
+import ConclaveRaftLog
 import Foundation
 import RaftCore
 import SocketTestSupport
@@ -117,6 +118,31 @@ import Testing
         let line = lines.withLock { $0 }.first { $0.text == "n1: \(note)" }
         #expect(line?.level == .warning)
         #expect(line?.fields["node"] == "n1")
+        await second.shutdown()
+    }
+
+    @Test("a node refuses a directory in use without LOCK, and one without its last segment")
+    func lostFiles() async throws {
+        let files = FileManager.default
+        let path = files.temporaryDirectory.path + "/sum-\(UUID())"
+        defer { try? files.removeItem(atPath: path) }
+        let first = ActorSystem.pauseless("first")
+        let second = ActorSystem.pauseless("second")
+        func refusal() -> String {
+            #expect(throws: RaftNodeError.self) { try start(in: second, .directory(path)) }?.description ?? ""
+        }
+        _ = try start(in: first, .directory(path))
+        try files.removeItem(atPath: path + "/LOCK")
+        #expect(refusal().contains("is in use"))
+        await first.shutdown()
+
+        let disk = try PosixDisk(directory: path, createIfMissing: false)
+        let (log, _) = try WriteAheadLog.openServer(NodeID(1), of: ClusterID(name: "sum"), on: disk)
+        try log.startFittedSegment()
+        log.close()
+        let newest = "segment-0000000000000002.wal"
+        try disk.remove(newest)
+        #expect(refusal().contains("\(newest), the newest file of the log, is missing"))
         await second.shutdown()
     }
 }

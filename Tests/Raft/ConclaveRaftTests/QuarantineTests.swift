@@ -134,24 +134,15 @@ struct QuarantineTests {
         await cluster.shutdown()
     }
 
-    @Test("P34: a stopped server notices the loss of its last writes without a leader", arguments: [1, 3])
+    @Test("P34: a server whose log ends before its mark refuses to start", arguments: [1, 3])
     func lostAfterStop(count: Int) async throws {
         let cluster = try TestCluster(count)
         let id = await cluster.leader()
         try await propose([[9], Self.marked], on: id, cluster)
         await stopAll(cluster)
         cluster.forget(id, from: Self.marked, keepsMark: true)
-        guard count > 1 else {
-            let error = #expect(throws: LogError.self) { try cluster.start(id) }
-            #expect(error?.description.contains("lacks its last writes") == true)
-            return
-        }
-        try cluster.start(id)
-        #expect(cluster.server(id).status.current.isQuarantined)
-        for other in cluster.ids where other != id { try cluster.start(other) }
-        await cluster.board.wait { $0.repaired == [id] }
-        #expect(await cluster.insist { await cluster.read(9, on: id) } == .success(2))
-        await cluster.shutdown()
+        let error = #expect(throws: LogError.self) { try cluster.start(id) }
+        #expect(error?.description.contains("lacks its last writes") == true)
     }
 
     @Test("P34: a follower that starts from an older copy of its directory is repaired")

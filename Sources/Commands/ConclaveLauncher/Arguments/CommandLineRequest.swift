@@ -73,10 +73,7 @@ enum CommandLineRequest: Equatable {
         case .node: .node(try NodeOptions(scanned))
         case .client: .client(try ClientOptions(scanned))
         case .sim, .torture, .check, .inspect: .tool(scanned)
-        case .recover:
-            .recover(
-                RecoverOptions(dataDirectory: try scanned.required("--data"), isConfirmed: scanned.has("--yes"))
-            )
+        case .recover: .recover(try RecoverOptions(scanned))
         case .status, .members, .add, .remove, .promote, .demote, .change, .transfer, .snapshot, .health, .hash:
             .admin(try AdminOptions(verb, scanned))
         }

@@ -201,7 +201,8 @@ enum HelpText {
         command prints how. Never start them with their old data: a majority of them would continue the old cluster.
 
         It also keeps what is left of the damaged log of a cluster's only server. DIR may belong to the store, to an
-        ActorCluster or to a RaftNode. If a program's cluster had other servers, the command prints its new name.
+        ActorCluster or to a RaftNode. A program's cluster gets a new name only if the remaining data shows other
+        servers. Otherwise it keeps its id and refuses no old server, so first wipe any that the lost writes had added.
 
         Exit codes: 0 done, 64 not confirmed, 65 the data cannot be used, 69 the server is running, 74 a file cannot be
         read or written.

@@ -189,6 +189,7 @@ package enum Verb: String, CaseIterable {
 
     private static let recoverOptions = [
         OptionSpec(name: "--data", short: "-d", placeholder: "DIR", help: "directory of the server whose data is kept"),
+        OptionSpec(name: "--kind", placeholder: "KIND", help: "store or program, if the data does not show it"),
         OptionSpec(name: "--yes", help: "do not ask for confirmation"),
     ]
 

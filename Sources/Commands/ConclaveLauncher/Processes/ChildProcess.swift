@@ -26,9 +26,10 @@ package struct ChildProcess {
         logFile: String,
         ignoresHangup: Bool
     ) throws(CommandFailure) -> ChildProcess {
+        let permissions = newFilePermissions(in: parentDirectory(of: logFile))
         let log = try attempt(
             "open \(logFile)",
-            FileDescriptor.open(logFile, [.writeOnly, .create, .append], permissions: 0o600)
+            FileDescriptor.open(logFile, [.writeOnly, .create, .append], permissions: permissions)
         )
         var unneeded = [log]
         defer { for descriptor in unneeded { descriptor.close() } }

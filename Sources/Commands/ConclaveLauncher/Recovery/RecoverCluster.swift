@@ -19,10 +19,13 @@ package struct RecoverOptions: Equatable {
     var dataDirectory: String
     /// Do not ask for confirmation.
     var isConfirmed: Bool
+    /// Nil if the data has to show it.
+    var kind: DataKind?
 
-    package init(dataDirectory: String, isConfirmed: Bool = false) {
+    package init(dataDirectory: String, isConfirmed: Bool = false, kind: DataKind? = nil) {
         self.dataDirectory = dataDirectory
         self.isConfirmed = isConfirmed
+        self.kind = kind
     }
 }
 
@@ -55,7 +58,7 @@ package func recoverCluster(
     }
     let ownership = data.ownership
     defer { if let ownership { data.handBack(to: ownership) } }
-    let survivor = try SurvivingServer(path)
+    let survivor = try SurvivingServer(path, kind: options.kind)
     defer { survivor.close() }
     guard options.isConfirmed || ask(survivor.question) else {
         throw CommandFailure(code: .usage, message: "nothing was changed; answer 'yes' or pass --yes")
@@ -93,13 +96,18 @@ struct LaunchedCluster {
     /// Nil if the server was started by hand.
     init?(of path: String, _ cluster: ClusterID) throws(CommandFailure) {
         self.path = parentDirectory(of: path)
-        let file = InputFile("\(self.path)/\(ClusterManifest.fileName)")
+        guard let manifest = Self.manifest(of: path, cluster) else { return nil }
+        nodes = manifest.nodes
+        directory = try DataDirectory(path: self.path, nodes: nodes)
+    }
+
+    static func manifest(of path: String, _ cluster: ClusterID) -> ClusterManifest? {
+        let file = InputFile("\(parentDirectory(of: path))/\(ClusterManifest.fileName)")
         guard let content = try? Data(file.start(count: ClusterManifest.maximumBytes)),
             let manifest = try? JSONDecoder().decode(ClusterManifest.self, from: content),
             manifest.clusterID == "\(cluster)"
         else { return nil }
-        nodes = manifest.nodes
-        directory = try DataDirectory(path: self.path, nodes: nodes)
+        return manifest
     }
 }
 
@@ -109,15 +117,27 @@ struct LaunchedCluster {
 private struct SurvivingServer {
     private let data: Survivor
     private let configuration: Configuration
+    private let kind: DataKind
     /// Nil for a server of the store.
     private let program: SurvivingProgram?
 
-    init(_ path: String) throws(CommandFailure) {
+    init(_ path: String, kind given: DataKind?) throws(CommandFailure) {
         do {
             let data = try Survivor(.directory(path))
             self.data = data
             configuration = try data.configuration()
-            program = try data.isReadable(by: KeyValueMachine()) ? nil : SurvivingProgram(data)
+            let isLaunched = LaunchedCluster.manifest(of: path, data.identity.cluster) != nil
+            guard let kind = try given ?? (isLaunched ? .store : DataKind.shown(by: data)) else {
+                throw CommandFailure(
+                    code: .dataError,
+                    message: "the data in \(path) does not show its kind; pass '--kind store' for "
+                        + "\(DataKind.store.owner), or '--kind program' for \(DataKind.program.owner)"
+                )
+            }
+            self.kind = kind
+            program = try kind == .store ? nil : SurvivingProgram(data)
+        } catch let failure as CommandFailure {
+            throw failure
         } catch let error as Survivor.NoData {
             let lack =
                 error.hasLog
@@ -144,6 +164,7 @@ private struct SurvivingServer {
         }
         let end = data.lostEnd.map { "\n\($0). The writes that are missing there are lost." }
         return """
+            The data belongs to \(kind.owner).
             Server \(identity.node.rawValue) has everything up to entry \(last.rawValue).\(missing ?? "")\(end ?? "")
             Data that only the other servers had is lost, even if clients were told that it was written. Writes whose outcome was
             unknown may have been applied.

@@ -5,7 +5,7 @@ import RaftCore
 /// The recovery of an `ActorCluster` or a `RaftNode`. Only its program can apply the commands, so they are just copied.
 struct SurvivingProgram {
     private let data: Survivor
-    /// Keeps the old servers out. Nil if the server was alone, so that the program starts again as it is.
+    /// Keeps the old servers out. Nil if the data shows none, so that the program starts again as it is.
     private let newName: String?
 
     init(_ data: Survivor) throws {
@@ -22,10 +22,15 @@ struct SurvivingProgram {
 
     var nextSteps: String {
         guard let newName else {
-            return "Start your program again, with the same options. If it had added other servers, wipe them first."
+            return """
+                The remaining data shows no other server, so the cluster keeps its name. If it did have other servers, stop and wipe
+                them first: they would not be refused, and their logs conflict with this one.
+                Then start your program again, with the same options.
+                """
         }
         return """
-            Start your program on this directory as server \(data.identity.node.rawValue), with no other peers and with this cluster name:
+            Start your program on this directory as server \(data.identity.node.rawValue). List no other server in its options, and use this
+            cluster name:
 
               \(newName)
 

@@ -10,7 +10,6 @@ extension WriteAheadLog {
         of cluster: ClusterID,
         on disk: any Disk,
         newIncarnation: UInt64? = nil,
-        ifEndIsLost: IfEndIsLost = .refuse,
         options: Options = Options()
     ) throws(LogError) -> (log: WriteAheadLog, recovered: Recovered) {
         let incarnation = newIncarnation ?? UInt64.random(in: .min ... .max)
@@ -20,7 +19,6 @@ extension WriteAheadLog {
             identity: identity,
             ifMissing: .create,
             ifDamaged: .quarantine,
-            ifEndIsLost: ifEndIsLost,
             options: options
         )
         recovered.dropEntriesInSnapshot()
@@ -43,6 +41,6 @@ extension Recovered {
 
     /// Problems that were found in the log, for operators, one per element.
     package var notes: [String] {
-        [lostEnd?.description, tornTail?.description].compactMap { $0 } + corruptions.map { "\($0)" }
+        (tornTail.map { ["\($0)"] } ?? []) + corruptions.map { "\($0)" }
     }
 }

@@ -41,24 +41,30 @@ package struct Survivor {
 
     package var lostEnd: LostEnd? { recovered.lostEnd }
 
-    /// Whether the cluster had no other member. See `CannotRunAlone` for a log without a configuration.
+    /// Whether the remaining data shows no other member. Lost entries may have added some.
+    ///
+    /// See `CannotRunAlone` for a log without a configuration.
     package func wasAlone() throws -> Bool {
         let members = try configuration().members
         return members.isEmpty ? recovered.hardState.vote == identity.node : members == [identity.node]
     }
 
-    /// Whether a machine that has applied nothing can read the snapshot and all commands.
-    ///
-    /// - Throws: `LogError` if the snapshot is damaged.
-    package func isReadable<Machine: StateMachine>(by fresh: Machine) throws -> Bool {
-        for entry in recovered.intactEntries where entry.kind == .command {
+    /// The commands of the state machine in the entries that are kept.
+    package func commands() throws -> [ArraySlice<UInt8>] {
+        try recovered.intactEntries.filter { $0.kind == .command }.compactMap { entry in
             let (header, start) = try ProposalHeader.decode(entry.payload)
             switch header.purpose {
-            case .command, .sessionCommand: guard Machine.canApply(entry.payload[start...]) else { return false }
-            case .registerSession, .keepSessionAlive, .endSession: break
+            case .command, .sessionCommand: return entry.payload[start...]
+            case .registerSession, .keepSessionAlive, .endSession: return nil
             }
         }
-        guard let snapshot = recovered.snapshot else { return true }
+    }
+
+    /// Whether a machine that has applied nothing can read the snapshot. Nil without a snapshot.
+    ///
+    /// - Throws: `LogError` if the snapshot is damaged.
+    package func isSnapshotReadable<Machine: StateMachine>(by fresh: Machine) throws -> Bool? {
+        guard let snapshot = recovered.snapshot else { return nil }
         do { _ = try AppliedState(fresh, snapshot: snapshot, from: log.snapshotFiles) } catch {
             guard error is LogError else { return false }
             throw error

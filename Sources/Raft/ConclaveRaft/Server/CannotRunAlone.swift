@@ -12,10 +12,11 @@ struct CannotRunAlone: Error, CustomStringConvertible {
     static func check(filesOn disk: any Disk) throws {
         let names = try disk.list()
         guard WriteAheadLog.hasLostItsLog(names) else { return }
+        let recovery = WriteAheadLog.hasRecoverableSnapshot(names) ? ", or \(LogError.recover(disk.location))" : ""
         throw CannotRunAlone(
             description: "\(disk.location) has files of a server, but its log is missing: there is no "
                 + "\(WriteAheadLog.expectedSegment(among: names)). Put the files back, or "
-                + "restore a backup into an empty directory"
+                + "restore a backup into an empty directory\(recovery)"
         )
     }
 

@@ -134,7 +134,9 @@ struct LogWriter: Behavior {
         case .adopt(let sealed, let metadata):
             let freesSpares = reclamation.isUnderWay
             try adopt(sealed, metadata)
-            if freesSpares {
+            if reclamation.isUnderWay {
+                retryReclamation(context)
+            } else if freesSpares {
                 log.removeSpareSegments()
                 try provideSpace(context)
             } else {
@@ -147,6 +149,7 @@ struct LogWriter: Behavior {
                 sparingUpTo = .zero
             }
             if isSnapshotDue { trySnapshotLater(lacksSpace: lacksSpace, context) }
+            if reclamation.isUnderWay { retryReclamation(context) }
         case .snapshotLacksSpace: leaveSpaceToSnapshot(context)
         case .snapshotNeeded:
             isSnapshotNeeded = true
@@ -321,7 +324,7 @@ struct LogWriter: Behavior {
 
     private mutating func snapshotEnded(_ result: AdminResult) {
         isSnapshotUnderWay = false
-        reclamation.isUnderWay = false
+        if case .success = result, reclamation.isUnderWay { reclamation.end() }
         let waiters = snapshotWaiters
         snapshotWaiters = []
         for waiter in waiters { waiter.end(result) }
@@ -350,6 +353,7 @@ struct LogWriter: Behavior {
             return lookForSpaceLater(context)
         }
         try log.allocateSpareSegment()
+        if gauge.space != .ample, !log.isLowOnSpace { reclaimSpaceLater(context) }
         gauge.setSpace(log.isLowOnSpace ? .low : .ample)
         guard log.isLowOnSpace else { return gauge.setRoomExhausted(false) }
         lookForSpaceLater(context)
@@ -390,24 +394,38 @@ struct LogWriter: Behavior {
         _ = context.after(Self.spaceInterval, send: .lookForSpace)
     }
 
-    /// Only a write or a snapshot starts the timer, so an idle server does not wake for it.
-    private mutating func reclaimSpaceLater(_ context: borrowing Context<LogWriterMessage>) {
+    /// A write, a snapshot or new free space starts the timer. Retries are limited, so an idle server stays asleep.
+    private mutating func reclaimSpaceLater(
+        _ context: borrowing Context<LogWriterMessage>,
+        after delay: Duration = Reclamation.interval
+    ) {
         guard reclamation.waitingSinceBytes == nil, Reclamation.mayBecomeDue(in: log) else { return }
         reclamation.waitingSinceBytes = log.writtenBytes
-        _ = context.after(Reclamation.interval, send: .reclaimSpace)
+        _ = context.after(delay, send: .reclaimSpace)
+    }
+
+    private mutating func retryReclamation(_ context: borrowing Context<LogWriterMessage>) {
+        if let delay = reclamation.nextRetry() { reclaimSpaceLater(context, after: delay) }
     }
 
     private mutating func reclaimSpace(_ context: borrowing Context<LogWriterMessage>) throws {
         let isQuiet = reclamation.isQuiet(writtenBytes: log.writtenBytes)
         reclamation.waitingSinceBytes = nil
-        // The snapshot must cover the whole log. On a full disk, `provideSpace` decides.
-        guard isQuiet, status.appliedIndex >= log.lastIndex, !isSnapshotUnderWay, gauge.space == .ample else {
-            return reclaimSpaceLater(context)
+        guard isQuiet else { return reclaimSpaceLater(context) }
+        // The snapshot must cover the whole log.
+        guard status.appliedIndex >= log.lastIndex, !isSnapshotUnderWay, gauge.space != .none else {
+            return retryReclamation(context)
         }
-        log.stateBytes = status.stateBytes
-        guard reclamation.isDue(in: log) else { return }
-        _ = try unlessDiskIsFull { () throws(LogError) in try log.startFittedSegment() }
-        reclamation.isUnderWay = true
+        if !reclamation.isUnderWay {
+            log.stateBytes = status.stateBytes
+            guard reclamation.isDue(in: log) else { return reclamation.end() }
+            guard try unlessDiskIsFull({ () throws(LogError) in try log.startFittedSegment() }) else {
+                retryReclamation(context)
+                // The attempt has removed the spare segments.
+                return try provideSpace(context)
+            }
+            reclamation.isUnderWay = true
+        }
         takeSnapshot(context)
     }
 }

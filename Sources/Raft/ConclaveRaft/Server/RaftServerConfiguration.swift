@@ -54,7 +54,6 @@ package struct RaftServerConfiguration: Sendable {
             of: cluster,
             on: disk,
             newIncarnation: newIncarnation,
-            ifEndIsLost: .quarantine(founders: founders),
             options: logOptions
         )
         if refusesUnconfirmedFounder, !isNewCluster, founders.voters == [id], recovered.isUnused {

@@ -10,13 +10,32 @@ struct Reclamation {
     private static let leastBytes = 4 << 20
     /// A log is quiet if it grows by less than this in one `interval`.
     private static let quietBytes = 512 << 10
+    private static let retryLimit = 7
 
     /// The largest size of the state since the last snapshot began.
     var peakStateBytes: Int
     /// `WriteAheadLog.writtenBytes` when the timer was set. Nil if it is not set.
     var waitingSinceBytes: Int?
-    /// The snapshot in progress was taken for this purpose, so no segment that it covers is kept.
+    /// A fitted segment has begun, and waits for a snapshot. No segment that this snapshot covers is kept.
     var isUnderWay = false
+    private var retries = 0
+
+    init(peakStateBytes: Int) { self.peakStateBytes = peakStateBytes }
+
+    /// Returns a delay that doubles each time. Returns nil after the last retry, and then begins again.
+    mutating func nextRetry() -> Duration? {
+        guard retries < Self.retryLimit else {
+            retries = 0
+            return nil
+        }
+        defer { retries += 1 }
+        return Self.interval * (1 << retries)
+    }
+
+    mutating func end() {
+        isUnderWay = false
+        retries = 0
+    }
 
     /// Whether entries that are not applied yet could make a snapshot due.
     static func mayBecomeDue(in log: WriteAheadLog) -> Bool {

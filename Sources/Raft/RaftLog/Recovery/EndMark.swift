@@ -1,6 +1,6 @@
 import RaftCore
 
-/// How far the log reaches at least. Without it, a log that has lost its end looks like a shorter log (rule P34).
+/// A position that the log has reached. Without it, a log that has lost its end looks like a shorter log (rule P34).
 ///
 /// The mark is the name of an empty file, so it changes atomically and needs no free space. It moves when the log
 /// opens, with each new segment or snapshot, and when a server stops. It describes only what is durable already. So an
@@ -66,10 +66,18 @@ extension EndMark {
         if tail.header.id < segment { return LostEnd(kind: .missing, location: location, file: file) }
         // A file that has lost only unused space still shows where its batches end.
         let neededBytes = tail.stop.offset + (tail.stop.header?.lengthBytes ?? FrameHeader.sizeBytes)
-        if tail.header.id == segment, tail.reader.sizeBytes < min(Int(sizeBytes), neededBytes) {
+        if tail.header.id == segment, tail.reader.sizeBytes < min(Int(sizeBytes), neededBytes), !isFull(tail, replay) {
             return LostEnd(kind: .shortened, location: location, file: file)
         }
         return replay.nextSequence < nextSequence ? LostEnd(kind: .outdated, location: location, file: file) : nil
+    }
+
+    /// Whether the log itself may have shortened the segment and then filled it, without moving the mark.
+    ///
+    /// `shortenActive` frees less than half of a file, and only batches without payload reach the end of a segment.
+    private func isFull(_ tail: Recovery.Tail, _ replay: Replay) -> Bool {
+        tail.stop.header == nil && tail.stop.lastFrame != nil && tail.reader.sizeBytes > sizeBytes / 2
+            && replay.entries.suffix(tail.stop.lastEntryCount).allSatisfy(\.payload.isEmpty)
     }
 }
 
@@ -77,6 +85,7 @@ extension EndMark {
 package struct LostEnd: Hashable, Sendable, CustomStringConvertible {
     package enum Kind: String, Hashable, Sendable {
         case missing = "is missing"
+        case unreadable = "is empty, or its header is damaged"
         case shortened = "is shorter than it was"
         case outdated = "lacks its last writes: it is damaged, or an older copy"
     }

@@ -22,8 +22,12 @@ extension WriteAheadLog {
             let identityFile = try io { () throws(DiskError) in try IdentityFile.read(disk, among: names) }
             let ids = names.compactMap(SegmentHeader.id(fromFileName:)).sorted()
             if ids.isEmpty {
-                let lost = LogError.lost(location: disk.location, file: expectedSegment(among: names))
-                if case .identity = identityFile { throw lost }
+                let file = expectedSegment(among: names)
+                let lost = LogError.lost(location: disk.location, file: file)
+                if case .identity = identityFile {
+                    guard hasRecoverableSnapshot(names) else { throw lost }
+                    throw .lostEnd(LostEnd(kind: .missing, location: disk.location, file: file))
+                }
                 if names.contains(where: isEndMark) { throw lost }
                 guard ifMissing == .create else { throw .missing(location: disk.location) }
                 opened = try create(disk, lockFile, identity, options)
@@ -127,18 +131,10 @@ private struct OpenedLog {
     /// Whether a torn batch is the only proof that the damaged data before it was synced.
     var needsNextSegment = false
     var needsIdentity = true
-    /// Where the log ended before it lost its last batches.
-    var formerEnd: LogPosition?
 
     func finish() throws(LogError) -> Recovered {
-        // This comes first, because each of the next steps may destroy the evidence of the loss.
-        if let formerEnd { try log.storeLoss(upTo: formerEnd) }
         if needsNextSegment { try log.files.startNextSegment() }
         if needsRecord, let snapshot = log.snapshot { try log.record(snapshot.position, replacingLog: true) }
-        if formerEnd != nil {
-            try log.append(hardState: log.hardState)
-            try log.sync()
-        }
         // The identity file and the mark are written last. After a crash at this point, the next `open` adds them.
         if needsIdentity {
             do { try IdentityFile.write(recovered.identity, log.disk) } catch {
@@ -172,21 +168,26 @@ private struct Opening {
     let identityFile: IdentityFile.Found
 
     func run() throws(LogError) -> OpenedLog {
-        var recovery = Recovery(disk: disk, expected: expected)
-        var ids = ids
-        // Without its header, the newest segment has nothing to salvage.
-        if ifEndIsLost == .salvage, let newest = ids.last,
-            try sizeBytes(of: SegmentHeader.fileName(newest)) < SegmentHeader.batchesOffset
-        {
-            ids.removeLast()
-            if ids.isEmpty { throw .lost(location: disk.location, file: SegmentHeader.fileName(newest)) }
+        do { return try run(ids) } catch {
+            guard case .corrupt(let damage) = error, damage.kind == .segmentHeader,
+                damage.file == ids.last.map(SegmentHeader.fileName),
+                ids.count > 1 || WriteAheadLog.hasRecoverableSnapshot(names)
+            else { throw error }
+            // Without its header, the newest segment has nothing to salvage.
+            let loss = LostEnd(kind: .unreadable, location: disk.location, file: damage.file)
+            guard ifEndIsLost == .salvage, ids.count > 1 else { throw .lostEnd(loss) }
+            return try run(ids.dropLast(), knownLoss: loss)
         }
+    }
+
+    private func run(_ ids: [UInt64], knownLoss: LostEnd? = nil) throws(LogError) -> OpenedLog {
+        var recovery = Recovery(disk: disk, expected: expected)
         // A crash while removing old segments may leave any subset of them. Segments before a gap are not needed.
         var first = ids.count - 1
         while first > 0, ids[first - 1] + 1 == ids[first] { first -= 1 }
         var tail = try recovery.run(ids[first...])
         do throws(LogError) {
-            return try complete(&recovery, &tail, leftOver: ids[..<first])
+            return try complete(&recovery, &tail, leftOver: ids[..<first], knownLoss: knownLoss)
         } catch {
             disk.close(tail.reader.file)
             throw error
@@ -196,7 +197,8 @@ private struct Opening {
     private func complete(
         _ recovery: inout Recovery,
         _ tail: inout Recovery.Tail,
-        leftOver: ArraySlice<UInt64>
+        leftOver: ArraySlice<UInt64>,
+        knownLoss: LostEnd?
     ) throws(LogError) -> OpenedLog {
         let identity = recovery.identity ?? expected
         if case .identity(let named) = identityFile, named != identity {
@@ -205,11 +207,8 @@ private struct Opening {
         }
         let survey = try SnapshotSurvey(disk, names, cluster: identity.cluster, recorded: recovery.replay.snapshot)
         let mark = EndMark.latest(among: names, of: identity.incarnation)
-        let lostEnd = mark?.loss(in: tail, recovery.replay)
-        if let mark, let lostEnd {
-            guard accepts(lostEnd, recovery.replay, survey) else { throw .lostEnd(lostEnd) }
-            recovery.assumeVote(in: mark.term)
-        }
+        let lostEnd = knownLoss ?? mark?.loss(in: tail, recovery.replay)
+        if let lostEnd, ifEndIsLost == .refuse { throw .lostEnd(lostEnd) }
         let needsRecord = try reconcile(&recovery, survey, leftOver)
         try refuseDamage(&recovery)
 
@@ -256,21 +255,8 @@ private struct Opening {
             recovered: recovered,
             needsRecord: needsRecord,
             needsNextSegment: needsNextSegment,
-            needsIdentity: identityFile != .identity(identity),
-            formerEnd: lostEnd == nil ? nil : mark?.last
+            needsIdentity: identityFile != .identity(identity)
         )
-    }
-
-    private func accepts(_ loss: LostEnd, _ replay: Replay, _ survey: SnapshotSurvey) -> Bool {
-        guard case .quarantine(let founders) = ifEndIsLost else { return ifEndIsLost == .salvage }
-        guard loss.kind == .outdated else { return false }
-        let covered = survey.best?.position.index ?? .zero
-        var stored = replay.entries.last { $0.kind == .configuration && $0.index > covered }?.payload
-        if stored == nil, let snapshot = survey.best {
-            stored = (try? SnapshotFiles(disk: disk, cluster: expected.cluster).read(snapshot).configuration()) ?? []
-        }
-        guard let members = stored.map({ Configuration(decoding: $0) }) ?? founders else { return false }
-        return Set(members.voters + members.outgoing) != [expected.node]
     }
 
     private func sizeBytes(of name: String) throws(LogError) -> Int {

@@ -21,6 +21,8 @@ struct Recovery {
         var offset = SegmentHeader.batchesOffset
         /// The last batch that was applied.
         var lastFrame: Range<Int>?
+        /// The number of entries in that batch.
+        var lastEntryCount = 0
         /// The highest index in the segment, including its base position.
         var highestIndex: LogIndex
         /// The header at `offset`, if it is intact and in sequence but the rest of its batch is damaged.
@@ -80,12 +82,6 @@ struct Recovery {
         if snapshot.term > replay.hardState.term {
             replay.hardState = RaftHardState(term: snapshot.term, vote: expected.node)
         }
-    }
-
-    /// Lost batches may have held a vote in `term`. Voting for itself keeps this server from voting for another.
-    mutating func assumeVote(in term: Term) {
-        guard term > replay.hardState.term || replay.hardState.vote == nil else { return }
-        replay.hardState = RaftHardState(term: max(term, replay.hardState.term), vote: expected.node)
     }
 }
 
@@ -189,6 +185,7 @@ extension Recovery {
                     )
                     if !isApplied { break }
                     stop.lastFrame = stop.offset..<frameEnd
+                    stop.lastEntryCount = header.entryCount
                     stop.highestIndex = max(stop.highestIndex, replay.last.index)
                     stop.offset = frameEnd
                     end = max(end, frameEnd)

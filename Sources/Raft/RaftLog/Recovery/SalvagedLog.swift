@@ -27,13 +27,13 @@ package final class SalvagedLog {
             )
             return (recovered, log.close)
         } catch {
-            guard case .lost(let location, let file) = error else { throw error }
+            guard case .lostEnd(let loss) = error else { throw error }
             let lock = try WriteAheadLog.lock(disk)
             guard
                 let snapshot = try? SnapshotSurvey(disk, disk.list(), cluster: identity.cluster, recorded: .start).best
             else {
                 disk.close(lock)
-                throw error
+                throw .lost(location: loss.location, file: loss.file)
             }
             var recovered = Recovered(
                 identity: identity,
@@ -42,7 +42,7 @@ package final class SalvagedLog {
                 entries: []
             )
             recovered.snapshot = snapshot
-            recovered.lostEnd = LostEnd(kind: .missing, location: location, file: file)
+            recovered.lostEnd = loss
             return (recovered, { disk.close(lock) })
         }
     }

@@ -3,8 +3,6 @@ import RaftCore
 import Testing
 
 @Suite("Lost, shortened and outdated files") struct LostFileTests {
-    private static let three = Configuration(voters: [NodeID(1), NodeID(2), NodeID(3)])
-
     private let disk = MemoryDisk()
 
     /// Writes each entry as one batch. Returns a copy of the disk from before every fifth one.
@@ -79,27 +77,56 @@ import Testing
         }
     }
 
-    @Test("P34: lost last batches lead to a durable quarantine if there are other voters")
-    func quarantine() throws {
+    @Test("an older copy is refused over newer files, and its salvage invents no vote")
+    func olderCopy() throws {
         let (log, _) = try open(disk)
         try write(1...2, to: log)
-        let older = try #require(try content(of: newestSegment(), on: disk))
+        let older = disk.copy()
         try write(3...3, term: 4, to: log)
         log.markEndAndClose()
-        disk.install(try newestSegment(), older)
-        #expect(throws: LogError.self) { try reopen(disk, .quarantine(founders: Configuration(voters: [NodeID(1)]))) }
-        var expected = vote(4, 1)
-        expected.lost = LogPosition(index: LogIndex(3), term: Term(4))
-        for operations in 0..<40 {
-            for keeps in [true, false] {
-                let copy = disk.copy()
-                copy.cutPower(atOperation: copy.operationCount + operations)
-                _ = try? reopen(copy, .quarantine(founders: Self.three))
-                copy.crash { _ in keeps }
-                #expect(try reopen(copy, .quarantine(founders: Self.three)).hardState == expected)
-                #expect(try reopen(copy, .refuse).hardState == expected)
+        for name in try older.list() { disk.install(name, try content(of: name, on: older) ?? []) }
+        let error = #expect(throws: LogError.self) { try recover(disk) }
+        #expect(error?.description.contains("not over these files") == true)
+        #expect(try reopen(disk, .salvage).hardState == vote(1, 2))
+        #expect(try recover(older).entries.count == 2)
+    }
+
+    @Test("a refusal for a lost file offers a recovery exactly if that works", arguments: [3, 45], [true, false])
+    func wayOut(count: Int, hasSnapshot: Bool) throws {
+        let (log, _) = try open(disk)
+        try write(1...count, to: log)
+        if hasSnapshot { try takeSnapshot(of: log) }
+        log.markEndAndClose()
+        for name in try disk.list() {
+            for sizeBytes in [nil, 0, 8192] {
+                let damaged = disk.copy()
+                if let sizeBytes { damaged.install(name, [], sizeBytes: sizeBytes) } else { try damaged.remove(name) }
+                do throws(LogError) { _ = try recover(damaged) } catch {
+                    let works = (try? SalvagedLog(disk: damaged, identity: identity)) != nil
+                    #expect("\(error)".contains(name) && "\(error)".contains("conclave recover") == works)
+                    if name == (try newestSegment()) { #expect(works == (hasSnapshot || count > 3)) }
+                }
             }
         }
+    }
+
+    @Test("a segment that a full disk has shortened and filled opens with its older mark")
+    func shortenedByLog() throws {
+        let disk = MemoryDisk(medium: DiskMedium(sectorBytes: 4096, copiesOnWrite: false))
+        let options = small(segmentSizeBytes: 64 << 10)
+        let (log, _) = try open(disk, options: options)
+        try log.startFittedSegment()
+        disk.setFaults { operation, _, _ in operation == .rename || operation == .create ? .noSpace : nil }
+        #expect(try log.freeSpace(forSnapshotBytes: 1))
+        #expect(throws: LogError.self) {
+            for term in 1...16 {
+                try log.append(hardState: vote(term))
+                try log.sync()
+            }
+        }
+        log.close()
+        disk.setFaults(nil)
+        #expect(try recover(disk, options: options).hardState == vote(8))
     }
 
     @Test("a salvage returns what is left, and the log is still refused", arguments: [nil, 0, 4200])
@@ -112,7 +139,7 @@ import Testing
         if let sizeBytes { disk.install(name, Array(whole[..<sizeBytes])) } else { try disk.remove(name) }
         let recovered = try reopen(disk, .salvage)
         #expect(recovered.lostEnd?.file == name && recovered.entries == entries(1...13, payloadBytes: 200))
-        #expect(throws: LogError.self) { try reopen(disk, .quarantine(founders: Self.three)) }
+        #expect(throws: LogError.self) { try reopen(disk, .refuse) }
     }
 
     @Test("a salvage returns the snapshot if the only segment is lost", arguments: [true, false])
