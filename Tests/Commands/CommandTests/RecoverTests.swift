@@ -102,18 +102,20 @@ import Testing
         #expect(try WriteAheadLog.identity(on: kept)?.cluster == old)
     }
 
-    @Test("recovery names the kind of the data, and refuses to guess it", arguments: [true, false])
-    func kind(isStore: Bool) async throws {
+    @Test("recovery names the kind of the data, and refuses to guess it", arguments: [[], [1], [1, 99]])
+    func kind(versions: [UInt8]) async throws {
         let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
         defer { try? FileManager.default.removeItem(atPath: path) }
         let id = NodeID(1)
         let disk = try PosixDisk(directory: path, createIfMissing: true)
         let (log, _) = try WriteAheadLog.openServer(id, of: .random(), on: disk)
-        let members = Configuration(voters: [id], records: [MemberRecord(id, clientAddress: isStore ? "host:1" : "")])
-        var entries = [LogEntry(term: Term(1), index: LogIndex(1), kind: .configuration, payload: members.encoded())]
-        // A plain header, and a command that this build cannot read.
-        let newer = [UInt8](repeating: 0, count: 17) + [99]
-        if isStore { entries.append(LogEntry(term: Term(1), index: LogIndex(2), kind: .command, payload: newer)) }
+        var entries = [LogEntry(term: Term(1), index: LogIndex(1), kind: .noop, payload: [])]
+        for version in versions {
+            // A plain header, and an empty batch of this version.
+            let payload = [UInt8](repeating: 0, count: 17) + [version]
+            let index = LogIndex(UInt64(entries.count + 1))
+            entries.append(LogEntry(term: Term(1), index: index, kind: .command, payload: payload))
+        }
         try log.append(hardState: RaftHardState(term: Term(1)), entries: entries)
         try log.sync()
         log.close()
@@ -127,7 +129,7 @@ import Testing
             do { _ = try await recoverCluster(options, ask: decline, write: { _ in }) } catch { text += "\(error)" }
             return text
         }
-        #expect(await output(nil).contains(isStore ? "belongs to the key-value store" : "--kind program"))
+        #expect(await output(nil).contains(versions == [1] ? "belongs to the key-value store" : "--kind program"))
         #expect(await output(.program).contains("belongs to a program"))
     }
 }

@@ -1,6 +1,5 @@
 import ConclaveKeyValue
 import ConclaveRaft
-import RaftCore
 
 /// What has written a data directory. The files do not say it, and a recovery as the wrong kind gives unusable data.
 package enum DataKind: String, Sendable {
@@ -10,8 +9,6 @@ package enum DataKind: String, Sendable {
 
     /// Nil if the data has no evidence, or evidence of both kinds.
     static func shown(by data: Survivor) throws -> DataKind? {
-        // Only servers of the store have an address for clients.
-        if try data.configuration().records.contains(where: { !$0.clientAddress.isEmpty }) { return .store }
         if let isReadable = try data.isSnapshotReadable(by: KeyValueMachine()) { return isReadable ? .store : .program }
         let kinds = Set<DataKind>(try data.commands().map { KeyValueMachine.canApply($0) ? .store : .program })
         return kinds.count == 1 ? kinds.first : nil
