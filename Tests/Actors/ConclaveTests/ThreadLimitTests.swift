@@ -16,7 +16,7 @@
         @Test(
             "under a limit of 64 threads, blocking actions wait and actors run",
             .proves("worker-9"),
-            .enabled(if: canChangeUser)
+            .enabled(if: canChangeUser, "this user cannot become another one")
         )
         func fewThreads() async {
             await #expect(processExitsWith: .success) {
