@@ -81,4 +81,27 @@ import Testing
         #expect(exits.entries == ["killed"])
         await world.shutdown()
     }
+
+    @Test("overlapping failures do not circle in a ring of links", .proves("link-7"), arguments: 3...5)
+    func overlappingFailures(count: Int) async throws {
+        for seed in testSeeds(count: 100) {
+            var random = TestRandom(seed: seed)
+            let world = SteppedWorld()
+            let ring = Journal<ActorRef<Puppet.Message>>()
+            for index in 0..<count {
+                let link: Puppet.Act = { context in
+                    for other in [(index + 1) % count, (index + count - 1) % count] where other < ring.count {
+                        context.link(ring.entries[other])
+                    }
+                }
+                ring.note(try world.system.spawn(options: .permanent) { Puppet(starting: link) })
+            }
+            world.settle()
+            ring.entries[random.below(count)].stop()
+            for _ in 0..<2 { ring.entries[random.below(count)].act { _ in throw Planned() } }
+            world.scheduler.settle(using: &random)
+            #expect(world.system.counts.restarts <= 3 * count, "\(repeatCommand(seed: seed))")
+            await world.shutdown()
+        }
+    }
 }

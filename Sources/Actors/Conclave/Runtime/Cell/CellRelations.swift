@@ -1,4 +1,5 @@
 internal import Dispatch
+internal import Synchronization
 
 /// Guarded by the actor's scheduling right, except the child table, which has its own lock.
 ///
@@ -127,14 +128,17 @@ final class CellRelations {
         _ = left.isEmpty ? links.remove(id) : links.set(left, for: id)
     }
 
-    /// - Parameter keepsRenewed: the actor will restart, and has not trapped exits. If another actor's exit has been
-    ///   sent to it, newer links to that actor pass to the next incarnation. Otherwise the exit would return to its
-    ///   sender's next incarnation, and the two would restart without end.
+    /// - Parameter keepsRenewed: the actor will restart, and has not trapped exits. If another actor's exit has
+    ///   reached it, directly or through others, newer links to that actor pass to the next incarnation. Otherwise the
+    ///   exit would return to its sender's next incarnation, and the actors would restart without end.
     func endLinks(of end: ActorCell, _ reason: ExitReason, keepsRenewed: Bool = false) {
+        if links.count == 0 { return }
         let ended = links.all
         links = OrderedEntries()
+        let cascade = ended.joined().first(where: \.hasFatalExit)?.cascade.load() ?? ExitCascade()
+        if keepsRenewed { cascade.add(end) }
         for links in ended {
-            if keepsRenewed, links.contains(where: \.hasFatalExit) {
+            if keepsRenewed, links.contains(where: { $0.hasFatalExit || cascade.hasRestarted($0.other(than: end)) }) {
                 for link in links where link.isActive { add(link, of: end) }
                 continue
             }
@@ -145,7 +149,9 @@ final class CellRelations {
                 let other = link.other(than: end)
                 other.proxy?.outlet.unlink(LinkHandle(link, at: other))
             }
-            if let link = active.first { link.deliverExit(reason, to: link.other(than: end)) }
+            guard let link = active.first else { continue }
+            _ = link.cascade.storeIfNil(cascade)
+            link.deliverExit(reason, to: link.other(than: end))
         }
     }
 }

@@ -14,7 +14,7 @@ package enum DispatchThreads {
     /// A work item that runs one request after another.
     ///
     /// Dispatch starts a thread for each item that finds none asleep, even if a returning thread then takes that item.
-    /// So many short items would exceed a low limit of threads, however few of them run at a time.
+    /// Short items would therefore exceed a low limit of threads, however few of them run at a time.
     private final class Carrier: @unchecked Sendable {
         // SAFETY: another thread sets `code` only while the carrier is in `State.idle`, and then signals.
         var code: (@Sendable () -> Void)?

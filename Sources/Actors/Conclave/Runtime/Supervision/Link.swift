@@ -4,11 +4,13 @@ internal import Synchronization
 ///
 /// If both link at the same moment, the pair has two links and treats them as one.
 final class Link: @unchecked Sendable {
-    // SAFETY: the ends are constant. The flags are atomic.
+    // SAFETY: the ends are constant. The rest is atomic.
     let maker: ActorCell
     let target: ActorCell
     private let isOver = Atomic<Bool>(false)
     private let isExitFatal = Atomic<Bool>(false)
+    /// Set before the exit of a local actor is sent.
+    let cascade = AtomicLazyReference<ExitCascade>()
 
     init(from maker: ActorCell, to target: ActorCell) {
         self.maker = maker
@@ -54,6 +56,16 @@ final class Link: @unchecked Sendable {
         trap(Exit(cell: other, reason: reason), destination)
         return true
     }
+}
+
+/// The actors that one exit has restarted, through any number of links.
+final class ExitCascade: Sendable {
+    /// Retains them, so that their addresses are not reused.
+    private let restarted = Guarded<Set<ActorInfo>>([])
+
+    func add(_ actor: ActorCell) { restarted.withLock { _ = $0.insert(ActorInfo(actor)) } }
+
+    func hasRestarted(_ actor: ActorCell) -> Bool { restarted.withLock { $0.contains(ActorInfo(actor)) } }
 }
 
 /// The end of a linked actor, for an actor that traps exits.
