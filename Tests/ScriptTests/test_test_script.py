@@ -117,7 +117,7 @@ class TestScriptTests(unittest.TestCase):
             self.assertRegex(
                 lines[-1], rf"^test: {word}: .* s\. Left out: Raft/LogTests, Store\. To run all tests: Scripts/test$")
 
-    def test_first_and_raft_build_neither_the_actor_cluster_nor_a_simulation(self):
+    def test_first_and_raft_build_neither_the_actor_cluster_nor_simulated_servers(self):
         manifest = (SCRIPTS.parent / "Package.swift").read_text()
         needs = dict(re.findall(r'name: "(\w+)",\s+dependencies: \[(.*?)\]', manifest, re.S))
         folders = self.run_script(["M.A/a()"], "--first")[1][0].split("[")[0].split()[1:]
@@ -129,7 +129,9 @@ class TestScriptTests(unittest.TestCase):
         for target in built:
             built += [name for name in re.findall(r"\w+", needs.get(target, "")) if name not in built]
         self.assertIn("ConclaveNet", built)
-        self.assertEqual([name for name in built if re.search("Cluster|Simulat", name)], [])
+        # The generated programs of actors need the simulation of one process.
+        self.assertEqual([name for name in built if re.search("Cluster|Simulat", name)],
+                         ["ConclaveActorSimulation", "ConclaveSimulationPlatform"])
 
     def test_first_with_an_area_or_after_an_option_builds_nothing(self):
         for words in (["--first", "Raft"], ["Raft", "--first"], ["-c", "debug", "--first"]):
