@@ -72,8 +72,10 @@ struct BlockedOutputTests {
             "import Glibc",
             "import Darwin", "import Musl",
         ]
-        // These files need JSON, a backup's file or the time of day.
-        let importers = ["CodableStateMachine", "MachineJSON", "WatchedDecoder", "RaftNode+Operations", "AgreedClock"]
+        // These files need JSON, a backup's file, the time of day or `LocalizedError`.
+        let importers = [
+            "CodableStateMachine", "MachineJSON", "WatchedDecoder", "RaftNode+Operations", "AgreedClock", "ErrorTexts",
+        ]
         var count = 0
         for module in ["RaftCore", "ConclaveRaft"] {
             let folder = sources.appending(path: module)
