@@ -13,7 +13,10 @@ final class Seat: @unchecked Sendable {
 
     init(index: Int, scheduler: DispatchScheduler) {
         self.index = index
-        worker = .allocate(capacity: 1)
+        // Whole pairs of cache lines. If two workers share a line, each runs at less than half its rate.
+        let bytes = (MemoryLayout<WorkerState>.size + 127) & ~127
+        let memory = UnsafeMutableRawPointer.allocate(byteCount: bytes, alignment: 128)
+        worker = memory.bindMemory(to: WorkerState.self, capacity: 1)
         worker.initialize(to: WorkerState(index: index, scheduler: scheduler))
     }
 
