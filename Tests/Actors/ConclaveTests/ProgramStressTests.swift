@@ -40,6 +40,7 @@ import Testing
                 instrument: instrument,
                 failureOutput: .none
             )
+            // Polls in real time, because no event reports that actors and timers have been freed.
             let run = ProgramRun(record: record, system: system) { try? await Task.sleep(for: $0) }
             do { try await run.run() } catch { record.check(false, "\(error)") }
             report(record, repeatCommand(seed: seed))

@@ -119,6 +119,7 @@ import Testing
             others.append(other)
         }
         #expect(try await add(1, on: others[0]) == 1201)
+        // Polls the status, because these servers run in real time and `add` returns before they vote.
         while first.status.members.count(where: \.isVoter) < 3 { try await Task.sleep(for: .milliseconds(20)) }
         await first.system.shutdown()
         #expect(try await add(1, on: others[1]) == 1202)
