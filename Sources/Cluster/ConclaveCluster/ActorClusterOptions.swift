@@ -244,6 +244,8 @@ public struct ActorClusterOptions: Sendable {
         raft.logTailBytes = 8 << 20
         // This server's actors have callers on all servers.
         raft.internals.forwardsWithFullDisk = true
+        // Each command of the cluster is repeated until it has a result.
+        raft.internals.timesOutWithLink = true
         return raft
     }
 }

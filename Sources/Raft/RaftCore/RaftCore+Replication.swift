@@ -145,8 +145,20 @@ extension RaftCore {
         tellCommitIfAwaited(place)
     }
 
+    /// Tells all peers of the current commit without waiting for a heartbeat.
+    ///
+    /// New entries carry the commit index anyway. So a peer gets a message of its own only if no entry has told it by
+    /// the time that the whole log is committed.
+    package mutating func announceCommit() {
+        guard role == .leader else { return }
+        leading.announcedIndex = commitIndex
+        for place in peers.indices { tellCommitIfAwaited(place) }
+    }
+
     private mutating func tellCommitIfAwaited(_ place: Int) {
-        guard leading.peers[place].commitSent < min(leading.peers[place].commitAwaited, commitIndex) else { return }
+        let announced = commitIndex == log.lastIndex ? leading.announcedIndex : .zero
+        let awaited = max(leading.peers[place].commitAwaited, announced)
+        guard leading.peers[place].commitSent < min(awaited, commitIndex) else { return }
         leading.peers[place].messageDue = true
         replicationDue = true
     }

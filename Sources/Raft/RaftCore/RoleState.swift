@@ -78,6 +78,8 @@ package struct LeaderState: Sendable {
     /// The index of this term's first entry, the no-op.
     package var termStart: LogIndex
     var reads = LeaderReads()
+    /// All peers should soon learn that the entries up to here are committed. See `announceCommit`.
+    var announcedIndex = LogIndex.zero
     /// The next output has the periodic heartbeats.
     var isHeartbeatDue = false
     /// Saves an allocation for each acknowledgement.

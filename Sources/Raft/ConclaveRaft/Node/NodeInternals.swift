@@ -23,6 +23,8 @@ package struct NodeInternals: Sendable {
     package var forwardsWithFullDisk = false
     /// See `ConsensusOptions.ignoresUnseenFounders`.
     package var ignoresUnseenFounders = false
+    /// See `ConsensusOptions.timesOutWithLink`.
+    package var timesOutWithLink = false
     /// See `RaftServerConfiguration.hasStandby`.
     package var hasStandby = true
     /// The limit of connections from peers. Nil keeps the transport's default.

@@ -106,6 +106,7 @@ public struct RaftNodeOptions: Sendable {
         consensus.waitsForLeader = internals.waitsForLeader
         consensus.memberLimit = internals.memberLimit
         consensus.forwardsWithFullDisk = internals.forwardsWithFullDisk
+        consensus.timesOutWithLink = internals.timesOutWithLink
         consensus.ignoresUnseenFounders = internals.ignoresUnseenFounders
         consensus.snapshotPolicy.shortLogBytes = internals.shortLogBytes
         consensus.snapshotPolicy.logBytes = snapshotAfterBytes

@@ -163,6 +163,7 @@ struct Consensus: Behavior {
         case .hardStatePersisted(let term): core.hardStatePersisted(term)
         // The applied index is read at the end of the batch.
         case .applied: break
+        case .announceCommit: core.announceCommit()
         case .snapshotTaken(let snapshot):
             core.snapshotTaken(snapshot, keeping: options.logTail)
             hasAskedForSnapshot = false
@@ -179,6 +180,9 @@ struct Consensus: Behavior {
         case .linkDown(let peer, let hasMoved):
             // A leader that moved to another address still runs, so its followers have no reason for an election.
             if !hasMoved || core.role == .leader { core.peerDisconnected(peer) }
+            if options.timesOutWithLink, peer == core.leader {
+                for completion in proposals.takeSubmitted() { completion.fail(.timeout) }
+            }
             guard links.remove(peer) else { break }
             membership.linkDown(peer, hasMoved: hasMoved, core)
             renewVersion(of: peer, isLinked: false)

@@ -23,6 +23,7 @@ enum ConsensusMessage: RoutineMessage, Sendable {
     /// The hard state of this term is durable, but earlier entries still wait for disk space.
     case hardStatePersisted(Term)
     case applied
+    case announceCommit
     case snapshotTaken(SnapshotMetadata)
     /// A chunk of a leader's snapshot is stored. After the last chunk, the message carries the complete snapshot.
     case chunkStored(ReceivedChunk, SealedSnapshot?)
@@ -70,6 +71,9 @@ package struct ConsensusOptions: Sendable {
     package var forwardsWithFullDisk = false
     /// Whether a server without data admits commands of a new version before all founders have started.
     package var ignoresUnseenFounders = false
+    /// Whether forwarded commands time out as soon as the link to the leader breaks, so that their callers repeat them.
+    /// Otherwise a lost one waits for a new leader, or for `requestTimeout`.
+    package var timesOutWithLink = false
     package var snapshotPolicy = SnapshotPolicy()
     /// How much of the log to keep before a snapshot, in memory and on disk, for followers that are slightly behind.
     package var logTail = LogTail()

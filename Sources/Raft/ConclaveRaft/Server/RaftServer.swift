@@ -279,6 +279,9 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
     /// Asks the leader how far its log is replicated.
     package func reportProgress(_ completion: ProgressCompletion) { consensus.send(.reportProgress(completion)) }
 
+    /// At each event of `topic`, a leader tells its followers what is committed. See `RaftCore.announceCommit`.
+    package func announceCommits(at topic: Topic<Void>) { topic.subscribe(consensus) { .announceCommit } }
+
     /// Reports how long each other member has not answered, if this server leads.
     /// - Parameter reply: called at most once, on the consensus actor. Must return quickly and never block.
     package func reportSilence(_ reply: @escaping @Sendable (PeerSilence) -> Void) {

@@ -3,11 +3,11 @@ import Testing
 @testable import RaftCore
 
 @Suite struct AwaitedCommitTests {
-    @Test("a follower whose client waits learns of the commit at once")
-    func followerHearsAtOnce() throws {
-        let n1 = NodeID(1)
-        let n2 = NodeID(2)
-        let n3 = NodeID(3)
+    private let n1 = NodeID(1)
+    private let n2 = NodeID(2)
+    private let n3 = NodeID(3)
+
+    private func makeLeader() throws -> RaftCore {
         var core = RaftCore(id: n1, voters: [n1, n2, n3], seed: 1)
         while core.role != .candidate {
             core.tick()
@@ -22,7 +22,38 @@ import Testing
         core.step(accepted(by: n2, core.lastIndex, core))
         core.step(accepted(by: n3, core.lastIndex, core))
         _ = drain(&core)
+        return core
+    }
 
+    @Test("an idle leader announces a commit to all followers, once")
+    func announcesWhenIdle() throws {
+        var core = try makeLeader()
+        core.announceCommit()
+        #expect(drain(&core).messages.map(\.to) == [n2, n3])
+        core.announceCommit()
+        #expect(drain(&core).messages.isEmpty)
+    }
+
+    @Test("a busy leader announces commits without further messages")
+    func announcesWithEntries() throws {
+        var core = try makeLeader()
+        _ = core.propose([1])
+        _ = drain(&core)
+        for _ in 0..<10 {
+            let earlier = core.lastIndex
+            _ = core.propose([1])
+            #expect(drain(&core).messages.count == 2)
+            core.step(accepted(by: n2, earlier, core))
+            core.announceCommit()
+            #expect(drain(&core).messages.isEmpty)
+        }
+        core.step(accepted(by: n2, core.lastIndex, core))
+        #expect(drain(&core).messages.map(\.to) == [n2, n3])
+    }
+
+    @Test("a follower whose client waits learns of the commit at once")
+    func followerHearsAtOnce() throws {
+        var core = try makeLeader()
         guard case .appended(let index, _) = core.propose([7]) else { return #expect(Bool(false), "a leader proposes") }
         core.awaitCommit(of: index, for: n3)
         _ = drain(&core)
