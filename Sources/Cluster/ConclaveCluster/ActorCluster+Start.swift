@@ -34,7 +34,7 @@ extension ActorCluster {
         }
         options.restoreTime = opened.restoreTime
         options.durable.hasThreads = true
-        options.leaseClock = { UInt64(AgreedClock.systemMonotonic()) * 1000 }
+        options.leaseClock = { Microseconds(clamping: AgreedClock.systemMonotonic()).nanoseconds }
         do {
             try self.init(
                 options,
@@ -62,7 +62,7 @@ private struct OpenedServer: Sendable {
     let address: String
     let node: RaftNode<ClusterMachine>
     let transport: any Transport
-    let restoreTime: UInt64?
+    let restoreTime: Microseconds?
 
     init(_ options: ActorClusterOptions, _ machine: ClusterMachine, in system: ActorSystem) throws {
         try options.restoreIfDue()
@@ -75,7 +75,7 @@ private struct OpenedServer: Sendable {
         } else {
             (node, address, transport) = try Self.listen(options, machine, in: system)
         }
-        do { restoreTime = try options.storage.restoreTime() } catch {
+        do { restoreTime = try options.storage.restoreTime().map { Microseconds(count: $0) } } catch {
             node.server.node.stop()
             throw error
         }

@@ -129,9 +129,9 @@ public struct ActorClusterOptions: Sendable {
     private var storedRemote = RemoteOptions()
     package var durable = DurableOptions()
     /// See `RaftStorage.restoreTime`.
-    var restoreTime: UInt64?
+    var restoreTime: Microseconds?
     /// See `ClusterParts.leaseTime`. Nil in a simulation, whose machines never sleep.
-    var leaseClock: (@Sendable () -> UInt64)?
+    var leaseClock: (@Sendable () -> Nanoseconds)?
     /// Nil without sockets.
     var refusals: RefusalLog?
     private var isFounder = true
@@ -193,7 +193,7 @@ public struct ActorClusterOptions: Sendable {
         RequestRetention(retention: requestIDRetention.microseconds, lifetime: requestIDLifetime?.microseconds)
     }
 
-    var times: LeaseTimes { LeaseTimes(lease: lease.nanoseconds) }
+    var times: LeaseTimes { LeaseTimes(lease: Nanoseconds(lease)) }
 
     /// Checks the options, and returns those for Raft.
     package func raftOptions() throws(ClusterError) -> RaftNodeOptions {

@@ -22,8 +22,8 @@ final class ClusterParts: Sendable {
     let mayVote: Bool
     /// Never changes: a server must restart to get peers, or to run alone again.
     let runsAlone: Bool
-    private let leaseClock: (@Sendable () -> UInt64)?
-    private let restoreTime: UInt64?
+    private let leaseClock: (@Sendable () -> Nanoseconds)?
+    private let restoreTime: Microseconds?
     let unconfirmedFounders: Set<NodeID>?
     let refusals: RefusalLog?
     let durable: DurableOptions
@@ -84,10 +84,10 @@ final class ClusterParts: Sendable {
         }
     }
 
-    var now: UInt64 { system.clock.steadyNow }
+    var now: Nanoseconds { Nanoseconds(count: system.clock.steadyNow) }
 
-    /// In nanoseconds. Unlike `now` on Linux, it counts the time in which the machine sleeps, as the other servers do.
-    var leaseTime: UInt64 { leaseClock?() ?? now }
+    /// Unlike `now` on Linux, it counts the time in which the machine sleeps, as the other servers do.
+    var leaseTime: Nanoseconds { leaseClock?() ?? now }
 
     /// The epoch of the running lease. The first caller that finds the lease expired ends it for all.
     var epoch: UInt64? { shared.withLock { [leaseTime] in $0.lease.epoch(at: leaseTime) } }
@@ -122,7 +122,7 @@ final class ClusterParts: Sendable {
     /// The form in which a durable actor's error travels and is stored. Release 0.2.0 reads only its description.
     func packDurable(_ error: any Error, of kind: ClusterName) -> RemoteError {
         var packed = errors(of: kind).pack(error)
-        if packed.original != nil, !replicaView.content.shards.isUpgraded { packed.original = nil }
+        if packed.original != nil, !replicaView.content.shards.version.carriesOriginalErrors { packed.original = nil }
         return packed
     }
 

@@ -9,7 +9,7 @@ struct Ticker<Message: Sendable> {
     private var timer: ActorTimer?
     private(set) var isAsleep = false
     /// The time and the replica's revision at the last tick.
-    private var last: (at: UInt64, revision: Int)
+    private var last: (at: Nanoseconds, revision: Int)
     /// Whether this batch has a tick, and the replica has not changed since the tick before it.
     private(set) var maySleep = false
 
@@ -29,12 +29,12 @@ struct Ticker<Message: Sendable> {
         guard parts.runsAlone else { return 1 }
         let before = exchange(&last, with: (parts.now, parts.replicaView.content.revision))
         maySleep = before.revision == last.revision
-        return max(1, Int((last.at - before.at) / parts.times.tick))
+        return max(1, Int((last.at - before.at).count / parts.times.tick.count))
     }
 
     /// - Parameter idleTime: for how many nanoseconds the actor needs no tick; `.max` without a deadline, and 0 unless
     ///   `maySleep`.
-    mutating func batchEnded(idleTime: UInt64, _ context: borrowing Context<Message>) {
+    mutating func batchEnded(idleTime: Nanoseconds, _ context: borrowing Context<Message>) {
         maySleep = false
         let sleeps = idleTime > 2 * parts.times.tick
         guard sleeps || isAsleep else { return }
@@ -56,11 +56,11 @@ extension ClusterParts {
     private static let clockCheckInterval: Microseconds = 5_000_000
 
     /// The nanoseconds until a value of `now`.
-    func idleTime(until time: UInt64) -> UInt64 { time - min(time, now) }
+    func idleTime(until time: Nanoseconds) -> Nanoseconds { time.since(now) }
 
     /// For how many nanoseconds an actor may sleep that waits for this `LogTime`.
-    func idleTime(untilLogTime time: Microseconds?) -> UInt64 {
+    func idleTime(untilLogTime time: Microseconds?) -> Nanoseconds {
         guard let time else { return .max }
-        return min(time - min(time, replicaView.logTime), Self.clockCheckInterval) * 1000
+        return min(time.since(replicaView.logTime), Self.clockCheckInterval).nanoseconds
     }
 }

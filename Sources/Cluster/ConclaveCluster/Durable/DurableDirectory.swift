@@ -223,10 +223,10 @@ public struct DurableDirectory: Sendable {
         async throws -> Bool
     {
         let id = try ActorKey(job: key, of: kind)
-        let (hasJobRecords, isOld) = try await read(timeout) {
-            ($0.map.hasJobRecords, $0.state(of: id) != nil || $0.inbox(of: id) != nil)
+        let (storesJobsAsRecords, isOld) = try await read(timeout) {
+            ($0.map.version.storesJobsAsRecords, $0.state(of: id) != nil || $0.inbox(of: id) != nil)
         }
-        if hasJobRecords { return try await submit(.intervene(intervention, inJob: id), timeout) == .done }
+        if storesJobsAsRecords { return try await submit(.intervene(intervention, inJob: id), timeout) == .done }
         guard isOld else { return false }
         throw ClusterError(.incompatible, "not all servers are upgraded. Until then, ask one of release 0.3.0")
     }

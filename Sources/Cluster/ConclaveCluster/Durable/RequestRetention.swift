@@ -14,7 +14,7 @@ struct RequestRetention: Sendable {
     var keptFor: Microseconds { retention + max(retention / 10, 7_000_000) }
 
     /// How long the last ids of an actor with state are kept. Nil for as long as memory allows.
-    var lastKeptFor: Microseconds? { lifetime.map { min(max($0, keptFor), DurableLimit.number) } }
+    var lastKeptFor: Microseconds? { lifetime.map { min(max($0, keptFor), DurableLimit.time) } }
 }
 
 extension ClusterParts {
@@ -32,18 +32,18 @@ extension ClusterParts {
     /// From this time on, the log refuses the request's turn: the id of a retry that began later may have expired.
     func commitDeadline(of request: Call.Request) -> Microseconds {
         guard !PlantedBug.lateCall.fires else { return 0 }
-        return min(agreedStart(of: request) + requestRetention.keptFor, DurableLimit.number)
+        return min(agreedStart(of: request) + requestRetention.keptFor, DurableLimit.time)
     }
 
     /// When the ask began in log time, or earlier.
     private func agreedStart(of request: Call.Request) -> Microseconds {
         let time = replicaView.logTime
-        return time - min(time, age(of: request))
+        return time.since(age(of: request))
     }
 
     /// At least the true age. A process's clock may be slow by up to a tenth.
     private func age(of request: Call.Request) -> Microseconds {
-        let age = UInt64(clamping: Int64(clamping: now) - request.askedAt) / 1000
+        let age = Nanoseconds(clamping: now.signed - request.askedAt).microseconds
         return age + age / 10
     }
 }

@@ -131,7 +131,7 @@ public struct TestTurn<Actor: DurableBehavior, Value: Codable> {
         case .startTimer(let name, let delay, let interval, let bytes) where !isDeleted:
             cancelledTimers.remove(name.text)
             timers[name.text] = Timer(
-                due: Date(microseconds: min(time + delay, DurableLimit.number)),
+                due: Date(microseconds: min(time + delay, DurableLimit.time)),
                 interval: interval > 0 ? .microseconds(interval) : nil,
                 message: try Self.decode(Actor.Message.self, bytes)
             )

@@ -160,7 +160,7 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
         _ receiver: KeptNotice.Receiver,
         _ name: String,
         _ message: Message,
-        _ deliver: @escaping @Sendable (ActorCluster, _ releasedAt: UInt64, inout NameLookups) async throws -> Void
+        _ deliver: @escaping @Sendable (ActorCluster, _ releasedAt: Nanoseconds, inout NameLookups) async throws -> Void
     ) throws {
         let bytes = try ClusterName(name).count + encodeDurable(message).count
         try reserve(bytes)
@@ -217,9 +217,4 @@ func encodeDurable(
         throw ClusterError(.invalid, "\(role) cannot be encoded: \(error)")
     }
     return bytes
-}
-
-extension Duration {
-    /// Rounded up.
-    var microseconds: Microseconds { nanoseconds / 1000 + (nanoseconds % 1000 > 0 ? 1 : 0) }
 }

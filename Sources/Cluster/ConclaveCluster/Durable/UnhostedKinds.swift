@@ -1,14 +1,14 @@
 import Conclave
 
-/// Warns of messages that wait for a kind that no server hosts. Times are nanoseconds.
+/// Warns of messages that wait for a kind that no server hosts.
 struct UnhostedKinds {
     private let parts: ClusterParts
-    private var awaitedSince: [ClusterName: UInt64] = [:]
+    private var awaitedSince: [ClusterName: Nanoseconds] = [:]
     private var warnings: WarningQuota<ClusterName>
 
     init(_ parts: ClusterParts) {
         self.parts = parts
-        warnings = WarningQuota(limit: DurableLimit.kinds, interval: 150 * parts.times.lease)
+        warnings = WarningQuota(limit: DurableLimit.kinds, interval: parts.times.reminder)
     }
 
     var isEmpty: Bool { awaitedSince.isEmpty }
@@ -21,7 +21,7 @@ struct UnhostedKinds {
             let since = before[kind] ?? now
             awaitedSince[kind] = since
             // A deployment may leave a kind without a server for a moment.
-            guard now >= since + 2 * parts.times.lease, warnings.allows(kind, at: now) else { continue }
+            guard now >= since + parts.times.shortWait, warnings.allows(kind, at: now) else { continue }
             let text = "messages for the kind \(kind) wait, because no server hosts it. Call ActorCluster.host for it"
             parts.log(.warning, text, ["kind": kind.text], printed: true)
         }

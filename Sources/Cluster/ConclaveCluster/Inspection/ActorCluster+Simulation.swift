@@ -33,7 +33,7 @@ extension ActorCluster {
         var times = table.shards.values.flatMap { $0.inboxes.values.compactMap(\.nextDue) }
         times += table.jobs.kinds.keys.compactMap { table.jobs.claimsAt($0, for: parts.own, ownership) }
         // A cluster without durable actors and jobs proposes no command for them.
-        if table.map.hasJobRecords { times += [table.reviewsJobsAt(ownership), table.upkeepAt].compactMap { $0 } }
+        if table.map.version.hasUpkeep { times += [table.reviewsJobsAt(ownership), table.upkeepAt].compactMap { $0 } }
         let now = parts.replicaView.logTime
         let areConnected = ownership.memberships.allSatisfy {
             $0.phase == .active && parts.reaches($0.server, process: $0.process)

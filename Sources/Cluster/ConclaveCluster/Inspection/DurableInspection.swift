@@ -238,7 +238,7 @@ package struct DurableInspection: Sendable {
 
     /// Rounded to milliseconds.
     static func seconds(from start: Microseconds, to end: Microseconds) -> Double {
-        (Double(end / 1000) - Double(start / 1000)) / 1000
+        (Double(end.wholeMilliseconds) - Double(start.wholeMilliseconds)) / 1000
     }
 }
 

@@ -5,7 +5,8 @@ package struct InboxCursor: Comparable, Sendable {
 
     init(_ item: InboxItem) {
         numbers =
-            !item.reason.isEmpty ? [0, 0, item.id] : item.timer != nil ? [1, item.due, item.id] : [2, 0, item.id]
+            !item.reason.isEmpty
+            ? [0, 0, item.id] : item.timer != nil ? [1, item.due.count, item.id] : [2, 0, item.id]
     }
 
     package init?(text: String) {

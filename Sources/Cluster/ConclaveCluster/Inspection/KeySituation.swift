@@ -176,11 +176,3 @@ extension JobRecord {
         return losses.isEmpty ? nil : "the server of an attempt has failed"
     }
 }
-
-extension DurableTable {
-    /// Empty once the upgrade has converted all jobs.
-    var shardsOfOldJobs: [KeyedParts] {
-        let ids = map.hasJobRecords ? oldJobShards : shards.keys.filter(\.kind.isKindOfJob)
-        return ids.map { KeyedParts($0, in: self) }
-    }
-}

@@ -38,11 +38,12 @@ package struct ReadableJSON: Behavior {
     }
 
     /// Each failure may cost a thread. This is well below the number of traps that the guarded system survives.
-    static let failureLimit = TurnRunners.survivedTraps / 4
+    static let failureLimit = Isolation.Use.inspection.budget / 4
     private static let waitingLimit = 64
     private static let patience = Duration.seconds(10)
 
     private let cluster: ActorCluster
+    private var isolation = Isolation(for: .inspection)
     /// Made for the first value.
     private var guardedSystem: ActorSystem?
     private var waiting: [(value: Value, reply: Reply<ShownValue?>)] = []
@@ -77,7 +78,7 @@ package struct ReadableJSON: Behavior {
             return false
         }
         if guardedSystem == nil, Platform.hasTrapIsolation {
-            guardedSystem = try? context.startGuardedSystem(cluster.parts)
+            guardedSystem = try? isolation.system(cluster.parts, context)
         }
         let output = Output()
         let behavior = Worker(read: read, output: output)

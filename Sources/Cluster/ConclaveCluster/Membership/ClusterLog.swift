@@ -5,16 +5,16 @@ import RaftCore
 
 /// Writes the membership actor's observations to `ActorSystem.onLog`.
 struct ClusterLog {
-    private static let trafficIntervalNanoseconds: UInt64 = 60_000_000_000
+    private static let trafficIntervalNanoseconds: Nanoseconds = 60_000_000_000
 
     private let parts: ClusterParts
-    private let startedAt: UInt64
+    private let startedAt: Nanoseconds
     private var ownership = Ownership()
     private var members: [NodeID] = []
     private var voters: [NodeID] = []
     /// Nil until the first line about it.
     private var hasMajority: Bool?
-    private var trafficDueAt: UInt64
+    private var trafficDueAt: Nanoseconds
     private var reportedMessages: [NodeID: Int] = [:]
     private var reportedNames = 0
     private var missing = MissingConnections()
@@ -27,11 +27,11 @@ struct ClusterLog {
     }
 
     /// The nanoseconds until `tick` has something to report on a server that runs alone.
-    var idleTime: UInt64 {
+    var idleTime: Nanoseconds {
         reportedNames == parts.replicaView.content.nameCount ? .max : parts.idleTime(until: trafficDueAt)
     }
 
-    mutating func tick(_ raft: RaftStatus, at now: UInt64) {
+    mutating func tick(_ raft: RaftStatus, at now: Nanoseconds) {
         let current = raft.configuration.members
         if exchange(&members, with: current) != current {
             parts.log(.info, "the members are \(current.map(\.description).joined(separator: ", "))")
@@ -61,7 +61,7 @@ struct ClusterLog {
         }
     }
 
-    private mutating func warnOfMissingConnections(_ raft: RaftStatus, at now: UInt64) {
+    private mutating func warnOfMissingConnections(_ raft: RaftStatus, at now: Nanoseconds) {
         let active = parts.hasMajority ? ownership.memberships.filter { $0.phase == .active } : []
         let unreached = active.filter { $0.server != parts.id && !parts.reaches($0.server, process: $0.process) }
         for server in missing.overdue(among: unreached.map(\.server), at: now) {
@@ -76,7 +76,7 @@ struct ClusterLog {
     }
 
     /// Logs what has changed. Stays silent while the replica may be replaying old entries.
-    mutating func follow(_ new: Ownership, at now: UInt64) {
+    mutating func follow(_ new: Ownership, at now: Nanoseconds) {
         guard parts.hasMajority else { return }
         if exchange(&hasMajority, with: true) != true { parts.log(.info, "a majority answers") }
         let old = exchange(&ownership, with: new)
@@ -117,8 +117,8 @@ struct ClusterLog {
     }
 
     /// Stays silent for a lease, because the members may not have reported their versions yet.
-    mutating func joinNotAdmitted(_ gap: VersionGap, at now: UInt64) {
-        guard joinWarnings.allows(at: now, every: 30 * parts.times.lease, grace: parts.times.lease) else { return }
+    mutating func joinNotAdmitted(_ gap: VersionGap, at now: Nanoseconds) {
+        guard joinWarnings.allows(at: now, every: parts.times.upgradeRetry, grace: parts.times.lease) else { return }
         parts.log(.warning, "this server has no vote, and cannot become active yet: \(gap)")
     }
 

@@ -29,18 +29,18 @@ struct GracefulStop {
     }
 
     private(set) var step = Step.draining
-    private let patience: UInt64
-    private var deadline: UInt64
+    private let patience: Nanoseconds
+    private var deadline: Nanoseconds
     /// `retire` was not committed in time, so `leave` would not be either.
     private var isCutOff = false
 
-    init(times: LeaseTimes, at now: UInt64) {
+    init(times: LeaseTimes, at now: Nanoseconds) {
         patience = times.patience
         deadline = now + patience
     }
 
     /// Returns the next step if the current one is over.
-    mutating func advance(_ facts: Facts, at now: UInt64) -> Step? {
+    mutating func advance(_ facts: Facts, at now: Nanoseconds) -> Step? {
         let isLate = now >= deadline
         switch step {
         case .draining:

@@ -8,11 +8,11 @@ struct LeaderWatch {
     private let id: NodeID
     private let times: LeaseTimes
     /// When this process first saw each suspension applied, by epoch. The commit was earlier, whichever server led.
-    private var suspendedAt: [UInt64: UInt64] = [:]
+    private var suspendedAt: [UInt64: Nanoseconds] = [:]
     /// The reports that have arrived without a gap. After an election or a pause, earlier silence proves nothing.
-    private var reports: (first: UInt64, last: UInt64)?
+    private var reports: (first: Nanoseconds, last: Nanoseconds)?
     /// The latest time at which the previous leader may have been in contact.
-    private var formerLeader: (id: NodeID, heardAt: UInt64)?
+    private var formerLeader: (id: NodeID, heardAt: Nanoseconds)?
 
     init(id: NodeID, times: LeaseTimes) {
         self.id = id
@@ -20,13 +20,15 @@ struct LeaderWatch {
     }
 
     /// `leader` has confirmed a renewal.
-    mutating func heard(from leader: NodeID, at now: UInt64) {
+    mutating func heard(from leader: NodeID, at now: Nanoseconds) {
         if leader != id { formerLeader = (leader, now + times.renewal) }
     }
 
     /// The epochs to suspend. Call it at each tick while this server leads.
     /// - Parameter silence: see `PeerSilence.outOfDate`.
-    mutating func suspects(in memberships: [MembershipEntry], silence: [NodeID: UInt64], at now: UInt64) -> [UInt64] {
+    mutating func suspects(in memberships: [MembershipEntry], silence: [NodeID: Nanoseconds], at now: Nanoseconds)
+        -> [UInt64]
+    {
         let first = reports.flatMap { now - $0.last <= 3 * times.tick ? $0.first : nil } ?? now
         reports = (first, now)
         let watched = now - first
@@ -43,10 +45,12 @@ struct LeaderWatch {
     }
 
     /// The epochs whose leases are certainly over, and when the next one will be. Call it after each change.
-    mutating func evictions(in memberships: [MembershipEntry], at now: UInt64) -> (due: [UInt64], next: UInt64?) {
-        var seen = [UInt64: UInt64]()
+    mutating func evictions(in memberships: [MembershipEntry], at now: Nanoseconds) -> (
+        due: [UInt64], next: Nanoseconds?
+    ) {
+        var seen = [UInt64: Nanoseconds]()
         var due = [UInt64]()
-        var next: UInt64?
+        var next: Nanoseconds?
         for membership in memberships where membership.phase == .suspended {
             let since = suspendedAt[membership.epoch] ?? now
             seen[membership.epoch] = since

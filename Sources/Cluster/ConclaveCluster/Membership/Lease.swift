@@ -1,23 +1,5 @@
 import RaftCore
 
-/// The times that follow from the length of a lease, in nanoseconds. The comments give them for 2 s.
-struct LeaseTimes: Sendable {
-    static let allowedNanoseconds: ClosedRange<UInt64> = 500_000_000...120_000_000_000
-
-    let lease: UInt64
-
-    /// Raft's heartbeat, and the interval of retries: 100 ms.
-    var tick: UInt64 { lease / 20 }
-    /// The interval of renewals: 200 ms.
-    var renewal: UInt64 { lease / 10 }
-    /// For the drift of clocks, and for killed actors to end: 200 ms.
-    var margin: UInt64 { lease / 10 }
-    /// The silence before a suspension, and the time limit for each step of a graceful stop: 1 s.
-    var patience: UInt64 { lease / 2 }
-    /// The silence before a server loses its vote: 10 s. A restart usually takes less.
-    var absence: UInt64 { 5 * lease }
-}
-
 /// This process's right to run named actors and singletons. A pure value; times are `ClusterParts.leaseTime`.
 ///
 /// A renewal is a linearizable query that finds the membership unsuspended. So it began before any suspension was
@@ -29,14 +11,14 @@ struct Lease: Sendable {
     private let process: UInt64
     private let runsAlone: Bool
     /// Until when the last answered query counts as contact with a majority.
-    private(set) var confirmedUntil: UInt64 = 0
-    private var held: (epoch: UInt64, until: UInt64)?
+    private(set) var confirmedUntil: Nanoseconds = 0
+    private var held: (epoch: UInt64, until: Nanoseconds)?
     /// Epochs up to this one are over for this process, even if the cluster has not noticed.
     private(set) var lastEnded: UInt64 = 0
     /// The server stops gracefully, and takes no lease again.
     private(set) var isSurrendered = false
     /// When the surrendered lease would have ended. Until then no other server can take its names.
-    private(set) var surrenderedUntil: UInt64 = 0
+    private(set) var surrenderedUntil: Nanoseconds = 0
 
     init(process: UInt64, runsAlone: Bool = false) {
         self.process = process
@@ -44,10 +26,10 @@ struct Lease: Sendable {
     }
 
     /// When the lease ends without a renewal.
-    var deadline: UInt64? { held?.until }
+    var deadline: Nanoseconds? { held?.until }
 
     /// The epoch of the running lease. Once this has returned nil, that epoch never returns.
-    mutating func epoch(at now: UInt64) -> UInt64? {
+    mutating func epoch(at now: Nanoseconds) -> UInt64? {
         if let held, now >= held.until { end(through: held.epoch) }
         return held?.epoch
     }
@@ -58,12 +40,12 @@ struct Lease: Sendable {
     }
 
     /// A majority has answered a query that began at `askedAt`.
-    mutating func confirm(askedAt: UInt64, for length: UInt64) {
+    mutating func confirm(askedAt: Nanoseconds, for length: Nanoseconds) {
         confirmedUntil = max(confirmedUntil, expiry(of: length, from: askedAt))
     }
 
     /// Takes the answer to a query that began at `askedAt`.
-    mutating func renew(_ membership: MembershipEntry, askedAt: UInt64, now: UInt64) {
+    mutating func renew(_ membership: MembershipEntry, askedAt: Nanoseconds, now: Nanoseconds) {
         let current = epoch(at: now)
         // Replayed and restored memberships of earlier starts name another process.
         guard membership.process == process, membership.epoch > lastEnded, !isSurrendered else { return }
@@ -85,5 +67,7 @@ struct Lease: Sendable {
         end(through: .max)
     }
 
-    private func expiry(of length: UInt64, from start: UInt64) -> UInt64 { runsAlone ? .max : start + length }
+    private func expiry(of length: Nanoseconds, from start: Nanoseconds) -> Nanoseconds {
+        runsAlone ? .max : start + length
+    }
 }

@@ -15,7 +15,7 @@ struct MembershipActor: Behavior {
         case tick
         /// The replica has changed, or a deadline has passed.
         case check
-        case renewed(ClusterAnswer, askedAt: UInt64)
+        case renewed(ClusterAnswer, askedAt: Nanoseconds)
         case silence(PeerSilence)
         case refused(ClusterCommand)
         /// A member cannot apply this command yet.
@@ -48,16 +48,16 @@ struct MembershipActor: Behavior {
     /// The lease as the membership actor last saw it.
     private var lease = (epoch: UInt64?.none, lastEnded: UInt64(0))
     /// The named actors of epochs up to this one have had time to end, from `at` on.
-    private var namesEnded = (through: UInt64(0), at: UInt64(0))
-    private var renewsAt: UInt64 = 0
+    private var namesEnded = (through: UInt64(0), at: Nanoseconds(0))
+    private var renewsAt: Nanoseconds = 0
     /// The last epoch whose first renewal did not wait for `renewsAt`.
     private var hurriedEpoch: UInt64 = 0
     /// The last term in which a query before the join did not wait for a tick.
     private var hurriedTerm = Term.zero
     /// When each recent command may be proposed again.
-    private var proposed: [ClusterCommand: UInt64] = [:]
+    private var proposed: [ClusterCommand: Nanoseconds] = [:]
     private var isChangingVoters = false
-    private var checksAt: UInt64 = 0
+    private var checksAt: Nanoseconds = 0
     private var stop: (steps: GracefulStop, reply: Reply<Void>)?
     /// The last retiring epoch of this server that each server has drained.
     private var drainedBy: [NodeID: UInt64] = [:]
@@ -84,7 +84,7 @@ struct MembershipActor: Behavior {
     }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
-        let now = context.now.nanoseconds
+        let now = Nanoseconds(context.now)
         switch consume message {
         case .begin:
             ticker.start(context)
@@ -93,15 +93,15 @@ struct MembershipActor: Behavior {
         case .check: followRaft(context)
         case .renewed(let answer, let askedAt): renewed(answer, askedAt: askedAt, now: now)
         case .silence(let silence):
-            voters.silence = silence.unanswered
+            voters.silence = silence.unanswered.mapValues { Nanoseconds(count: $0) }
             let suspects = watch.suspects(
                 in: parts.replicaView.content.ownership.memberships,
-                silence: silence.outOfDate,
+                silence: silence.outOfDate.mapValues { Nanoseconds(count: $0) },
                 at: now
             )
             for epoch in suspects { propose(.suspend(epoch: epoch), at: now, context) }
         case .refused(let command):
-            proposed[command] = now + 30 * parts.times.lease
+            proposed[command] = now + parts.times.upgradeRetry
             log.limitReached(command)
         case .notAdmitted(.join, let gap): log.joinNotAdmitted(gap, at: now)
         case .notAdmitted(.passOn(let name, let token), _): propose(.resign(name, token: token), at: now, context)
@@ -125,7 +125,7 @@ struct MembershipActor: Behavior {
 
     mutating func batchEnded(_ context: borrowing Context<Message>) throws {
         let ownership = parts.replicaView.content.ownership
-        let now = context.now.nanoseconds
+        let now = Nanoseconds(context.now)
         let own = ownership.membership(of: parts.id)
         followLease(own, at: now, context)
         if own == nil { hurryJoin(at: now, context) }
@@ -168,7 +168,7 @@ struct MembershipActor: Behavior {
 
     // MARK: Time
 
-    private mutating func tick(at now: UInt64, _ context: borrowing Context<Message>) {
+    private mutating func tick(at now: Nanoseconds, _ context: borrowing Context<Message>) {
         let myself = context.myself
         ticker.ticked()
         followRaft(context)
@@ -185,7 +185,7 @@ struct MembershipActor: Behavior {
     }
 
     /// See `Ticker`.
-    private func idleTime(_ ownership: Ownership) -> UInt64 {
+    private func idleTime(_ ownership: Ownership) -> Nanoseconds {
         guard ticker.maySleep, lease.epoch != nil, stop == nil, proposed.isEmpty, ownership.memberships.count == 1,
             !singletons.hasEndedInstance
         else { return 0 }
@@ -205,15 +205,16 @@ struct MembershipActor: Behavior {
     }
 
     /// Sets a timer for a deadline that would pass before the next tick.
-    private mutating func check(at time: UInt64, now: UInt64, _ context: borrowing Context<Message>) {
+    private mutating func check(at time: Nanoseconds, now: Nanoseconds, _ context: borrowing Context<Message>) {
         guard time > now, time - now < parts.times.tick, checksAt <= now || time < checksAt else { return }
         checksAt = time
         context.after(.nanoseconds(time - now), send: .check)
     }
 
-    private mutating func propose(_ command: ClusterCommand, at now: UInt64, _ context: borrowing Context<Message>) {
+    private mutating func propose(_ command: ClusterCommand, at now: Nanoseconds, _ context: borrowing Context<Message>)
+    {
         guard proposed[command] == nil, parts.server.status.current.leader != nil else { return }
-        proposed[command] = now + 3 * parts.times.tick
+        proposed[command] = now + parts.times.proposalRetry
         let myself = context.myself
         parts.server.propose(
             command.encoded,
@@ -227,7 +228,7 @@ struct MembershipActor: Behavior {
     // MARK: The lease
 
     /// Does not wait for earlier queries, which may hang on a failed leader.
-    private mutating func renew(at now: UInt64, _ context: borrowing Context<Message>) {
+    private mutating func renew(at now: Nanoseconds, _ context: borrowing Context<Message>) {
         let myself = context.myself
         // Half a tick early, so that a tick that comes early does not skip the renewal.
         renewsAt = now + parts.times.renewal - parts.times.tick / 2
@@ -239,7 +240,7 @@ struct MembershipActor: Behavior {
         )
     }
 
-    private mutating func renewed(_ answer: ClusterAnswer, askedAt: UInt64, now: UInt64) {
+    private mutating func renewed(_ answer: ClusterAnswer, askedAt: Nanoseconds, now: Nanoseconds) {
         if let leader = raft.leader { watch.heard(from: leader, at: now) }
         let time = parts.leaseTime
         parts.shared.withLock {
@@ -248,7 +249,11 @@ struct MembershipActor: Behavior {
         }
     }
 
-    private mutating func followLease(_ own: MembershipEntry?, at now: UInt64, _ context: borrowing Context<Message>) {
+    private mutating func followLease(
+        _ own: MembershipEntry?,
+        at now: Nanoseconds,
+        _ context: borrowing Context<Message>
+    ) {
         let own = own?.process == parts.process ? own : nil
         let time = parts.leaseTime
         let (epoch, current) = parts.shared.withLock { shared in
@@ -278,14 +283,14 @@ struct MembershipActor: Behavior {
     }
 
     /// A join needs an answered query. This sends one as soon as there is a leader.
-    private mutating func hurryJoin(at now: UInt64, _ context: borrowing Context<Message>) {
+    private mutating func hurryJoin(at now: Nanoseconds, _ context: borrowing Context<Message>) {
         guard raft.leader != nil, raft.term > hurriedTerm, !parts.hasMajority else { return }
         hurriedTerm = raft.term
         renew(at: now, context)
     }
 
     /// The command that moves this server's membership toward the wanted phase.
-    private func membershipCommand(_ own: MembershipEntry?, at now: UInt64) -> ClusterCommand? {
+    private func membershipCommand(_ own: MembershipEntry?, at now: Nanoseconds) -> ClusterCommand? {
         if let restored = parts.pendingRestore { return restored }
         guard let own else {
             guard stop == nil, raft.standing == .voter || raft.standing == .learner else { return nil }
@@ -357,7 +362,7 @@ struct MembershipActor: Behavior {
 
     private mutating func continueStopping(
         _ ownership: Ownership,
-        at now: UInt64,
+        at now: Nanoseconds,
         _ context: borrowing Context<Message>
     ) {
         let own = ownership.memberships.first { $0.server == parts.id && $0.process == parts.process }

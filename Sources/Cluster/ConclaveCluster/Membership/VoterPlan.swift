@@ -11,7 +11,7 @@ struct VoterPlan {
     static let fewestVoters = 3
 
     /// For how many nanoseconds each other member has not answered. Empty while this server does not lead.
-    var silence: [NodeID: UInt64] = [:]
+    var silence: [NodeID: Nanoseconds] = [:]
     private let leader: NodeID
     private let times: LeaseTimes
     /// Learners take turns, so that one that cannot catch up does not block the others.

@@ -25,7 +25,7 @@ extension ActorCluster {
             guard case .bound(let binding) = answer else { return true }
             switch await holder(of: binding, timeout: max(min(timeout - waited, tick * 10), .zero)) {
             case .alive: return false
-            case .unknown where waited >= .nanoseconds(3 * parts.times.lease): return false
+            case .unknown where waited >= .nanoseconds(parts.times.succession): return false
             case .unknown, .ended: break
             }
             let pause = backoff.next()

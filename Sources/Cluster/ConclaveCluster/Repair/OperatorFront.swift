@@ -44,10 +44,10 @@ struct OperatorFront: Behavior {
 
     func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         let message = consume message
-        let remaining = message.reply.remainingTime.nanoseconds
+        let remaining = Nanoseconds(message.reply.remainingTime)
         let call = Call(
             for: message.actor,
-            request: .init(id: message.requestID, digest: message.message.digest, askedAt: Int64(clamping: parts.now)),
+            request: .init(id: message.requestID, digest: message.message.digest, askedAt: parts.now.signed),
             message: message.message.bytes,
             expiresAt: remaining < Call.longestTime ? parts.now + remaining : .max,
             from: parts.own,

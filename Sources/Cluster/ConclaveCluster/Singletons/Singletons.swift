@@ -12,7 +12,7 @@ struct Singletons {
         var host: ActorRef<SingletonHost.Message>?
         var address: StoredAddress?
         /// When to let it move, after it has ended. The pause keeps a failing singleton from filling the log.
-        var resignsAt = UInt64.max
+        var resignsAt = Nanoseconds.max
     }
 
     private struct Slot {
@@ -49,7 +49,7 @@ struct Singletons {
         if let index = index(of: name) { slots[index].instance?.address = address }
     }
 
-    mutating func hostEnded(_ name: ClusterName, at now: UInt64) {
+    mutating func hostEnded(_ name: ClusterName, at now: Nanoseconds) {
         guard let index = index(of: name) else { return }
         slots[index].instance?.host = nil
         slots[index].instance?.resignsAt = now + parts.times.patience
@@ -98,7 +98,7 @@ struct Singletons {
     mutating func run(
         _ ownership: Ownership,
         epoch: UInt64,
-        at now: UInt64,
+        at now: Nanoseconds,
         _ context: borrowing MembershipContext
     ) throws -> [ClusterCommand] {
         var commands: [ClusterCommand] = []

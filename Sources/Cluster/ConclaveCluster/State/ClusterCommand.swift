@@ -5,7 +5,7 @@ package import RaftCore
 /// Commands need no session. Each names an epoch, a token or a ticket, so that a late or repeated one is harmless.
 enum ClusterCommand: Hashable, Sendable {
     /// Begins a membership, unless the server still has one.
-    case join(NodeID, process: UInt64, leaseNanoseconds: UInt64, mayVote: Bool = true)
+    case join(NodeID, process: UInt64, leaseNanoseconds: Nanoseconds, mayVote: Bool = true)
     /// From now on the lease cannot be renewed.
     case suspend(epoch: UInt64)
     /// Ends a suspended membership. The proposer has waited until its lease is over.
@@ -24,7 +24,7 @@ enum ClusterCommand: Hashable, Sendable {
     /// Like `resign`, but the candidates take turns, so that a singleton that keeps failing reaches each of them.
     case passOn(ClusterName, token: UInt64)
     /// The cluster was restored or recovered at this time, in microseconds since 1970.
-    case restored(at: UInt64)
+    case restored(at: Microseconds)
 }
 
 extension ClusterCommand {
@@ -46,7 +46,7 @@ extension ClusterCommand {
             if let address { writer.put(address) }
         }
         switch self {
-        case .join(let server, let process, let lease, _): put(1, nil, [server.rawValue, process, lease])
+        case .join(let server, let process, let lease, _): put(1, nil, [server.rawValue, process, lease.count])
         case .suspend(let epoch): put(2, nil, [epoch])
         case .evict(let epoch): put(3, nil, [epoch])
         case .retire(let epoch): put(4, nil, [epoch])
@@ -57,7 +57,7 @@ extension ClusterCommand {
         case .started(let name, let token, let address): put(9, name, [token], address)
         case .resign(let name, let token): put(10, name, [token])
         case .passOn(let name, let token): put(10, name, [token])
-        case .restored(let time): put(20, nil, [time])
+        case .restored(let time): put(20, nil, [time.count])
         }
         return writer.bytes
     }

@@ -29,6 +29,8 @@ struct FieldWriter {
 
     mutating func put(short number: UInt64) { Varint.write(number) { bytes.append($0) } }
 
+    mutating func put<Unit>(short time: Time<Unit>) { put(short: time.count) }
+
     mutating func put(_ name: ClusterName) {
         bytes.append(UInt8(name.count))
         name.forEachPiece { bytes.append(contentsOf: $0) }
@@ -44,7 +46,7 @@ struct FieldWriter {
             membership.server.rawValue,
             membership.process,
             membership.epoch,
-            membership.leaseNanoseconds,
+            membership.leaseNanoseconds.count,
             membership.lastTicket
         )
         put(byte: membership.phase.rawValue | (membership.mayVote ? 0 : Self.noVoteBit))
@@ -85,18 +87,20 @@ struct FieldReader {
         return number
     }
 
+    mutating func short<Unit>() throws(UnreadableClusterData) -> Time<Unit> { Time(count: try short()) }
+
     mutating func number() throws(UnreadableClusterData) -> UInt64 { try integer(UInt64.self) }
 
     mutating func server() throws(UnreadableClusterData) -> NodeID { NodeID(try number()) }
 
-    mutating func lease() throws(UnreadableClusterData) -> UInt64 {
-        let nanoseconds = try number()
+    mutating func lease() throws(UnreadableClusterData) -> Nanoseconds {
+        let nanoseconds = Nanoseconds(count: try number())
         try require(LeaseTimes.allowedNanoseconds.contains(nanoseconds))
         return nanoseconds
     }
 
-    mutating func restoreTime() throws(UnreadableClusterData) -> UInt64 {
-        let time = try number()
+    mutating func restoreTime() throws(UnreadableClusterData) -> Microseconds {
+        let time = Microseconds(count: try number())
         try require(time <= ClusterState.latestRestoreTime)
         return time
     }

@@ -13,6 +13,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     package let replicaView: ReplicaView
     /// Whether all commands of this batch concern names, commits or jobs. Nil for no command, as after an election.
     private var isOnlyNames: Bool?
+    private var output = DurableTable.Output()
     private var hasReleases = false
     /// Whether this batch has a command with the leader's time.
     private var hasStamp = false
@@ -44,8 +45,8 @@ package struct ClusterMachine: StateMachine, CommandStamper {
             }
             hasStamp = true
             // A reader that comes later gets its first state after this command.
-            durable.isWatched = replicaView.watches.count > 0
-            return try durable.apply(command, at: time, state.ownership)
+            output.isWatched = replicaView.watches.count > 0
+            return try durable.apply(command, at: time, state.ownership, &output)
         }
         let command = try ClusterCommand(decoding: command)
         switch command {
@@ -64,25 +65,27 @@ package struct ClusterMachine: StateMachine, CommandStamper {
 
     package mutating func batchEnded() {
         let isOnlyNames = isOnlyNames.take() ?? false
-        if exchange(&hasStamp, with: false), durable.map.hasJobRecords { replicaView.steadyClock.follow(durable.time) }
+        if exchange(&hasStamp, with: false), durable.map.version.usesLogTime {
+            replicaView.steadyClock.follow(durable.time)
+        }
         replicaView.publish(state, durable, isOnlyNames: isOnlyNames, hasReleases: hasReleases)
         hasReleases = false
         if !isOnlyNames { durable.jobs.changes.kinds.formUnion(replicaView.jobs.kinds) }
         if !durable.jobs.changes.kinds.isEmpty {
             replicaView.jobs.publish(exchange(&durable.jobs.changes, with: .init()), in: durable, state.ownership)
         }
-        if !durable.wakes.isEmpty { replicaView.wakes.publish(exchange(&durable.wakes, with: [])) }
-        if !durable.changed.isEmpty {
-            replicaView.watches.publish(durable.changed, in: durable)
+        if !output.wakes.isEmpty { replicaView.wakes.publish(exchange(&output.wakes, with: [])) }
+        if !output.changed.isEmpty {
+            replicaView.watches.publish(output.changed, in: durable)
             // An import may have changed a million keys.
-            durable.changed.removeAll(keepingCapacity: durable.changed.count < 100_000)
+            output.changed.removeAll(keepingCapacity: output.changed.count < 100_000)
         }
     }
 
     package func answer(_ query: ClusterQuery) -> ClusterAnswer {
         if case .durable(let query) = query { query.read(durable) }
         // This query is always linearizable, so the replica is current.
-        if case .membership = query, durable.map.hasJobRecords { replicaView.steadyClock.renew(durable.time) }
+        if case .membership = query, durable.map.version.usesLogTime { replicaView.steadyClock.renew(durable.time) }
         return state.answer(query)
     }
 
@@ -99,7 +102,8 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         var splitter = SnapshotSplitter(durable.settings)
         try read { try splitter.take($0) }
         (state, durable) = try splitter.finish()
-        if durable.map.hasJobRecords { replicaView.steadyClock.follow(durable.time) }
+        output = DurableTable.Output()
+        if durable.map.version.usesLogTime { replicaView.steadyClock.follow(durable.time) }
         replicaView.publish(state, durable, isOnlyNames: false, isRestored: true)
         replicaView.jobs.publishAll(in: durable, state.ownership)
         replicaView.watches.publishAll(in: durable)
@@ -121,7 +125,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         return (try? ClusterCommand(decoding: command)) != nil
     }
 
-    package static var machineVersion: Int { 2 }
+    package static var machineVersion: Int { Int(StoredVersion.latest.rawValue) }
 
     package static func requiredVersion(of command: ArraySlice<UInt8>) -> Int { Int(command.first ?? 0) }
 

@@ -7,7 +7,7 @@ struct ClusterState: Equatable, Sendable {
     static let nameLimit = 1_000_000
     static let singletonLimit = 1000
     /// Keeps epochs far below `DurableLimit.number`.
-    static let latestRestoreTime: UInt64 = 1 << 58
+    static let latestRestoreTime = Microseconds(count: 1 << 58)
 
     /// The last epoch or token. Both come from this counter, so each is higher than all before it.
     private(set) var counter: UInt64 = 0
@@ -77,10 +77,10 @@ struct ClusterState: Equatable, Sendable {
     ///
     /// A cluster grants less than one token per microsecond, so no counter overtakes the time of day. A fixed step
     /// would repeat the tokens of an earlier restore of the same backup, and is only for a clock that is behind.
-    private mutating func skipTokens(restoredAt time: UInt64) -> ClusterAnswer {
+    private mutating func skipTokens(restoredAt time: Microseconds) -> ClusterAnswer {
         guard ownership.restoreTime != time else { return .stale }
         ownership.restoreTime = time
-        counter = time > counter ? time : counter + 1 << 32
+        counter = time.count > counter ? time.count : counter + 1 << 32
         return .done
     }
 
@@ -187,7 +187,7 @@ extension ClusterState {
         writer.put(counter)
         if let time = ownership.restoreTime {
             writer.put(byte: 20)
-            writer.put(time)
+            writer.put(time.count)
         }
         for membership in ownership.memberships {
             writer.put(byte: 1)

@@ -20,7 +20,7 @@ package struct MembershipEntry: Hashable, Sendable {
     let process: UInt64
     let epoch: UInt64
     /// Stored, so that an eviction waits long enough even if the servers' options differ.
-    let leaseNanoseconds: UInt64
+    let leaseNanoseconds: Nanoseconds
     /// The highest ticket of an applied `register` or `release`. A command with a lower one was overtaken by its retry.
     var lastTicket: UInt64 = 0
     var phase = Phase.active
@@ -53,7 +53,7 @@ struct Ownership: Hashable, Sendable {
     var memberships: [MembershipEntry] = []
     var singletons: [ClusterName: Placement] = [:]
     /// Of the last `restored` command.
-    var restoreTime: UInt64?
+    var restoreTime: Microseconds?
 
     func membership(of server: NodeID) -> MembershipEntry? { memberships.first { $0.server == server } }
 

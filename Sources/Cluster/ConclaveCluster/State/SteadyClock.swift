@@ -31,8 +31,8 @@ final class SteadyClock: Sendable {
         let monotonic = agreed.monotonic()
         let timeOfDay = agreed.latest(monotonic: monotonic)
         let date = Microseconds(bounding: timeOfDay)
-        guard anchor.load(ordering: .relaxed) != Self.noAnchor else { return (date, date) }
-        return (Microseconds(bounding: read(timeOfDay, monotonic).time) | LogTime.steadyFlag, date)
+        guard anchor.load(ordering: .relaxed) != Self.noAnchor else { return (date.count, date) }
+        return (Microseconds(bounding: read(timeOfDay, monotonic).time).count | LogTime.steadyFlag, date)
     }
 
     /// Whether it has an anchor, and knows of no step that the log lacks.
@@ -46,9 +46,9 @@ final class SteadyClock: Sendable {
         shift.store(time.shift, ordering: .relaxed)
         let monotonic = agreed.monotonic()
         let own = agreed.latest(monotonic: monotonic) + time.shift
-        if agreed.hasMajority, (own - Int64(time.now)).magnitude <= LogTime.tolerance {
+        if agreed.hasMajority, (own - time.now.signed).magnitude <= LogTime.tolerance.count {
             anchor.store(own - monotonic, ordering: .relaxed)
-        } else if Int64(time.now) - monotonic > anchor.load(ordering: .relaxed) + Int64(LogTime.tolerance) {
+        } else if time.now.signed - monotonic > anchor.load(ordering: .relaxed) + LogTime.tolerance.signed {
             // After a step back, an old command can seem recent during a replay. The later commands disprove that.
             anchor.store(Self.noAnchor, ordering: .relaxed)
         }
@@ -60,7 +60,7 @@ final class SteadyClock: Sendable {
         guard agreed.hasMajority else { return }
         let monotonic = agreed.monotonic()
         let (own, isSettled) = read(agreed.latest(monotonic: monotonic), monotonic)
-        let isFirst = anchor.load(ordering: .relaxed) == Self.noAnchor && own >= Int64(time.now)
+        let isFirst = anchor.load(ordering: .relaxed) == Self.noAnchor && own >= time.now.signed
         if isSettled || isFirst { anchor.store(own - monotonic, ordering: .relaxed) }
     }
 
@@ -69,6 +69,6 @@ final class SteadyClock: Sendable {
         let anchor = anchor.load(ordering: .relaxed)
         guard anchor != Self.noAnchor else { return (shifted, false) }
         let steady = monotonic + anchor
-        return (shifted - steady).magnitude <= LogTime.tolerance ? (shifted, true) : (steady, false)
+        return (shifted - steady).magnitude <= LogTime.tolerance.count ? (shifted, true) : (steady, false)
     }
 }

@@ -47,7 +47,7 @@ final class Checkpoints: Sendable {
     private struct State {
         var bytes: [UInt8]
         var isNew = false
-        var savedAt: UInt64?
+        var savedAt: Nanoseconds?
     }
 
     private let state: Guarded<State>
@@ -61,10 +61,10 @@ final class Checkpoints: Sendable {
     var latest: [UInt8] { state.withLock { $0.bytes } }
 
     /// In nanoseconds of the clock. Nil until this attempt saves one.
-    var savedAt: UInt64? { state.withLock { $0.savedAt } }
+    var savedAt: Nanoseconds? { state.withLock { $0.savedAt } }
 
     func replace(with bytes: [UInt8]) {
-        let now = clock?.steadyNow
+        let now = clock.map { Nanoseconds(count: $0.steadyNow) }
         state.withLock { $0 = State(bytes: bytes, isNew: true, savedAt: now) }
     }
 

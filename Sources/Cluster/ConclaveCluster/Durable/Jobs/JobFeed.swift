@@ -3,7 +3,7 @@ import Conclave
 /// What the replica says to one runner.
 struct JobUpdate: Sendable {
     /// False while a member may run release 0.3.0.
-    let hasJobRecords: Bool
+    let storesJobsAsRecords: Bool
     /// The runner's latest batch, if the table knows one.
     let runner: JobsOfKind.Runner?
     /// See `JobTable.claimsAt`.
@@ -21,7 +21,7 @@ struct JobUpdate: Sendable {
         _ table: DurableTable,
         _ ownership: Ownership
     ) {
-        hasJobRecords = table.map.hasJobRecords
+        storesJobsAsRecords = table.map.version.storesJobsAsRecords
         runner = table.jobs.kinds[kind]?.runners[process]
         claimsAt = table.jobs.claimsAt(kind, for: process, ownership)
         isComplete = keys == nil

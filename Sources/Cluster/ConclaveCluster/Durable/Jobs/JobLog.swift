@@ -53,7 +53,7 @@ struct JobLog {
     }
 
     private mutating func level(_ trouble: Trouble) -> LogLine.Level {
-        let interval = 15 * parts.times.lease
+        let interval = parts.times.warningInterval
         return warnings[trouble, default: WarningLimit()].allows(at: parts.now, every: interval) ? .warning : .debug
     }
 }

@@ -79,7 +79,7 @@ public struct JobOptions: Sendable {
             (error as? JobRetry)?.delay
             ?? Backoff(minimum: backoff.minimum, maximum: backoff.maximum, jitter: backoff.jitter)
             .delay(afterFailures: failures, random: random)
-        let time = min(delay.microseconds, DurableLimit.number)
+        let time = min(delay.microseconds, DurableLimit.time)
         return .failed(reason, failures + 2 == attempts ? .lastRetry(after: time) : .retry(after: time))
     }
 }

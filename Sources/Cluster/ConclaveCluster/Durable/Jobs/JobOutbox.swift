@@ -2,7 +2,7 @@ import ConclaveRaft
 
 /// Decides when a runner proposes a batch, and keeps its reports until they are committed. A pure value.
 ///
-/// One batch is in flight. If it fails, its reports join the next one. Times are nanoseconds.
+/// One batch is in flight. If it fails, its reports join the next one.
 struct JobOutbox {
     private let kind: ClusterName
     private let process: ServerProcess
@@ -11,17 +11,17 @@ struct JobOutbox {
     private var reports: [UInt64: JobReport] = [:]
     private var inFlight: JobBatch?
     private var lastSequence: UInt64 = 0
-    private var hasJobRecords = false
+    private var storesJobsAsRecords = false
     /// What the table knows of this runner.
     private var known: JobsOfKind.Runner?
     /// Whether a failed batch may still change `known`. The next batch overtakes it.
     private var isInDoubt = false
     private(set) var claimsAt: Microseconds?
-    private var quietUntil: UInt64 = 0
+    private var quietUntil: Nanoseconds = 0
     /// The leader's clock may be behind this one. So a batch that only follows the time is not repeated at once.
-    private var timedUntil: UInt64 = 0
+    private var timedUntil: Nanoseconds = 0
     /// Until then the cluster counts as short of space.
-    private var smallUntil: UInt64 = 0
+    private var smallUntil: Nanoseconds = 0
 
     init(_ kind: ClusterName, _ process: ServerProcess, _ times: LeaseTimes) {
         self.kind = kind
@@ -47,7 +47,7 @@ struct JobOutbox {
     }
 
     mutating func follow(_ update: JobUpdate) {
-        hasJobRecords = update.hasJobRecords
+        storesJobsAsRecords = update.storesJobsAsRecords
         known = update.runner
         claimsAt = update.claimsAt
         guard let sequence = known?.sequence else { return }
@@ -55,7 +55,7 @@ struct JobOutbox {
         if inFlight?.sequence == sequence { inFlight = nil }
     }
 
-    mutating func proposed(_ sequence: UInt64, _ result: Result<ClusterAnswer, RaftError>, at now: UInt64) {
+    mutating func proposed(_ sequence: UInt64, _ result: Result<ClusterAnswer, RaftError>, at now: Nanoseconds) {
         guard let batch = inFlight, batch.sequence == sequence else { return }
         inFlight = nil
         if result == .success(.done) {
@@ -75,8 +75,8 @@ struct JobOutbox {
     /// The batch to propose now, if one is needed.
     ///
     /// - Parameter slots: see `JobsOfKind.Runner`.
-    mutating func next(slots: Int?, at now: UInt64, logTime: () -> Microseconds) -> JobBatch? {
-        guard hasJobRecords, inFlight == nil, now >= quietUntil else { return nil }
+    mutating func next(slots: Int?, at now: Nanoseconds, logTime: () -> Microseconds) -> JobBatch? {
+        guard storesJobsAsRecords, inFlight == nil, now >= quietUntil else { return nil }
         let taken = takeReports(onlySmall: now < smallUntil)
         if taken.isEmpty, !isInDoubt, known?.slots == slots, claimsAt != 0 {
             guard let claimsAt, now >= timedUntil, claimsAt <= logTime() else { return nil }

@@ -33,7 +33,7 @@ extension JobRunner {
     private func verdict(on record: JobRecord) -> JobReport.Result {
         let members = parts.memberStatus(parts.replicaView.content.ownership)
         let ended = record.losses.map { members.hasEnded($0.process) }
-        return ended.last == true && ended.count { $0 } >= 3 ? .crashed : .postponed(15 * parts.times.lease / 1000)
+        return ended.last == true && ended.count { $0 } >= 3 ? .crashed : .postponed(parts.times.longWait.microseconds)
     }
 
     /// While a server is missing, a second one must not fail: that could end the majority.
@@ -44,9 +44,7 @@ extension JobRunner {
         guard context.system.forgoesTrapIsolation,
             claim.record.needsIsolation || parts.memberStatus(parts.replicaView.content.ownership).isAnyAbsent
         else { return try context.spawn { behavior } }
-        let system = try guardedSystem ?? context.startGuardedSystem(parts)
-        guardedSystem = system
-        return try system.spawn { behavior }
+        return try isolation.system(parts, context).spawn { behavior }
     }
 
     mutating func timeOut(_ token: UInt64, _ context: borrowing Context<Message>) {

@@ -35,12 +35,12 @@ struct JobRunner: Behavior {
         var fallback: JobReport.Result?
         /// Whether the job continues without this worker, which still counts toward the limit.
         var isAbandoned = false
-        var savesCheckpointAt: UInt64 = 0
+        var savesCheckpointAt: Nanoseconds = 0
         /// Whether `lateCancellation` is on its way.
         var isCancelledLate = false
     }
 
-    private static let checkpointNanoseconds: UInt64 = 1_000_000_000
+    private static let checkpointNanoseconds: Nanoseconds = 1_000_000_000
 
     let options: JobOptions
     let code: JobCode
@@ -55,11 +55,10 @@ struct JobRunner: Behavior {
     var works: [UInt64: Work] = [:]
     /// Of the works that take a slot: how many there are, and the jobs of those that are abandoned.
     var slots = (taken: 0, abandoned: [ClusterName]())
-    /// Made for the first attempt that needs it.
-    var guardedSystem: ActorSystem?
+    var isolation = Isolation(for: .jobs)
     /// When this server's lease ends or has ended, as a `ClusterParts.leaseTime`.
-    private var leaseEndsAt: UInt64?
-    private var graceEndsAt: UInt64?
+    private var leaseEndsAt: Nanoseconds?
+    private var graceEndsAt: Nanoseconds?
     private var drained: Reply<Void>?
 
     init(_ kind: ClusterName, _ options: JobOptions, _ code: JobCode, _ parts: ClusterParts) {
@@ -179,7 +178,7 @@ struct JobRunner: Behavior {
         }
         // A lease can also end before its deadline.
         leaseEndsAt = leaseEndsAt.map { min($0, now) }
-        return leaseEndsAt.map { now >= $0 + options.stallGrace.nanoseconds } ?? true
+        return leaseEndsAt.map { now >= $0 + Nanoseconds(options.stallGrace) } ?? true
     }
 
     private mutating func tick(_ context: borrowing Context<Message>) {
@@ -199,9 +198,9 @@ struct JobRunner: Behavior {
     private mutating func beginGrace(_ context: borrowing Context<Message>) {
         guard graceEndsAt == nil else { return }
         let now = parts.now
-        let half = parts.system.shutdownPlan?.deadline.map { ($0 - min($0, now)) / 2 } ?? .max
+        let half = parts.system.shutdownPlan?.deadline.map { Nanoseconds(count: $0).since(now) / 2 } ?? .max
         // A server that has failed can commit no result.
-        graceEndsAt = now + (parts.isStopped ? 0 : min(options.stopGrace.nanoseconds, half))
+        graceEndsAt = now + (parts.isStopped ? 0 : min(Nanoseconds(options.stopGrace), half))
         tick(context)
     }
 }

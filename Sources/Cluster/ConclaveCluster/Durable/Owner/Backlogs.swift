@@ -11,7 +11,7 @@ struct Backlogs {
     }
 
     private let parts: ClusterParts
-    private var countsAt: UInt64 = 0
+    private var countsAt: Nanoseconds = 0
     private var countedRevision = 0
     private var upgradeWarnings = WarningLimit()
     /// Of the kinds that have had a backlog at each count since their first.
@@ -27,11 +27,12 @@ struct Backlogs {
         guard content.ownership.membership(of: parts.own)?.phase == .active else { return }
         let now = parts.now
         guard now >= countsAt, parts.hasMajority else { return }
-        countsAt = now + 5 * parts.times.lease
+        countsAt = now + parts.times.backlogCount
         countedRevision = content.revision
         parts.readReplica(
             DurableQuery { [parts] table in
-                let hasOldJobs = !table.map.hasJobRecords && table.shards.keys.contains(where: \.kind.isKindOfJob)
+                let hasOldJobs =
+                    !table.map.version.storesJobsAsRecords && table.shards.keys.contains(where: \.kind.isKindOfJob)
                 let backlogs = table.jobs.backlogs(parts.replicaView.content.ownership)
                 owner.send(.counted(backlogs, hasOldJobs: hasOldJobs, unhosted: table.unhostedKinds))
             }
@@ -39,7 +40,7 @@ struct Backlogs {
     }
 
     /// The nanoseconds until a count can lead to a warning, unless the replica changes.
-    func idleTime(_ content: ReplicaView.Content) -> UInt64 {
+    func idleTime(_ content: ReplicaView.Content) -> Nanoseconds {
         countedRevision == content.revision && warnings.isEmpty && unhosted.isEmpty
             ? .max : parts.idleTime(until: countsAt)
     }
@@ -48,15 +49,18 @@ struct Backlogs {
     mutating func counted(_ backlogs: [Backlog], hasOldJobs: Bool, unhosted kinds: Set<ClusterName>, gap: VersionGap?) {
         unhosted.follow(kinds)
         let now = parts.now
-        let lease = parts.times.lease
-        if let gap, hasOldJobs, upgradeWarnings.allows(at: now, every: 150 * lease) {
+        if let gap, hasOldJobs, upgradeWarnings.allows(at: now, every: parts.times.reminder) {
             let text = "this server runs no jobs until all members have its release. Older servers still do: \(gap)"
             parts.log(.warning, text, printed: true)
         }
         warnings = warnings.filter { kind, _ in backlogs.contains { $0.kind == kind } }
         // A deployment may leave a kind without a server for a moment.
         for backlog in backlogs
-        where warnings[backlog.kind, default: WarningLimit()].allows(at: now, every: 150 * lease, grace: 10 * lease) {
+        where warnings[backlog.kind, default: WarningLimit()].allows(
+            at: now,
+            every: parts.times.reminder,
+            grace: 2 * parts.times.backlogCount
+        ) {
             let cause =
                 backlog.hasRunner
                 ? "no server's build can read them. Deploy one that can, or cancel them"

@@ -34,8 +34,7 @@ extension DurableOwner {
                 var steps = gates[slot].beginCommit()
                 if PlantedBug.sendOutsideCommit.fires { steps = deferringSends(steps, of: slot) }
                 let id = gates.id(of: slot)
-                if version < 2 { steps = steps.compactMap { $0.withOldJobs(of: id.actor) } }
-                if version < 1 { steps = steps.compactMap(\.beforeUpgrade) }
+                version.makeReadable(&steps, of: id.actor)
                 commits.put(Commit(actor: id.actor, epoch: id.epoch, steps: steps))
                 slots.append(slot)
             }
@@ -140,7 +139,7 @@ extension DurableOwner {
         guard let turn else { return }
         // An item's turn never waits for its own inbox.
         let receivers = turn.steps.compactMap(\.receiver).filter { needsRoom && (turn.call != nil || $0 != id.actor) }
-        let retriesAt = parts.now + 15 * parts.times.lease
+        let retriesAt = parts.now + parts.times.longWait
         waits.add(.init(id, isItem: turn.call == nil, receivers: receivers, retriesAt: retriesAt))
         if turn.call != nil { gates[slot].waitsForRoom = true }
     }
@@ -175,7 +174,7 @@ extension DurableOwner {
     }
 
     private mutating func mayReport(_ trouble: Trouble) -> Bool {
-        warnings[trouble, default: WarningLimit()].allows(at: parts.now, every: 15 * parts.times.lease)
+        warnings[trouble, default: WarningLimit()].allows(at: parts.now, every: parts.times.warningInterval)
     }
 }
 

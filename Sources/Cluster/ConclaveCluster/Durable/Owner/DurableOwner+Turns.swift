@@ -46,7 +46,7 @@ extension DurableOwner {
 
     /// Covers a time before the next tick.
     mutating func setAlarm(at now: Microseconds, _ context: borrowing Context<Message>) {
-        guard let due = owned.dueQueue.next, due > now, due - now < parts.times.tick / 1000, due < alarmAt ?? .max
+        guard let due = owned.dueQueue.next, due > now, due - now < parts.times.tick.microseconds, due < alarmAt ?? .max
         else {
             return
         }
@@ -79,8 +79,8 @@ extension DurableOwner {
         let situation = TurnPlan.Situation(
             now: now,
             timeOfDay: owned.now.timeOfDay,
-            ownedFor: (parts.now - (owned.shards[id.actor.shard]?.since ?? 0)) / 1000,
-            lease: parts.times.lease / 1000,
+            ownedFor: (parts.now - (owned.shards[id.actor.shard]?.since ?? 0)).microseconds,
+            lease: parts.times.lease.microseconds,
             mayRunAlone: isolatedRetries.first ?? id == id,
             holdsInbox: waits.holdsInbox(of: id.actor),
             members: owned.members
@@ -130,7 +130,7 @@ extension DurableOwner {
         for index in turns.indices where turns[index].hasFailed && turns[index].call != nil {
             // The error makes the commit a write, which the table would ignore for a key without state.
             let mayHaveState = result.activation.map { $0.stored != nil } ?? true
-            guard mayHaveState, owned.content.shards.hasJobRecords, let actor = turns[index].call?.actor
+            guard mayHaveState, owned.content.shards.version.keepsKeyHistory, let actor = turns[index].call?.actor
             else { continue }
             if repeatedErrors.isNew(turns[index].storedReason, of: actor, at: parts.now) { turns[index].noteError() }
         }

@@ -114,7 +114,7 @@ struct DurableOwner: Behavior {
         case .runnerEnded(let runnerState, let reason):
             if runnerState.isGuarded, case .failed = reason {
                 let limit =
-                    "This process survives \(TurnRunners.survivedTraps) such traps. Fix the handler, and restart"
+                    "This process survives \(Isolation.Use.turns.budget) such traps. Fix the handler, and restart"
                 parts.log(.error, "a durable actor has trapped after a server failed. \(limit)")
             }
             if let result = runners.ended(runnerState, reason) { hold(result) }
@@ -179,7 +179,7 @@ struct DurableOwner: Behavior {
     }
 
     /// See `Ticker`. A commit in flight keeps its gate busy.
-    private var idleTime: UInt64 {
+    private var idleTime: Nanoseconds {
         guard ticker.maySleep, owned.hostsAllKinds, callBytes == 0, gates.busyCount == 0, ready.isEmpty, waits.isEmpty,
             runners.isEmpty
         else { return 0 }
@@ -258,7 +258,7 @@ struct DurableOwner: Behavior {
             }
         }
         for (router, actors) in keys.sorted(by: { ($0.key.server, $0.key.process) < ($1.key.server, $1.key.process) })
-        where router == parts.own || owned.content.shards.version >= 2 {
+        where router == parts.own || owned.content.shards.version.readsSlowKeys {
             outboxes.addSlowKeys(Array(actors.prefix(SideRoom.slowKeyLimit)), for: router)
         }
     }

@@ -69,7 +69,7 @@ extension ActorCluster {
         do {
             let surveyor = try (twin ?? system).spawn(options: SpawnOptions(restart: .temporary)) { Surveyor<Actor>() }
             defer { surveyor.stop() }
-            let timeout = Duration.nanoseconds(15 * parts.times.lease)
+            let timeout = Duration.nanoseconds(parts.times.longWait)
             for shard in shards {
                 // Sorted, so that a simulation repeats.
                 var rest = shard.keys.sorted().compactMap { shard[$0] }[...]

@@ -60,7 +60,7 @@ struct Gate: Sendable {
     }
 
     /// Removes and returns the waiting calls that expire by `time`, except those that the running work uses.
-    mutating func removeCalls(expiringBy time: UInt64) -> [Call] {
+    mutating func removeCalls(expiringBy time: Nanoseconds) -> [Call] {
         let kept = isBusy && !isOutdated ? busyCount : 0
         let expired = waiting[kept...].filter { $0.expiresAt <= time }
         guard !expired.isEmpty else { return [] }

@@ -45,7 +45,7 @@ struct HeldTurn: Sendable {
     /// Whether the turn has run and failed.
     var hasFailed = false
     /// When its handler began. Nil if none has run and returned.
-    var beganAt: UInt64?
+    var beganAt: Nanoseconds?
 }
 
 extension HeldTurn {

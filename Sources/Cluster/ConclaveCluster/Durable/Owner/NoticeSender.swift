@@ -2,13 +2,13 @@ import Conclave
 
 /// A message for an actor that is not durable.
 struct Notice: Sendable {
-    typealias Delivery = @Sendable (_ releasedAt: UInt64, inout NameLookups) async throws -> Void
+    typealias Delivery = @Sendable (_ releasedAt: Nanoseconds, inout NameLookups) async throws -> Void
 
     let recipient: String
     let type: Any.Type
     let sizeBytes: Int
     let deliver: Delivery
-    var releasedAt: UInt64 = 0
+    var releasedAt: Nanoseconds = 0
 }
 
 /// Delivers the messages of committed turns to names, groups and singletons, in order.
@@ -28,12 +28,13 @@ struct NoticeSender: AsyncBehavior {
 struct NameLookups: Sendable {
     private static let limit = 1000
 
-    private var latest: [ClusterName: (beganAt: UInt64, type: Any.Type, found: Result<ActorHandle, any Error>)] = [:]
+    private var latest: [ClusterName: (beganAt: Nanoseconds, type: Any.Type, found: Result<ActorHandle, any Error>)] =
+        [:]
 
     mutating func find<Message: Codable & Sendable>(
         _ name: String,
         of type: Message.Type,
-        since releasedAt: UInt64,
+        since releasedAt: Nanoseconds,
         in cluster: ActorCluster
     ) async throws -> ActorRef<Message> {
         let key = try ClusterName(name)

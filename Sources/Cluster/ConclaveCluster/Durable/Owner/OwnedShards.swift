@@ -8,7 +8,7 @@ struct OwnedShards {
     struct Shard {
         let epoch: UInt64
         /// In nanoseconds of this process's clock.
-        let since: UInt64
+        let since: Nanoseconds
     }
 
     private let parts: ClusterParts
@@ -23,7 +23,7 @@ struct OwnedShards {
     private var recorded: [ClusterName: UInt64] = [:]
     private var upgradeWarnings = WarningLimit()
     /// When each kind may be offered again.
-    private var offersAt: [ClusterName: UInt64] = [:]
+    private var offersAt: [ClusterName: Nanoseconds] = [:]
 
     init(_ parts: ClusterParts) { self.parts = parts }
 
@@ -99,7 +99,7 @@ struct OwnedShards {
                 EntryCompletion { _ in }
             )
         }
-        if upgradeWarnings.allows(at: parts.now, every: 300 * parts.times.lease, grace: 15 * parts.times.lease) {
+        if upgradeWarnings.allows(at: parts.now, every: parts.times.upgradeReminder, grace: parts.times.longWait) {
             parts.log(.warning, "durable actors keep the format and the guarantees of release 0.2.0: \(gap)")
         }
     }
@@ -114,10 +114,10 @@ struct OwnedShards {
             parts.replicaView.agreedTime != nil
         else { return }
         guard content.shards.kinds[kind] != nil || content.shards.kinds.count < DurableLimit.kinds else {
-            offersAt[kind] = parts.now + 30 * parts.times.lease
+            offersAt[kind] = parts.now + parts.times.upgradeRetry
             return parts.log(.error, "\(kind) does not run: a cluster has at most \(DurableLimit.kinds) durable kinds")
         }
-        offersAt[kind] = parts.now + 3 * parts.times.tick
+        offersAt[kind] = parts.now + parts.times.proposalRetry
         parts.server.propose(
             DurableCommand.host(kind, memberEpoch: membership.epoch, fields[kind]).encoded,
             CommandCompletion<ClusterMachine> { owner.send(.offered(kind, memberEpoch: membership.epoch, $0)) }

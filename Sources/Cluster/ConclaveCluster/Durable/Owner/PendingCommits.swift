@@ -18,7 +18,7 @@ struct PendingCommits {
     private struct Check {
         let number: UInt64
         let gates: [(slot: Gates.Slot, id: GateID)]
-        var repeatsAt: UInt64
+        var repeatsAt: Nanoseconds
     }
 
     private let parts: ClusterParts
@@ -35,7 +35,7 @@ struct PendingCommits {
         _ commits: [UInt8],
         of gates: [Gates.Slot],
         memberEpoch: UInt64,
-        version: UInt8,
+        version: StoredVersion,
         _ owner: Owner
     ) {
         guard let lane = lanes.firstIndex(where: { $0 == nil }) else { preconditionFailure("no lane is free") }

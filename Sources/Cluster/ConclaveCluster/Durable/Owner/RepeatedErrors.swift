@@ -7,10 +7,10 @@ struct RepeatedErrors {
     private var second: UInt64 = 0
     private var stored: [ActorKey: [UInt8]] = [:]
 
-    /// Returns whether to store this error. `now` is in nanoseconds.
-    mutating func isNew(_ reason: [UInt8], of actor: ActorKey, at now: UInt64) -> Bool {
-        if now / 1_000_000_000 != second || stored.count >= Self.actorLimit { stored = [:] }
-        second = now / 1_000_000_000
+    /// Returns whether to store this error.
+    mutating func isNew(_ reason: [UInt8], of actor: ActorKey, at now: Nanoseconds) -> Bool {
+        if now.wholeMilliseconds / 1000 != second || stored.count >= Self.actorLimit { stored = [:] }
+        second = now.wholeMilliseconds / 1000
         return stored.updateValue(reason, forKey: actor) != reason
     }
 }

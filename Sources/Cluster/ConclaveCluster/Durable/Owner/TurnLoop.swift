@@ -6,7 +6,7 @@ import ConclaveRemote
 final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
     // SAFETY: see `Activation`.
     /// A batch starts no further call after this time.
-    private static var callNanoseconds: UInt64 { 10_000_000 }
+    private static var callNanoseconds: Nanoseconds { 10_000_000 }
 
     private let cluster: ActorCluster
     private let key: ActorKey
@@ -38,7 +38,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         var steps = [CommitStep]()
         var bytes = 0
         var hasFailedItem = false
-        var callsEndAt = UInt64.max
+        var callsEndAt = Nanoseconds.max
         for index in inputs.indices {
             let now = cluster.parts.now
             if case .item(let item) = inputs[index] {

@@ -178,7 +178,7 @@ struct TurnPlan {
         inputs = items.prefix { !isSuspect($0) && failures($0).suspected < 2 }.map { .item($0) }
         guard inputs.isEmpty else { return }
         let (suspected, certain) = failures(first)
-        let patience = situation.lease * (suspected < 2 ? 2 : 15)
+        let patience = (suspected < 2 ? 2 : 15) * situation.lease
         if isSuspect(first), certain >= 3 {
             let error = ClusterError(.stopped, InboxItem.failedServerText)
             inputs = [.decided(HeldTurn(.item(first), failed: .failed(error), .fatal))]

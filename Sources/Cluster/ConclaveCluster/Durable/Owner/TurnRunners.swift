@@ -19,9 +19,9 @@ final class RunnerState: @unchecked Sendable {
         /// The input whose turn has begun and not ended.
         var running: Int?
         /// When that turn began.
-        var beganAt: UInt64?
+        var beganAt: Nanoseconds?
         /// The `beganAt` of the turn that the log has reported.
-        var logged: UInt64?
+        var logged: Nanoseconds?
         /// The owner's ticks since the first turn began.
         var ticks = 0
     }
@@ -39,7 +39,7 @@ final class RunnerState: @unchecked Sendable {
         replies = TurnReplies(in: root)
     }
 
-    func begin(_ input: Int, at now: UInt64) {
+    func begin(_ input: Int, at now: Nanoseconds) {
         work.withLock {
             $0.running = input
             $0.beganAt = now
@@ -62,7 +62,7 @@ final class RunnerState: @unchecked Sendable {
         let gate: Gates.Slot
         let actor: ActorKey
         /// When the running turn began. `.max` between two turns, and once the log has reported the turn.
-        let beganAt: UInt64
+        let beganAt: Nanoseconds
     }
 
     fileprivate func tick() -> SlowBatch? {
@@ -116,19 +116,16 @@ struct TurnRunners {
         }
     }
 
-    static let survivedTraps = 32
-
     private let parts: ClusterParts
     private var own = Pool()
     private var guarded = Pool()
     private var runnerStates: [ObjectIdentifier: RunnerState] = [:]
-    /// Made for the first suspect batch. It ends with the owner.
-    private var guardedSystem: ActorSystem?
+    private var isolation = Isolation(for: .turns)
     private var warnings: WarningQuota<ActorKey>
 
     init(_ parts: ClusterParts) {
         self.parts = parts
-        warnings = WarningQuota(limit: 100, interval: 15 * parts.times.lease)
+        warnings = WarningQuota(limit: 100, interval: parts.times.warningInterval)
     }
 
     var isEmpty: Bool { runnerStates.isEmpty }
@@ -169,7 +166,7 @@ struct TurnRunners {
             // A turn that exceeds the quota is reported later, if it still runs.
             guard warnings.allows(batch.actor, at: now) else { continue }
             batch.runnerState.work.withLock { $0.logged = batch.beganAt }
-            let text = "has been in one turn for more than \(parts.times.lease / 1_000_000) ms. Its messages wait"
+            let text = "has been in one turn for more than \(parts.times.lease.wholeMilliseconds) ms. Its messages wait"
             parts.log(.warning, about: batch.actor, text + ". Keep slow and blocking work out of handlers")
         }
         return slow.map(\.gate)
@@ -181,27 +178,15 @@ struct TurnRunners {
         let owner = context.myself
         let options = SpawnOptions(restart: .temporary)
         let delay = parts.durable.batchDelay
-        if isGuarded, guardedSystem == nil { guardedSystem = try context.startGuardedSystem(parts) }
         let runner =
-            if isGuarded, let guardedSystem {
-                try guardedSystem.spawn(options: options) { TurnRunner(runnerState, owner, delay) }
+            if isGuarded {
+                try isolation.system(parts, context).spawn(options: options) { TurnRunner(runnerState, owner, delay) }
             } else {
                 try context.spawn(nil, options: options) { TurnRunner(runnerState, owner, delay) }
             }
         context.monitor(runner) { .runnerEnded(runnerState, $0) }
         runnerStates[ObjectIdentifier(runnerState)] = runnerState
         return (runner, runnerState)
-    }
-}
-
-extension Context {
-    /// Starts a second system, which has trap isolation and ends with this actor.
-    func startGuardedSystem(_ parts: ClusterParts) throws -> ActorSystem {
-        let twin = system.makeTwin(with: .upTo(TurnRunners.survivedTraps))
-        // A killed step does not run, and neither does one that fails to start.
-        ActorHandle(myself).watch { _ in Task { await twin.shutdown() } }
-        try spawn(nil) { StopStep(parts: parts) { _ in await twin.shutdown() } }
-        return twin
     }
 }
 
@@ -226,7 +211,7 @@ private struct TurnRunner: Behavior {
             let time = delay(batch.actor.kind.text, batch.actor.key.text)
         {
             isDelayed = true
-            runnerState.work.withLock { $0.beganAt = context.now.nanoseconds }
+            runnerState.work.withLock { $0.beganAt = Nanoseconds(context.now) }
             context.after(time, send: ())
             return
         }

@@ -5,9 +5,9 @@ import ConclaveRaft
 struct Upkeep {
     private let parts: ClusterParts
     /// Nil while a command is in flight.
-    private var quietUntil: UInt64? = 0
+    private var quietUntil: Nanoseconds? = 0
     /// The leader may not have noticed a step of the clocks yet. So a command only for that is not repeated at once.
-    private var comparesClockAt: UInt64 = 0
+    private var comparesClockAt: Nanoseconds = 0
     /// The latest membership at the last command. Each new process needs one to anchor its `SteadyClock`.
     private var latestEpoch: UInt64 = 0
     /// Why the last command was not admitted.
@@ -25,7 +25,7 @@ struct Upkeep {
         let isForClocks = epoch != latestEpoch || now >= comparesClockAt && !parts.replicaView.steadyClock.isSettled
         guard isDue || isForClocks || freesBytes > 0 else { return }
         quietUntil = nil
-        comparesClockAt = now + parts.times.lease / 4
+        comparesClockAt = now + parts.times.recheck
         latestEpoch = epoch
         let completion = CommandCompletion<ClusterMachine> { owner.send(.upkept($0)) }
         parts.server.propose(DurableCommand.upkeep(freesBytes: freesBytes).encoded, completion)
@@ -38,7 +38,7 @@ struct Upkeep {
     }
 
     /// The time until `follow` has something to do, unless the replica changes.
-    func idleTime(_ content: ReplicaView.Content) -> UInt64 {
+    func idleTime(_ content: ReplicaView.Content) -> Nanoseconds {
         guard latestEpoch == content.ownership.memberships.map(\.epoch).max(), parts.replicaView.steadyClock.isSettled
         else { return 0 }
         let times = [content.reviewsJobsAt, content.upkeepAt, wantedBytes > 0 ? content.freesMemoryAt : nil]

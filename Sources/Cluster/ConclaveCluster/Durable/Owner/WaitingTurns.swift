@@ -1,4 +1,4 @@
-/// The turns that the log has refused for now, and that run again later. A pure value; times are nanoseconds.
+/// The turns that the log has refused for now, and that run again later. A pure value.
 ///
 /// Most wait for room in a full inbox, and get it in the order of their arrival. The turn of an inbox item holds back
 /// the rest of that inbox, and the turn of a call holds back the later calls.
@@ -9,9 +9,9 @@ struct WaitingTurns {
         /// The messages that the turn sends, by receiver. Empty if it only waits for the next tick.
         var needs: [(receiver: ActorKey, count: Int)]
         /// When it runs again, even without room. That run finds a cycle that has formed meanwhile.
-        let retriesAt: UInt64
+        let retriesAt: Nanoseconds
 
-        init(_ id: GateID, isItem: Bool, receivers: [ActorKey], retriesAt: UInt64) {
+        init(_ id: GateID, isItem: Bool, receivers: [ActorKey], retriesAt: Nanoseconds) {
             self.id = id
             self.isItem = isItem
             self.retriesAt = retriesAt
@@ -41,7 +41,7 @@ struct WaitingTurns {
     mutating func releaseInbox(of actor: ActorKey) { if !heldInboxes.isEmpty { heldInboxes.remove(actor) } }
 
     /// Removes and returns the waits that are over. Those that have only reached `retriesAt` keep the need that lacks.
-    mutating func takeEnded(_ rooms: [ActorKey: InboxRoom], at now: UInt64) -> [Wait] {
+    mutating func takeEnded(_ rooms: [ActorKey: InboxRoom], at now: Nanoseconds) -> [Wait] {
         var rooms = rooms
         var ended = [Wait]()
         for var wait in exchange(&waits, with: []) {

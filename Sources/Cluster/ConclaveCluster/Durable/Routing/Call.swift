@@ -19,7 +19,7 @@ final class Call: Sendable {
     }
 
     /// About 36 years in nanoseconds. A longer timeout counts as none.
-    static let longestTime = DurableLimit.number
+    static let longestTime = Nanoseconds(count: DurableLimit.number)
     /// An estimate of the memory of a call, without its message.
     static let overheadBytes = 300
 
@@ -27,7 +27,7 @@ final class Call: Sendable {
     let request: Request?
     let message: [UInt8]
     /// When the ask times out, on this process's clock. No turn starts from then on. `.max` for a send.
-    let expiresAt: UInt64
+    let expiresAt: Nanoseconds
     let origin: ServerProcess
     /// Counts the calls of the origin.
     let number: UInt64
@@ -38,7 +38,7 @@ final class Call: Sendable {
         for actor: ActorKey,
         request: Request?,
         message: [UInt8],
-        expiresAt: UInt64,
+        expiresAt: Nanoseconds,
         from origin: ServerProcess,
         number: UInt64,
         trace: String? = nil

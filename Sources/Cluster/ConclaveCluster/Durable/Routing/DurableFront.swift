@@ -65,12 +65,12 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
         let (expiresAt, remaining) = expiry(of: encoded.replies)
         let request = try id.map { id in
             let arguments = Actor.comparesRetriedArguments ? argumentDigest(of: message) : 0
-            let timeout = id.timeout.nanoseconds
+            let timeout = Nanoseconds(id.timeout)
             let waited = timeout - min(remaining, timeout)
             return try Call.Request(
                 id: ClusterName(id.text, as: "a request id"),
                 digest: MessageDigest(caseName: caseDigest(of: encoded.bytes), arguments: arguments),
-                askedAt: Int64(clamping: parts.now) - Int64(min(waited, Call.longestTime))
+                askedAt: parts.now.signed - min(waited, Call.longestTime).signed
             )
         }
         let call = try Call(
@@ -86,9 +86,9 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
     }
 
     /// When the last of the asks times out, and how long that is from now.
-    private func expiry(of replies: [any CallerReply]) -> (at: UInt64, remaining: UInt64) {
+    private func expiry(of replies: [any CallerReply]) -> (at: Nanoseconds, remaining: Nanoseconds) {
         guard !replies.isEmpty, !PlantedBug.lateCall.fires else { return (.max, .max) }
-        let remaining = replies.reduce(0) { max($0, $1.remainingTime.nanoseconds) }
+        let remaining = replies.reduce(0) { max($0, Nanoseconds($1.remainingTime)) }
         return (remaining < Call.longestTime ? parts.now + remaining : .max, remaining)
     }
 }

@@ -55,7 +55,7 @@ final class DurableOffers: Sendable {
             return reservation.map { AcceptedOffer(encoded, $0) }
         } catch {
             let now = parts.now
-            let interval = 15 * parts.times.lease
+            let interval = parts.times.warningInterval
             guard warnings.withLock({ $0.allows(at: now, every: interval) }) else { return nil }
             let text = "offer refuses a message for \(kind), and always will: " + String(forLog: "\(error)".shortened)
             parts.log(.warning, text, ["kind": kind.text], printed: true)

@@ -81,20 +81,20 @@ struct DurableRouter: Behavior {
             for (number, outcome) in outcomes where !isLost(number, outcome, from: sender, context) {
                 noteOutcome(number, outcome, from: sender)
             }
-            drainLimit?.noteOutcome(at: context.now.nanoseconds)
+            drainLimit?.noteOutcome(at: Nanoseconds(context.now))
         case .shutdownNotice(let server):
             if let index = link(to: server, context) {
                 links[index].isClosed = true
                 links[index].owesSettled = true
             }
-        case .slowKeys(let actors): moveAside(side.noteSlow(actors, at: context.now.nanoseconds))
+        case .slowKeys(let actors): moveAside(side.noteSlow(actors, at: Nanoseconds(context.now)))
         case .lost(let server):
             links.removeAll { $0.queue.receiver == server }
             giveUp(busyRoutes.filter { routes[$0]?.isAimed(at: server) == true })
         case .check: follow(context)
         case .tick:
             ticker.ticked()
-            let now = context.now.nanoseconds
+            let now = Nanoseconds(context.now)
             for id in busyRoutes { removeAbandoned(id, at: now) }
             for pending in keys.removeWaiting(onlyAsks: true, where: { [parts] in parts.abandons($0, at: now) }) {
                 end(pending, .timedOut)
@@ -106,13 +106,13 @@ struct DurableRouter: Behavior {
             unhosted.follow(unhostedKinds)
         case .flush:
             pendingFlush.arrived()
-            let time = content.shards.isUpgraded ? parts.packetTime(isWriting: true) : nil
+            let time = content.shards.version.sendsTimesOfCalls ? parts.packetTime(isWriting: true) : nil
             for index in links.indices where !links[index].calls.isEmpty && links[index].queue.receiver != parts.own {
                 links[index].queue.add(.calls(exchange(&links[index].calls, with: [])), parts, at: time)
             }
         case .drain(let reply):
             drained = reply
-            beginDrain(at: context.now.nanoseconds)
+            beginDrain(at: Nanoseconds(context.now))
             for front in fronts { front.untyped.stopAfterMail() }
         }
     }
@@ -159,7 +159,7 @@ struct DurableRouter: Behavior {
     }
 
     private mutating func follow(_ context: borrowing Context<Message>) {
-        let now = context.now.nanoseconds
+        let now = Nanoseconds(context.now)
         let lease = parts.times.lease
         changed = busyRoutes
         content = parts.replicaView.content
@@ -178,11 +178,11 @@ struct DurableRouter: Behavior {
 
     /// Gives a route of its own to each key that has an accepted call in flight, and returns these routes. Such a call
     /// waits for its former owner as long as the connection lasts, but at most 15 leases.
-    private mutating func keepAcceptedCalls(of overdue: Set<RouteID>, at now: UInt64) -> Set<RouteID> {
+    private mutating func keepAcceptedCalls(of overdue: Set<RouteID>, at now: Nanoseconds) -> Set<RouteID> {
         var patient: Set<RouteID> = []
         for pending in pendingCalls.values where pending.isInFlight && pending.sender != .unconfirmed {
             guard overdue.contains(pending.route), let movedAt = routes[pending.route]?.movedAt else { continue }
-            if now < movedAt + 15 * parts.times.lease { patient.insert(pending.keyRoute) }
+            if now < movedAt + parts.times.longWait { patient.insert(pending.keyRoute) }
         }
         guard !patient.isSubset(of: keyRoutes) else { return patient }
         let leaving = pendingCalls.filter { !$1.hasKeyRoute && patient.contains($1.keyRoute) }
@@ -240,7 +240,7 @@ struct DurableRouter: Behavior {
 
     private mutating func route(_ pending: consuming PendingCall, _ context: borrowing Context<Message>) {
         if pending.sender == .sendWhenRoom { pending.ticket = nil }
-        guard !parts.abandons(pending, at: context.now.nanoseconds) else { return finish(pending, .timedOut) }
+        guard !parts.abandons(pending, at: Nanoseconds(context.now)) else { return finish(pending, .timedOut) }
         pending.hasKeyRoute = !keyRoutes.isEmpty && keyRoutes.contains(pending.keyRoute)
         pending.isInFlight = dispatch(pending.route, with: pending.call, context)
         let number = pending.call.number
@@ -260,7 +260,7 @@ struct DurableRouter: Behavior {
         }
         if links[index].calls.isEmpty { links[index].calls.reserveCapacity(Packet.usualCount) }
         for number in waiting {
-            guard pendingCalls[number].map({ parts.abandons($0, at: context.now.nanoseconds) }) == false else {
+            guard pendingCalls[number].map({ parts.abandons($0, at: Nanoseconds(context.now)) }) == false else {
                 _ = routes[id]?.noteOutcome(number, wasRefused: false)
                 finish(number, .timedOut)
                 continue
@@ -328,7 +328,7 @@ struct DurableRouter: Behavior {
         changed += ids
     }
 
-    private mutating func removeAbandoned(_ id: RouteID, at now: UInt64) {
+    private mutating func removeAbandoned(_ id: RouteID, at now: Nanoseconds) {
         let abandoned = routes[id]?.removeWaiting { [pendingCalls, parts] in
             pendingCalls[$0].map { parts.abandons($0, at: now) } == true
         }
@@ -383,12 +383,12 @@ struct DurableRouter: Behavior {
 
     // MARK: Stopping
 
-    private mutating func beginDrain(at now: UInt64) {
+    private mutating func beginDrain(at now: Nanoseconds) {
         if drainLimit == nil { drainLimit = DrainLimit(parts.system.shutdownPlan, lease: parts.times.lease, at: now) }
     }
 
     /// A shutdown stops the fronts before it reaches the cluster. A paused front then waits for this actor.
-    private mutating func checkDrain(at now: UInt64) {
+    private mutating func checkDrain(at now: Nanoseconds) {
         if parts.system.shutdownPlan != nil { beginDrain(at: now) }
         guard drainLimit != nil, drained != nil || room.hasPausedFronts,
             let reason = drainLimit?.reasonToGiveUp(at: now, hasMajority: parts.hasMajority, hasFailed: parts.isStopped)
@@ -411,7 +411,7 @@ struct DurableRouter: Behavior {
 
 extension ClusterParts {
     /// Whether the call must not be sent, or not again.
-    fileprivate func abandons(_ pending: PendingCall, at now: @autoclosure () -> UInt64) -> Bool {
+    fileprivate func abandons(_ pending: PendingCall, at now: @autoclosure () -> Nanoseconds) -> Bool {
         !pending.replies.isEmpty && pending.isAbandoned(at: now()) && !PlantedBug.lateCall.fires
     }
 }

@@ -1,7 +1,7 @@
 /// A server's two clocks at the moment when it writes or reads a packet.
 struct PacketTime {
     /// In nanoseconds of the process's clock.
-    let now: UInt64
+    let now: Nanoseconds
     /// Nil until the server has compared its clock with a majority.
     let agreed: Microseconds?
 }
@@ -97,11 +97,12 @@ enum Packet: Sendable {
         guard let kind = Kind(rawValue: code) else { throw UnreadableClusterData() }
         switch kind {
         case .calls, .callsWithTimes, .callsWithTraces:
-            let sentAt = kind != .calls ? try from.short() : 0
+            let sentAt: Microseconds = kind != .calls ? try from.short() : 0
             var calls: [RoutedCall] = []
             calls.reserveCapacity(usualCount)
             // By the agreed clocks. It includes a pause of either process.
-            let transit = sentAt > 0 ? min((time.agreed ?? 0) - min(time.agreed ?? 0, sentAt), 1 << 50) : 0
+            let transit =
+                sentAt > 0 ? min((time.agreed ?? 0) - min(time.agreed ?? 0, sentAt), Microseconds(count: 1 << 50)) : 0
             while !from.isAtEnd {
                 calls.append(
                     try from.call(of: sender, in: kind, transit: transit, at: time.now)
@@ -125,12 +126,12 @@ enum Packet: Sendable {
 
 extension FieldWriter {
     /// In nanoseconds. The remaining time is written plus one, and 0 means no limit.
-    fileprivate mutating func putTimes(of call: Call, at now: UInt64) {
+    fileprivate mutating func putTimes(of call: Call, at now: Nanoseconds) {
         let remaining = call.expiresAt - min(call.expiresAt, now)
         put(short: remaining < Call.longestTime ? remaining + 1 : 0)
         guard let request = call.request else { return }
         put(request.digest)
-        put(short: min(UInt64(clamping: Int64(clamping: now) - request.askedAt), Call.longestTime))
+        put(short: min(Nanoseconds(clamping: now.signed - request.askedAt), Call.longestTime))
     }
 }
 
@@ -139,7 +140,7 @@ extension FieldReader {
         of sender: ServerProcess,
         in kind: Packet.Kind,
         transit: Microseconds,
-        at now: UInt64
+        at now: Nanoseconds
     )
         throws(UnreadableClusterData) -> RoutedCall
     {
@@ -149,19 +150,19 @@ extension FieldReader {
         let number = try short()
         let epoch = try short()
         let hasTimes = kind != .calls
-        var expiresAt = UInt64.max
+        var expiresAt = Nanoseconds.max
         var digest = MessageDigest()
-        var waited = transit * 1000
-        if hasTimes, case let remaining = try short(), remaining > 0 {
+        var waited = transit.nanoseconds
+        if hasTimes, case let remaining = try short() as Nanoseconds, remaining > 0 {
             // A difference of the clocks must not expire a call that is still awaited.
-            let certainTransit = (transit - min(transit, DurableLimit.clockSkew)) * 1000
+            let certainTransit = (transit - min(transit, DurableLimit.clockSkew)).nanoseconds
             expiresAt = now + (remaining - 1) - min(remaining - 1, certainTransit)
         }
         if hasTimes, id != nil {
             digest = try self.digest()
             waited += try short()
         }
-        let request = id.map { Call.Request(id: $0, digest: digest, askedAt: Int64(clamping: now) - Int64(waited)) }
+        let request = id.map { Call.Request(id: $0, digest: digest, askedAt: now.signed - waited.signed) }
         let trace = kind == .callsWithTraces ? try blob(atMost: DurableWork.traceLimitBytes) : []
         let call = Call(
             for: actor,

@@ -30,7 +30,7 @@ struct PendingCall: Sendable {
     var isAwaitedAsk: Bool { sender == .unconfirmed && replies.contains { $0.isAwaited } }
 
     /// Whether the caller has stopped waiting. After a pause of the process, its timer may not have fired yet.
-    func isAbandoned(at now: UInt64) -> Bool {
+    func isAbandoned(at now: Nanoseconds) -> Bool {
         now >= call.expiresAt || !replies.isEmpty && !replies.contains { $0.isAwaited }
     }
 

@@ -18,7 +18,7 @@ struct RouteID: Hashable, Comparable {
     }
 }
 
-/// One router's calls for one `RouteID`. A pure value; times are nanoseconds.
+/// One router's calls for one `RouteID`. A pure value.
 ///
 /// After a move, nothing goes to the new owner until each call at the old one has its outcome or is given up. The
 /// refused calls then go first. So a move loses nothing and reorders nothing. Giving up is safe for the order too:
@@ -32,7 +32,7 @@ struct ShardRoute {
     /// The owner of this epoch has refused a call.
     private var refusedEpoch: UInt64 = 0
     /// When the router noticed that the target has lost the shard.
-    private(set) var movedAt: UInt64?
+    private(set) var movedAt: Nanoseconds?
 
     var hasWaitingCalls: Bool { !waiting.isEmpty }
     var hasCallsInFlight: Bool { inFlightCount > 0 }
@@ -52,7 +52,7 @@ struct ShardRoute {
     }
 
     /// Whether the calls in flight have waited long enough for an owner that has lost the shard.
-    mutating func isOverdue(epoch: UInt64, _ ownership: Ownership, at now: UInt64, patience: UInt64) -> Bool {
+    mutating func isOverdue(epoch: UInt64, _ ownership: Ownership, at now: Nanoseconds, patience: Nanoseconds) -> Bool {
         guard let target, inFlightCount > 0, epoch != target.epoch else { return false }
         let since = movedAt ?? now
         movedAt = since

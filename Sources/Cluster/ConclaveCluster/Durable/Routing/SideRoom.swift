@@ -14,7 +14,7 @@ struct SideRoom {
     /// The room that this batch has freed, by share. Empty if it has freed none.
     private var freedWeights: [Int] = []
     /// When an owner has last reported each key, in nanoseconds.
-    private var slowKeys: [ActorKey: UInt64] = [:]
+    private var slowKeys: [ActorKey: Nanoseconds] = [:]
 
     init(_ options: DurableOptions) {
         sharedLimitBytes = options.sharedLimitBytes
@@ -26,14 +26,14 @@ struct SideRoom {
     func isSlow(_ actor: ActorKey) -> Bool { !slowKeys.isEmpty && slowKeys[actor] != nil }
 
     /// Returns the keys that were not known to be slow.
-    mutating func noteSlow(_ actors: [ActorKey], at now: UInt64) -> [ActorKey] {
+    mutating func noteSlow(_ actors: [ActorKey], at now: Nanoseconds) -> [ActorKey] {
         guard !PlantedBug.sharedRoom.fires else { return [] }
         return actors.filter { actor in
             (slowKeys.count < Self.slowKeyLimit || isSlow(actor)) && slowKeys.updateValue(now, forKey: actor) == nil
         }
     }
 
-    mutating func forgetSlowKeys(reportedBefore time: UInt64) {
+    mutating func forgetSlowKeys(reportedBefore time: Nanoseconds) {
         if !slowKeys.isEmpty { slowKeys = slowKeys.filter { $0.value >= time } }
     }
 

@@ -47,9 +47,6 @@ struct ShardID: Hashable, Comparable, Sendable {
     static func < (a: Self, b: Self) -> Bool { a.kind == b.kind ? a.index < b.index : a.kind < b.kind }
 }
 
-/// A `LogTime`, a time of day since 1970, or a length of time.
-typealias Microseconds = UInt64
-
 /// The limits of durable actors. They decide what a command does, so a change needs a new `machineVersion`.
 enum DurableLimit {
     static let kinds = 256
@@ -71,8 +68,10 @@ enum DurableLimit {
     /// How many commands one server may have in flight.
     static let lanes = 4
     static let endedHosts = 2 * ClusterState.serverLimit
-    /// The highest time, delay and counter. The sum of two cannot overflow.
+    /// The highest counter. The sum of two cannot overflow.
     static let number: UInt64 = 1 << 60
+    /// The highest time and delay.
+    static let time = Microseconds(count: 1 << 60)
 }
 
 extension ClusterName {

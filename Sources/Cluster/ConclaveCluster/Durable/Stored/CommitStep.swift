@@ -55,15 +55,6 @@ extension CommitStep {
         }
     }
 
-    /// The step without what release 0.2.0 cannot read.
-    var beforeUpgrade: CommitStep? {
-        switch self {
-        case .remember(let id, let answer, _, _): .remember(id, answer: answer)
-        case .mayWait, .moveTimer: nil
-        default: self
-        }
-    }
-
     /// Whether a timer with this name that was read before this step is no longer valid.
     func ends(timer name: ClusterName) -> Bool {
         switch self {

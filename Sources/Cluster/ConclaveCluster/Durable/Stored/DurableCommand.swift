@@ -53,7 +53,7 @@ struct CommitBatch: Equatable, Sendable {
     /// Set after Raft has refused the batch for lack of space. Only commits that add no data are then applied.
     var mustNotGrow = false
     /// The `machineVersion` that the batch needs.
-    var version: UInt8 = 0
+    var version = StoredVersion.v0
     /// Encoded, so that a replica needs no memory for them as a list.
     let commits: ArraySlice<UInt8>
 
@@ -125,7 +125,7 @@ extension DurableCommand {
 
     private static func code(of bytes: some Collection<UInt8>) -> Code? {
         guard let version = bytes.first, let code = bytes.dropFirst().first.flatMap(Code.init) else { return nil }
-        return (code.lowestVersion...2).contains(version) ? code : nil
+        return (code.lowestVersion...StoredVersion.latest.rawValue).contains(version) ? code : nil
     }
 
     static func isOne(_ bytes: some Collection<UInt8>) -> Bool { code(of: bytes) != nil }
@@ -145,7 +145,7 @@ extension DurableCommand {
         bytes.storeBytes(of: stamp.littleEndian, toByteOffset: stampRange.lowerBound, as: UInt64.self)
         guard code == .upkeep, bytes.count >= timeOfDayRange.upperBound else { return }
         bytes.storeBytes(
-            of: (timeOfDay ?? stamp).littleEndian,
+            of: (timeOfDay?.count ?? stamp).littleEndian,
             toByteOffset: timeOfDayRange.lowerBound,
             as: UInt64.self
         )
@@ -153,14 +153,14 @@ extension DurableCommand {
 
     var encoded: [UInt8] {
         var writer = FieldWriter()
-        func begin(_ code: Code, version: UInt8 = 0) {
-            writer.put(byte: max(version, code.lowestVersion))
+        func begin(_ code: Code, version: StoredVersion = .v0) {
+            writer.put(byte: max(version.rawValue, code.lowestVersion))
             writer.put(byte: code.rawValue)
             writer.put(0)
         }
         switch self {
         case .host(let kind, let memberEpoch, let fields):
-            begin(.host, version: fields == nil ? 0 : 1)
+            begin(.host, version: fields == nil ? .v0 : .v1)
             writer.put(kind)
             writer.put(short: memberEpoch)
             if let fields { writer.put(fields) }
@@ -174,7 +174,7 @@ extension DurableCommand {
             writer.put(short: item)
         case .upkeep(let freesBytes, let timeOfDay):
             begin(.upkeep)
-            writer.put(timeOfDay)
+            writer.put(timeOfDay.count)
             writer.put(count: freesBytes)
         case .jobs(let batch):
             begin(batch.mayGrow ? .jobsWithGrowth : .jobs)
@@ -199,10 +199,10 @@ extension DurableCommand {
         guard let code = code(of: bytes) else { throw UnreadableClusterData() }
         var from = FieldReader(bytes.dropFirst(2))
         let time = try from.number()
-        let version = bytes[bytes.startIndex]
+        guard let version = StoredVersion(rawValue: bytes[bytes.startIndex]) else { throw UnreadableClusterData() }
         let command: Self =
             switch code {
-            case .host: try .host(from.name(), memberEpoch: from.short(), version > 0 ? from.fields() : nil)
+            case .host: try .host(from.name(), memberEpoch: from.short(), version.recordsFields ? from.fields() : nil)
             case .commit, .commitWithoutGrowth: try .commit(from.batch(mustNotGrow: code != .commit, version))
             case .retry: try .retry(from.actor(), item: from.short())
             case .discard: try .discard(from.actor(), item: from.short())
@@ -296,7 +296,7 @@ extension FieldWriter {
             put(short: deadline)
         case .postpone(let item, let failures, let pause):
             put(byte: 8)
-            for number in [item, failures, pause] { put(short: number) }
+            for number in [item, failures, pause.count] { put(short: number) }
         case .setAside(let item, let reason):
             put(byte: 9)
             put(short: item)
@@ -355,10 +355,15 @@ extension FieldReader {
     fileprivate mutating func upkeep() throws(UnreadableClusterData) -> DurableCommand {
         let timeOfDay = try number()
         try require(timeOfDay <= DurableLimit.number)
-        return try .upkeep(freesBytes: count(atMost: DurableCommand.freesLimitBytes), timeOfDay: timeOfDay)
+        return try .upkeep(
+            freesBytes: count(atMost: DurableCommand.freesLimitBytes),
+            timeOfDay: Microseconds(count: timeOfDay)
+        )
     }
 
-    fileprivate mutating func batch(mustNotGrow: Bool, _ version: UInt8) throws(UnreadableClusterData) -> CommitBatch {
+    fileprivate mutating func batch(mustNotGrow: Bool, _ version: StoredVersion) throws(UnreadableClusterData)
+        -> CommitBatch
+    {
         let memberEpoch = try short()
         let lane = try count(atMost: DurableLimit.lanes - 1)
         let sequence = try short()

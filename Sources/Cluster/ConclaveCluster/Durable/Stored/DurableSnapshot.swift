@@ -11,7 +11,7 @@ extension DurableTable {
 
     /// Writes nothing if the table was never used. Equal tables give equal bytes.
     func write(_ emit: ([UInt8]) throws -> Void) rethrows {
-        guard !map.kinds.isEmpty || map.hasJobRecords else { return }
+        guard !map.kinds.isEmpty || map.version.storesJobsAsRecords else { return }
         var writer = FieldWriter()
         func endChunk() throws {
             try emit(withUnsafeBytes(of: UInt32(writer.bytes.count).littleEndian, Array.init))
@@ -23,9 +23,9 @@ extension DurableTable {
             writer.put(id.kind)
             if let key { writer.put(key) }
         }
-        try emit([Self.formats[Int(map.version)]])
+        try emit([Self.formats[Int(map.version.rawValue)]])
         writePlacement(to: &writer)
-        if map.hasJobRecords { writeTimes(to: &writer) }
+        if map.version.usesLogTime { writeTimes(to: &writer) }
         for (name, kind) in map.kinds.sorted(by: { $0.key < $1.key }) {
             for (version, digests) in kind.fields.sorted(by: { $0.key < $1.key }) {
                 try begin(9, ShardID(kind: name, index: 0), nil)
@@ -55,7 +55,7 @@ extension DurableTable {
                     writer.put(entry.id)
                     writer.put(short: entry.time)
                     writer.put(blob: answer)
-                    if map.isUpgraded { writer.put(entry.digest) }
+                    if map.version.guardsRequestIDs { writer.put(entry.digest) }
                 }
             }
             for fingerprint in content.fingerprints.sorted() {
@@ -68,7 +68,7 @@ extension DurableTable {
             writer.put(count: id.index)
             writer.put(short: content.forgottenThrough)
         }
-        if map.hasJobRecords {
+        if map.version.storesJobsAsRecords {
             func add(_ record: (inout FieldWriter) -> Void) throws {
                 if writer.bytes.count >= Self.chunkBytes { try endChunk() }
                 record(&writer)
@@ -98,7 +98,7 @@ extension DurableTable {
                 for number in [shard.owner, shard.epoch, shard.suspectThrough] { writer.put(short: number) }
                 writer.put(byte: shard.failedServer == nil ? 0 : 1)
                 if let server = shard.failedServer { writer.put(server.rawValue) }
-                if map.isUpgraded { writer.put(shard.failedOwner.map { [$0] } ?? []) }
+                if map.version.namesFailedOwners { writer.put(shard.failedOwner.map { [$0] } ?? []) }
             }
         }
         for memberEpoch in endedHosts {
@@ -118,7 +118,9 @@ extension DurableTable {
     private func writeTimes(to writer: inout FieldWriter) {
         writer.put(byte: 16)
         writer.put(UInt64(bitPattern: time.shift))
-        for number in [time.now, time.undatedThrough, expiries.skippedAt, expiries.fingerprintedThrough] {
+        for number in [
+            time.now.count, time.undatedThrough, expiries.skippedAt.count, expiries.fingerprintedThrough.count,
+        ] {
             writer.put(short: number)
         }
     }
@@ -153,7 +155,9 @@ extension DurableTable {
             for index in kind.shards.indices {
                 kind.shards[index] = try .init(owner: from.short(), epoch: from.short(), suspectThrough: from.short())
                 if try from.count(atMost: 1) == 1 { kind.shards[index].failedServer = try from.server() }
-                if map.isUpgraded { kind.shards[index].failedOwner = try from.processes(atMost: 1).first }
+                if map.version.namesFailedOwners {
+                    kind.shards[index].failedOwner = try from.processes(atMost: 1).first
+                }
             }
             map.kinds[name] = kind
             try from.require(map.kinds.count <= DurableLimit.kinds)
@@ -162,7 +166,7 @@ extension DurableTable {
             var read = [Lane]()
             for _ in 0..<DurableLimit.lanes { read.append(try Lane(sequence: from.short(), results: from.blob())) }
             lanes[memberEpoch] = read
-        case 20 where map.hasJobRecords:
+        case 20 where map.version.keepsLanesOfEndedHosts:
             endedHosts.append(try from.short())
             try from.require(endedHosts.count <= DurableLimit.endedHosts)
         case 4:
@@ -176,9 +180,9 @@ extension DurableTable {
             let actor = try from.actor()
             var entry = try RequestLog.Entry(id: from.name(), time: from.short())
             let answer = try from.blob(atMost: RequestLog.answerLimitBytes)
-            if map.isUpgraded { entry.digest = try from.digest() }
+            if map.version.guardsRequestIDs { entry.digest = try from.digest() }
             remember(entry, answer: answer, of: actor)
-        case 7 where map.isUpgraded:
+        case 7 where map.version.waitsForRoom:
             let actor = try from.actor()
             let delayedThrough = try from.short()
             var waitsFor: ActorKey?
@@ -187,14 +191,14 @@ extension DurableTable {
                 $0.delayedThrough = delayedThrough
                 $0.waitsFor = waitsFor
             }
-        case 8 where map.isUpgraded:
+        case 8 where map.version.guardsRequestIDs:
             let shard = try from.shard()
             noteForgotten(through: try from.short(), in: shard)
-        case 9 where map.isUpgraded:
+        case 9 where map.version.recordsFields:
             let name = try from.name()
             let fields = try from.fields()
             map.kinds[name]?.record(fields)
-        case let code where map.hasJobRecords: try readRecord(code, &from)
+        case let code where map.version.storesJobsAsRecords: try readRecord(code, &from)
         default: throw UnreadableClusterData()
         }
     }
@@ -218,9 +222,9 @@ struct SnapshotSplitter {
         defer { bytes.removeFirst(start) }
         if phase == .start, let format = bytes.first {
             phase = .rest
-            if let version = DurableTable.formats.firstIndex(of: format) {
-                table.map.isUpgraded = version >= 1
-                table.map.hasJobRecords = version >= 2
+            if let version = DurableTable.formats.firstIndex(of: format).flatMap({ StoredVersion(rawValue: UInt8($0)) })
+            {
+                table.map.version = version
                 phase = .table
                 start = 1
             }
@@ -243,16 +247,18 @@ struct SnapshotSplitter {
 }
 
 extension FieldWriter {
-    fileprivate mutating func put(_ item: InboxItem, version: UInt8) {
+    fileprivate mutating func put(_ item: InboxItem, version: StoredVersion) {
         put(short: item.id)
         put(blob: item.message)
         put(optional: item.timer)
-        for number in [item.due, item.interval, item.failures, item.attempts, item.since] { put(short: number) }
+        for number in [item.due.count, item.interval.count, item.failures, item.attempts, item.since] {
+            put(short: number)
+        }
         put(blob: item.reason)
-        guard version >= 1 else { return }
+        guard version.ordersInboxes else { return }
         put(short: item.time)
         put(item.failedOwners)
-        guard version >= 2 else { return }
+        guard version.usesLogTime else { return }
         put(optional: item.job)
         put(short: item.date)
         put(blob: item.trace)
@@ -265,7 +271,7 @@ extension FieldWriter {
 }
 
 extension FieldReader {
-    fileprivate mutating func item(version: UInt8) throws(UnreadableClusterData) -> InboxItem {
+    fileprivate mutating func item(version: StoredVersion) throws(UnreadableClusterData) -> InboxItem {
         var item = try InboxItem(id: short(), message: blob())
         item.timer = try optionalName()
         item.due = try short()
@@ -274,10 +280,10 @@ extension FieldReader {
         item.attempts = try short()
         item.since = try short()
         item.reason = try blob(atMost: DurableLimit.reasonBytes)
-        guard version >= 1 else { return item }
+        guard version.ordersInboxes else { return item }
         item.time = try short()
         item.failedOwners = try processes(atMost: InboxItem.failedOwnerLimit)
-        guard version >= 2 else { return item }
+        guard version.usesLogTime else { return item }
         item.job = try optionalName()
         item.date = try short()
         item.trace = try blob(atMost: DurableWork.traceLimitBytes)

@@ -4,10 +4,10 @@ extension DurableTable {
     private static let inboxesPerCommand = 10_000
 
     /// Notes a step, if there was one, and moves the timers of the next shards.
-    mutating func follow(timeOfDay: Microseconds) {
+    mutating func follow(timeOfDay: Microseconds, _ output: inout Output) {
         if let step = time.follow(timeOfDay: timeOfDay) {
             steppedShards = shards.compactMap { $0.value.inboxes.isEmpty ? nil : $0.key }.sorted(by: >)
-            expiries.skippedAt = step >= settings.requests.keptFor ? time.now : 0
+            expiries.skippedAt = step >= settings.requests.keptFor.signed ? time.now : 0
         }
         let time = time
         var count = 0
@@ -19,7 +19,7 @@ extension DurableTable {
             for key in keys?.sorted() ?? [] {
                 let actor = ActorKey(key, in: shard)
                 changeInbox(of: actor) { $0.followDates(time) }
-                wake(actor)
+                wake(actor, &output)
             }
         }
     }

@@ -25,7 +25,9 @@ extension DurableTable {
         let (added, newTimers) = additions(of: commit)
         let exceeding = added.filter { $0.value > 0 && $0.value + (inbox(of: $0.key)?.count ?? 0) > limit }
         guard !exceeding.isEmpty else { return .enough }
-        guard map.isUpgraded, exceeding.values.allSatisfy({ $0 <= limit }) else { return .refused(.inboxFull) }
+        guard map.version.waitsForRoom, exceeding.values.allSatisfy({ $0 <= limit }) else {
+            return .refused(.inboxFull)
+        }
         let isDelivery = commit.steps.contains { $0.deliveredItem != nil }
         var room = Room.enough
         for (receiver, count) in exceeding.sorted(by: { $0.key < $1.key }) {
@@ -92,7 +94,7 @@ extension DurableTable {
         let actor = commit.actor
         func size(_ state: StoredState) -> Int { overhead + actor.key.count + state.bytes.count }
         func size(_ item: InboxItem) -> Int { overhead + item.message.count + (item.timer?.count ?? 0) }
-        let isJob = map.isUpgraded && actor.kind.isKindOfJob
+        let isJob = map.version.letsOldJobsGrow && actor.kind.isKindOfJob
         let inbox = inbox(of: actor)
         let before = state(of: actor).map { size($0) } ?? 0
         let deletes = before > 0 && commit.steps.last(where: \.changesState) == .delete

@@ -3,7 +3,9 @@
 // An owner keeps states in memory, and has turns in flight that build on them. So a repair gives each shard that it
 // changes a new epoch, as a move does. Those turns are then refused, and run again with the new state.
 extension DurableTable {
-    mutating func apply(_ repair: Repair, at now: Microseconds, _ ownership: Ownership) -> RepairAnswer {
+    mutating func apply(_ repair: Repair, at now: Microseconds, _ ownership: Ownership, _ output: inout Output)
+        -> RepairAnswer
+    {
         var firstKey: ClusterName?
         if case .importPart(let part) = repair.change, part.lines.lowerBound == 1 { firstKey = part.entries.first?.key }
         if let result = repairs.earlierResult(of: repair.request, firstKey: firstKey) {
@@ -13,16 +15,17 @@ extension DurableTable {
         switch repair.change {
         case .replace(let actor, let new, let revision):
             guard state(of: actor)?.bytes.revision == revision else { return RepairAnswer(result: .changed) }
-            apply(.save(new), to: actor, trace: [], at: now, ownership)
+            apply(.save(new), to: actor, trace: [], at: now, ownership, &output)
             renewEpoch(of: actor.shard)
             answer = RepairAnswer(result: .done, number: 1)
         case .delete(let actor, let revision, let isForced):
-            answer = delete(actor, revision: revision, isForced: isForced, at: now, ownership)
+            answer = delete(actor, revision: revision, isForced: isForced, at: now, ownership, &output)
         case .replaceJob(let job, let revision): answer = replace(job, revision: revision)
         case .removeKind(let kind):
             while !oldJobShards.isEmpty { reviewJobs(at: now, ownership) }
-            answer = kind.isKindOfJob ? removeJobs(of: kind, ownership) : removeActors(of: kind, ownership)
-        case .importPart(let part): return add(part, of: repair.request, at: now, ownership)
+            answer =
+                kind.isKindOfJob ? removeJobs(of: kind, ownership, &output) : removeActors(of: kind, ownership, &output)
+        case .importPart(let part): return add(part, of: repair.request, at: now, ownership, &output)
         }
         if answer.result == .done { repairs.remember(repair.request) }
         return answer
@@ -41,15 +44,18 @@ extension DurableTable {
         revision: UInt64,
         isForced: Bool,
         at now: Microseconds,
-        _ ownership: Ownership
+        _ ownership: Ownership,
+        _ output: inout Output
     ) -> RepairAnswer {
         let old = state(of: actor)?.bytes
         guard old != nil || inbox(of: actor)?.timers.isEmpty == false else { return RepairAnswer(result: .absent) }
         let isExpected = old?.revision == revision
         guard isExpected || isForced else { return RepairAnswer(result: .changed) }
-        for step in [CommitStep.cancelOwnJobs, .delete] { apply(step, to: actor, trace: [], at: now, ownership) }
+        for step in [CommitStep.cancelOwnJobs, .delete] {
+            apply(step, to: actor, trace: [], at: now, ownership, &output)
+        }
         if jobs.hasOutcomes { jobs.startersWithOutcomes.append(actor) }
-        wake(actor)
+        wake(actor, &output)
         removeIfEmpty(actor.shard)
         renewEpoch(of: actor.shard)
         return RepairAnswer(result: .done, number: 1, oldState: isExpected ? [] : old ?? [])
@@ -86,15 +92,19 @@ extension DurableTable {
         jobs.records.values.flatMap { $0.values.filter { $0.job.starter.kind == kind } }
     }
 
-    private mutating func removeActors(of kind: ClusterName, _ ownership: Ownership) -> RepairAnswer {
+    private mutating func removeActors(of kind: ClusterName, _ ownership: Ownership, _ output: inout Output)
+        -> RepairAnswer
+    {
         if let refusal = obstacle(toRemoving: kind, ownership) { return refusal }
         for id in jobRecords(startedBy: kind).map(\.job.id).sorted() { jobs.discard(id) }
         map.kinds[kind] = nil
-        return RepairAnswer(result: .done, number: removeShards(of: kind))
+        return RepairAnswer(result: .done, number: removeShards(of: kind, &output))
     }
 
     /// A starter gets the outcome `cancelled`, if its message is stored.
-    private mutating func removeJobs(of kind: ClusterName, _ ownership: Ownership) -> RepairAnswer {
+    private mutating func removeJobs(of kind: ClusterName, _ ownership: Ownership, _ output: inout Output)
+        -> RepairAnswer
+    {
         if let refusal = obstacle(toRemoving: kind, ownership) { return refusal }
         let all = jobs.records.flatMap { $0.key.kind == kind ? Array($0.value.values) : [] }
         let unfinished = all.filter { !$0.isFinished }.map(\.job).sorted { $0.number < $1.number }
@@ -109,18 +119,18 @@ extension DurableTable {
             }
         }
         jobs.follow(ownership)
-        return RepairAnswer(result: .done, number: UInt64(unfinished.count) + removeShards(of: kind))
+        return RepairAnswer(result: .done, number: UInt64(unfinished.count) + removeShards(of: kind, &output))
     }
 
     /// Returns the number of states.
-    private mutating func removeShards(of kind: ClusterName) -> UInt64 {
+    private mutating func removeShards(of kind: ClusterName, _ output: inout Output) -> UInt64 {
         var count = 0
         for index in 0..<ShardID.count {
             let shard = ShardID(kind: kind, index: index)
             let keys = shards[shard]?.states.keys.sorted() ?? []
             for key in keys {
                 setState(nil, of: ActorKey(key, in: shard))
-                changed.append(ActorKey(key, in: shard))
+                output.changed.append(ActorKey(key, in: shard))
             }
             for key in shards[shard]?.inboxes.keys.sorted() ?? [] {
                 changeInbox(of: ActorKey(key, in: shard)) { $0 = Inbox() }
@@ -139,7 +149,8 @@ extension DurableTable {
         _ part: ImportPart,
         of request: Repair.Request,
         at now: Microseconds,
-        _ ownership: Ownership
+        _ ownership: Ownership,
+        _ output: inout Output
     ) -> RepairAnswer {
         var earlier = repairs.takeImport(request)
         if part.lines.lowerBound == 1 { earlier = RepairTable.Import(request: request, kind: part.kind) }
@@ -169,7 +180,7 @@ extension DurableTable {
         var changedShards = Set<ShardID>()
         for entry in all.entries.values {
             let actor = ActorKey(kind: part.kind, key: entry.key)
-            apply(.save(entry.state), to: actor, trace: [], at: now, ownership)
+            apply(.save(entry.state), to: actor, trace: [], at: now, ownership, &output)
             changedShards.insert(actor.shard)
         }
         for shard in changedShards.sorted() { renewEpoch(of: shard) }

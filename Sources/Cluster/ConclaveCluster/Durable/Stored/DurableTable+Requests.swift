@@ -65,7 +65,9 @@ extension DurableTable {
     }
 
     mutating func noteForgotten(through time: Microseconds, in shard: ShardID) {
-        guard map.isUpgraded, case let old = shards[shard]?.forgottenThrough ?? 0, time > old else { return }
+        guard map.version.guardsRequestIDs, case let old = shards[shard]?.forgottenThrough ?? 0, time > old else {
+            return
+        }
         shards[shard, default: Content()].forgottenThrough = time
         if old == 0 { expiries.shards.insert(Timed(time: time, value: shard)) }
     }
@@ -140,10 +142,12 @@ extension DurableTable {
     }
 
     private var requestsKeptFor: Microseconds {
-        map.isUpgraded ? settings.requests.keptFor : settings.requests.retention
+        map.version.guardsRequestIDs ? settings.requests.keptFor : settings.requests.retention
     }
 
-    private var lastRequestsKeptFor: Microseconds? { map.hasJobRecords ? settings.requests.lastKeptFor : nil }
+    private var lastRequestsKeptFor: Microseconds? {
+        map.version.expiresAllRequestIDs ? settings.requests.lastKeptFor : nil
+    }
 
     private var fingerprintsEndAt: Microseconds? {
         expiries.fingerprintedThrough > 0 ? expiries.fingerprintedThrough + requestsKeptFor : nil
@@ -151,7 +155,7 @@ extension DurableTable {
 
     /// A retry of a forgotten request has begun within the retention, and waits for less than `keptFor`.
     private var forgottenEndsAt: Microseconds? {
-        map.hasJobRecords ? expiries.shards.first.map { $0.time + 2 * requestsKeptFor } : nil
+        map.version.expiresAllRequestIDs ? expiries.shards.first.map { $0.time + 2 * requestsKeptFor } : nil
     }
 
     /// Part of the stored format.

@@ -5,8 +5,7 @@ import ConclaveFaultSites
 /// It stores results, and never runs a handler. Each shard has its own dictionaries, so after a copy for a snapshot a
 /// command copies only the shards that it changes.
 ///
-/// Until `map.isUpgraded`, each command does exactly what it does in release 0.2.0, whose servers may be members.
-/// Until `map.hasJobRecords`, the same holds for release 0.3.0.
+/// What a command does depends on the abilities of `map.version`.
 struct DurableTable: Sendable {
     struct Content: Sendable {
         var states: [ClusterName: StoredState] = [:]
@@ -37,6 +36,15 @@ struct DurableTable: Sendable {
     /// An actor's inbox has changed, and its next item is due at this time; `.max` if it has none.
     typealias Wake = (actor: ActorKey, due: Microseconds)
 
+    /// What commands mean for this server. It is not replicated. The machine publishes it after each batch.
+    struct Output: Sendable {
+        var wakes: [Wake] = []
+        /// The actors whose state was saved or deleted, perhaps repeatedly.
+        var changed: [ActorKey] = []
+        /// Whether commits must fill `changed`.
+        var isWatched = true
+    }
+
     /// The last shard epoch or item id.
     var counter: UInt64 = 0
     var map = ShardMap()
@@ -55,12 +63,6 @@ struct DurableTable: Sendable {
     var steppedShards: [ShardID] = []
     /// The `MemoryCost` of `shards`, and of their entries in the queues.
     var sizeBytes = 0
-    /// Not replicated: the machine takes them after each batch.
-    var wakes: [Wake] = []
-    /// The actors whose state was saved or deleted, perhaps repeatedly. Not replicated, like `wakes`.
-    var changed: [ActorKey] = []
-    /// Whether commits must fill `changed`. Not replicated.
-    var isWatched = true
     var settings = Settings()
     var expiries = RequestExpiries()
 
@@ -72,7 +74,7 @@ struct DurableTable: Sendable {
 
     /// Call this after each change of the memberships.
     mutating func follow(_ ownership: Ownership) {
-        if map.hasJobRecords {
+        if map.version.keepsLanesOfEndedHosts {
             let ended = lanes.keys.filter { ownership.membership(epoch: $0) == nil && !endedHosts.contains($0) }
             endedHosts = (endedHosts + ended.sorted()).suffix(DurableLimit.endedHosts)
         }
@@ -83,28 +85,24 @@ struct DurableTable: Sendable {
         jobs.follow(ownership)
     }
 
-    mutating func apply(_ command: DurableCommand, at stamp: UInt64, _ ownership: Ownership)
+    mutating func apply(_ command: DurableCommand, at stamp: UInt64, _ ownership: Ownership, _ output: inout Output)
         throws(UnreadableClusterData) -> ClusterAnswer
     {
-        if !map.hasJobRecords, command.upgradesTable {
-            time.undatedThrough = counter
-            upgradeJobs()
-            beginRequestLifetime()
-        }
-        let now = map.hasJobRecords ? time.advance(to: stamp) : stamp & ~LogTime.steadyFlag
-        if history.beganAt == 0, map.hasJobRecords { history.beganAt = now }
+        if !map.version.hasUpkeep, command.upgradesTable { upgrade() }
+        let now = map.version.usesLogTime ? time.advance(to: stamp) : Microseconds(stamp: stamp)
+        if history.beganAt == 0, map.version.keepsKeyHistory { history.beganAt = now }
         removeExpiredRequests(at: now)
         repairs.removeExpired(at: now)
-        defer { if !jobs.startersWithOutcomes.isEmpty { deliverOutcomes(at: now) } }
+        defer { if !jobs.startersWithOutcomes.isEmpty { deliverOutcomes(at: now, &output) } }
         switch command {
         case .host(let kind, let memberEpoch, let fields):
             guard ownership.membership(epoch: memberEpoch)?.phase == .active else { return .stale }
-            guard !map.hasJobRecords || !kind.isKindOfJob else { return .stale }
+            guard !map.version.storesJobsAsRecords || !kind.isKindOfJob else { return .stale }
             guard map.kinds[kind] != nil || map.kinds.count < DurableLimit.kinds else { return .full }
             let others = map.kinds[kind]?.hosts.filter { $0 != memberEpoch } ?? []
             map.kinds[kind, default: ShardMap.Kind()].hosts = (others + [memberEpoch]).sorted()
             if let fields {
-                map.isUpgraded = true
+                map.version.raise(to: .v1)
                 map.kinds[kind]?.record(fields)
             }
             if lanes[memberEpoch] == nil { lanes[memberEpoch] = Array(repeating: Lane(), count: DurableLimit.lanes) }
@@ -118,7 +116,7 @@ struct DurableTable: Sendable {
             }
             var results: [UInt8] = []
             try batch.forEachCommit {
-                results.append(apply($0, mayGrow: !batch.mustNotGrow, at: now, ownership).rawValue)
+                results.append(apply($0, mayGrow: !batch.mustNotGrow, at: now, ownership, &output).rawValue)
             }
             lanes[batch.memberEpoch]?[batch.lane] = Lane(sequence: batch.sequence, results: results)
             return .committed(results)
@@ -134,29 +132,35 @@ struct DurableTable: Sendable {
                 item.time = old.time
             }
             changeInbox(of: actor) { $0.add(item) }
-            wake(actor)
+            wake(actor, &output)
             return .done
         case .discard(let actor, let id):
             if jobs.hasOutcomes { jobs.startersWithOutcomes.append(actor) }
             return changeInbox(of: actor) { $0.removeSetAside(id) } == nil ? .absent : .done
         case .upkeep(let freesBytes, let timeOfDay):
-            follow(timeOfDay: timeOfDay)
+            follow(timeOfDay: timeOfDay, &output)
             removeOldestRequests(bytes: freesBytes)
             reviewJobs(at: now, ownership)
             return .done
         case .jobs(let batch):
-            guard map.hasJobRecords else { return .stale }
+            guard map.version.storesJobsAsRecords else { return .stale }
             jobs.apply(batch, at: now, ownership)
             return .done
         case .intervene(let intervention, let id):
             return intervene(intervention, inJob: id, at: now) ? .done : .absent
-        case .repair(let repair): return .committed(apply(repair, at: now, ownership).encoded)
+        case .repair(let repair): return .committed(apply(repair, at: now, ownership, &output).encoded)
         }
     }
 
     // MARK: Commits
 
-    private mutating func apply(_ commit: Commit, mayGrow: Bool, at now: Microseconds, _ ownership: Ownership)
+    private mutating func apply(
+        _ commit: Commit,
+        mayGrow: Bool,
+        at now: Microseconds,
+        _ ownership: Ownership,
+        _ output: inout Output
+    )
         -> CommitResult
     {
         let actor = commit.actor
@@ -188,13 +192,13 @@ struct DurableTable: Sendable {
         var trace: [UInt8] = []
         for step in commit.steps {
             // A trace must not keep a turn from running in a full cluster.
-            if case .trace(let next) = step, mayGrow, map.hasJobRecords { trace = next }
+            if case .trace(let next) = step, mayGrow, map.version.storesTraces { trace = next }
             if case .noteError(let reason) = step, mayGrow { noteError(reason, of: actor, at: now) }
-            apply(step, to: actor, trace: trace, at: now, ownership)
+            apply(step, to: actor, trace: trace, at: now, ownership, &output)
         }
         if changesAnInbox || !startedKinds.isEmpty { noteTurn(commit, at: now) }
         if changesAnInbox, commit.steps.contains(where: \.changesOwnInbox) {
-            wake(actor)
+            wake(actor, &output)
             if jobs.hasOutcomes { jobs.startersWithOutcomes.append(actor) }
         }
         if changesAnInbox { removeIfEmpty(actor.shard) }
@@ -207,7 +211,7 @@ struct DurableTable: Sendable {
 
     /// The owner's clock may be wrong, and its replica may lack the latest sends. So the log decides.
     private func isInOrder(_ commit: Commit, at now: Microseconds) -> Bool {
-        guard map.isUpgraded, let inbox = inbox(of: commit.actor), !inbox.timers.isEmpty else { return true }
+        guard map.version.ordersInboxes, let inbox = inbox(of: commit.actor), !inbox.timers.isEmpty else { return true }
         return inbox.isInOrder(commit.steps, at: PlantedBug.ownClock.fires ? .max : now)
     }
 
@@ -216,19 +220,20 @@ struct DurableTable: Sendable {
         to actor: ActorKey,
         trace: [UInt8],
         at now: Microseconds,
-        _ ownership: Ownership
+        _ ownership: Ownership,
+        _ output: inout Output
     ) {
-        let isUpgraded = map.isUpgraded
+        let version = map.version
         switch step {
         case .save(let state):
             setState(state, of: actor)
-            if isWatched { changed.append(actor) }
+            if output.isWatched { output.changed.append(actor) }
         case .delete:
             setState(nil, of: actor)
-            if isWatched { changed.append(actor) }
+            if output.isWatched { output.changed.append(actor) }
             changeInbox(of: actor) {
                 $0.removeTimers()
-                if isUpgraded { $0.removeSetAsideTimers(named: nil) }
+                if version.cancelsSetAsideTimers { $0.removeSetAsideTimers(named: nil) }
             }
             noteExpiry(of: actor)
             jobs.detachJobs(of: actor, cancels: false)
@@ -238,16 +243,16 @@ struct DurableTable: Sendable {
             let last = old.time > 0 ? old.time : old.due
             let due = last > now ? last + old.interval : now + old.interval - (now - last) % old.interval
             addTimer(old.timer, to: actor, due: due, interval: old.interval, old.message)
-        case .send(let receiver, let message) where map.hasJobRecords && receiver.kind.isKindOfJob:
+        case .send(let receiver, let message) where map.version.storesJobsAsRecords && receiver.kind.isKindOfJob:
             sendToOldJob(receiver, message, at: now)
-        case .send(let receiver, let message): send(message, to: receiver, trace: trace, at: now)
+        case .send(let receiver, let message): send(message, to: receiver, trace: trace, at: now, &output)
         case .startTimer(let name, let delay, let interval, let message):
-            apply(.cancelTimer(name), to: actor, trace: [], at: now, ownership)
+            apply(.cancelTimer(name), to: actor, trace: [], at: now, ownership, &output)
             addTimer(name, to: actor, due: now + delay, interval: interval, message, trace: trace)
         case .cancelTimer(let name):
             changeInbox(of: actor) {
                 if let id = $0.timer(named: name)?.id { $0.remove(id) }
-                if isUpgraded { $0.removeSetAsideTimers(named: name) }
+                if version.cancelsSetAsideTimers { $0.removeSetAsideTimers(named: name) }
             }
         case .moveTimer(let name, let date): moveTimer(name, of: actor, to: date, at: now)
         case .remember(let id, let answer, let digest, _):
@@ -255,7 +260,7 @@ struct DurableTable: Sendable {
         case .postpone(let id, let failures, let pause): postpone(id, of: actor, failures, pause: pause, at: now)
         case .setAside(let id, let reason):
             changeInbox(of: actor) { inbox in
-                if isUpgraded, inbox.mail.first?.id == id {
+                if version.ordersInboxes, inbox.mail.first?.id == id {
                     inbox.delayedThrough = inbox.mail.prefix(100).last?.id ?? 0
                 }
                 inbox.change(id) { $0.reason = reason }
@@ -277,7 +282,7 @@ struct DurableTable: Sendable {
         guard let id = inbox(of: actor)?.timer(named: name)?.id else { return }
         // A timer must not overtake the sends that were committed before it.
         let due = max(time.time(of: date), now)
-        let storedDate = map.hasJobRecords ? date : 0
+        let storedDate = map.version.usesLogTime ? date : 0
         changeInbox(of: actor) { inbox in
             inbox.change(id) { timer in
                 timer.due = due
@@ -293,16 +298,16 @@ struct DurableTable: Sendable {
         pause: Microseconds,
         at now: Microseconds
     ) {
-        let isUpgraded = map.isUpgraded
+        let version = map.version
         changeInbox(of: actor) { inbox in
             let hasWaited = id <= inbox.delayedThrough
             inbox.change(id) { item in
-                if isUpgraded, item.timer != nil, item.time == 0 { item.time = item.due }
-                item.due = min(now + pause, DurableLimit.number)
+                if version.ordersInboxes, item.timer != nil, item.time == 0 { item.time = item.due }
+                item.due = min(now + pause, DurableLimit.time)
                 // A run of failing sends shares one wait: their pauses count from their commits. Each pause is twice
                 // the previous one, so all pauses together are twice this one, less the first.
                 if hasWaited, item.timer == nil, failures > 0 {
-                    item.due = min(item.due, item.time + 2 * pause - pause >> item.failures)
+                    item.due = min(item.due, item.time + 2 * pause - Microseconds(count: pause.count >> item.failures))
                 }
                 // The handler has returned, so the item does not end the process.
                 item.failures += failures
@@ -331,8 +336,8 @@ struct DurableTable: Sendable {
         return counter
     }
 
-    mutating func wake(_ actor: ActorKey) {
-        wakes.append((actor, inbox(of: actor)?.nextDue ?? .max))
+    func wake(_ actor: ActorKey, _ output: inout Output) {
+        output.wakes.append((actor, inbox(of: actor)?.nextDue ?? .max))
     }
 
     mutating func send(
@@ -340,18 +345,19 @@ struct DurableTable: Sendable {
         to receiver: ActorKey,
         fromJob kind: ClusterName? = nil,
         trace: [UInt8],
-        at now: Microseconds
+        at now: Microseconds,
+        _ output: inout Output
     ) {
         var item = makeSend(message, at: now)
         if kind != nil { item.job = kind }
         if !trace.isEmpty { item.trace = trace }
         changeInbox(of: receiver) { $0.add(item) }
-        wake(receiver)
+        wake(receiver, &output)
     }
 
     private mutating func makeSend(_ message: [UInt8], at now: Microseconds) -> InboxItem {
         var item = InboxItem(id: next(), message: message)
-        if map.isUpgraded, !PlantedBug.timerFirst.fires { item.time = max(now, 1) }
+        if map.version.ordersInboxes, !PlantedBug.timerFirst.fires { item.time = max(now, 1) }
         return item
     }
 
@@ -366,7 +372,7 @@ struct DurableTable: Sendable {
         var item = InboxItem(id: next(), message: message)
         if !trace.isEmpty { item.trace = trace }
         item.timer = name
-        item.due = min(due, DurableLimit.number)
+        item.due = min(due, DurableLimit.time)
         item.interval = interval
         changeInbox(of: actor) { $0.add(item) }
     }
@@ -374,7 +380,7 @@ struct DurableTable: Sendable {
     /// The change counts as the actor's last turn.
     mutating func setState(_ state: StoredState?, of actor: ActorKey) {
         var state = state
-        if map.hasJobRecords { state?.turnAt = time.now }
+        if map.version.keepsKeyHistory { state?.turnAt = time.now }
         if state == nil { forgetError(of: actor) }
         store(state, of: actor)
     }

@@ -48,7 +48,7 @@ struct KeyHistory: Sendable {
 extension DurableTable {
     /// Records the time of a turn that has not saved its state. A turn that only reads, or that fails, does not count.
     mutating func noteTurn(_ commit: Commit, at now: Microseconds) {
-        guard map.hasJobRecords else { return }
+        guard map.version.keepsKeyHistory else { return }
         var hasTurn = false
         for index in commit.steps.indices {
             switch commit.steps[index] {
@@ -61,7 +61,7 @@ extension DurableTable {
     }
 
     mutating func noteError(_ reason: [UInt8], of actor: ActorKey, at now: Microseconds) {
-        guard map.hasJobRecords, state(of: actor) != nil || inbox(of: actor) != nil else { return }
+        guard map.version.keepsKeyHistory, state(of: actor) != nil || inbox(of: actor) != nil else { return }
         forgetError(of: actor)
         if let failures = history.errors[actor.shard], failures.count >= KeyHistory.errorsOfShard {
             forgetError(of: ActorKey(failures[0].key, in: actor.shard))
@@ -86,7 +86,7 @@ extension DurableTable {
             state.turnAt = try from.short()
             store(state, of: actor)
         } else {
-            let time = try from.short()
+            let time: Microseconds = try from.short()
             noteError(try from.blob(atMost: DurableLimit.reasonBytes), of: actor, at: time)
         }
     }

@@ -16,21 +16,22 @@ struct LogTime: Equatable, Sendable {
     var undatedThrough: UInt64 = 0
 
     mutating func advance(to stamp: UInt64) -> Microseconds {
-        now = max(now, stamp & Self.steadyFlag == 0 ? time(of: stamp) : stamp & ~Self.steadyFlag)
+        let stamped = Microseconds(stamp: stamp)
+        now = max(now, stamp & Self.steadyFlag == 0 ? time(of: stamped) : stamped)
         return now
     }
 
     /// Returns by how much the time of day has stepped ahead, or nil if it has made no step.
     mutating func follow(timeOfDay: Microseconds) -> Int64? {
-        let step = Int64(timeOfDay) + shift - Int64(now)
-        guard step.magnitude > Self.tolerance else { return nil }
+        let step = timeOfDay.signed + shift - now.signed
+        guard step.magnitude > Self.tolerance.count else { return nil }
         shift -= step
         return step
     }
 
-    func time(of date: Microseconds) -> Microseconds { Microseconds(bounding: Int64(date) + shift) }
+    func time(of date: Microseconds) -> Microseconds { Microseconds(bounding: date.signed + shift) }
 
-    func date(of time: Microseconds) -> Microseconds { Microseconds(bounding: Int64(time) - shift) }
+    func date(of time: Microseconds) -> Microseconds { Microseconds(bounding: time.signed - shift) }
 
     /// The time of day that a timer waits for. Nil if it waits for a delay, or for the end of a pause.
     ///
@@ -42,5 +43,7 @@ struct LogTime: Equatable, Sendable {
 }
 
 extension Microseconds {
-    init(bounding time: Int64) { self = Swift.min(Microseconds(clamping: time), DurableLimit.number) }
+    init(stamp: UInt64) { self.init(count: stamp & ~LogTime.steadyFlag) }
+
+    init(bounding time: Int64) { self = Swift.min(Microseconds(clamping: time), DurableLimit.time) }
 }

@@ -43,13 +43,7 @@ struct ShardMap: Equatable, Sendable {
     }
 
     var kinds: [ClusterName: Kind] = [:]
-    /// Whether a `host` command of `machineVersion` 1 was applied, so that no member runs release 0.2.0.
-    var isUpgraded = false
-    /// Whether an `upkeep` was applied, so that no member runs release 0.3.0.
-    var hasJobRecords = false
-
-    /// The highest `machineVersion` that all members are known to have.
-    var version: UInt8 { hasJobRecords ? 2 : isUpgraded ? 1 : 0 }
+    var version = StoredVersion.v0
 
     subscript(id: ShardID) -> Shard { kinds[id.kind]?.shards[id.index] ?? Shard() }
 
@@ -64,7 +58,7 @@ struct ShardMap: Equatable, Sendable {
                 if let owner = ownership.membership(epoch: shard.owner), owner.phase == .suspended {
                     shard.suspectThrough = counter
                     shard.failedServer = owner.server
-                    if isUpgraded { shard.failedOwner = owner.holder }
+                    if version.namesFailedOwners { shard.failedOwner = owner.holder }
                 } else if let failed = shard.failedServer, active.contains(where: { $0.server == failed }) {
                     shard.failedServer = nil
                 }

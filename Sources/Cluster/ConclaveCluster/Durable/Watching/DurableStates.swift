@@ -127,7 +127,7 @@ public struct DurableStates<Actor: DurableBehavior & Sendable>: AsyncSequence, S
         let watches = cluster.parts.replicaView.watches
         let (number, stream) = try watches.add(for: actor, on: parts.system.taskExecutor)
         let query = DurableQuery { watches.open(number, of: actor, in: $0, at: parts.now) }
-        _ = try await cluster.query(.durable(query), timeout: .nanoseconds(5 * parts.times.lease))
+        _ = try await cluster.query(.durable(query), timeout: .nanoseconds(parts.times.absence))
         return stream
     }
 

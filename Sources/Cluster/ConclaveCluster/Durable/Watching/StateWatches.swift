@@ -15,7 +15,7 @@ final class StateWatches: Sendable {
     private struct Reader {
         let continuation: Stream.Continuation
         /// When a majority confirmed its first state, in nanoseconds of the system's clock.
-        let openedAt: UInt64
+        let openedAt: Nanoseconds
         /// `Watched.changes` at its first state.
         let firstChange: Int
     }
@@ -89,7 +89,7 @@ final class StateWatches: Sendable {
     // MARK: On the applier
 
     /// Gives a reader its first state, and all later ones from now on. Repeating the call changes nothing.
-    func open(_ number: Number, of actor: ActorKey, in table: DurableTable, at now: UInt64) {
+    func open(_ number: Number, of actor: ActorKey, in table: DurableTable, at now: Nanoseconds) {
         let new = WatchedState(table.state(of: actor))
         let opened = state.withLock { state -> (continuation: Stream.Continuation, state: WatchedState)? in
             guard let continuation = state.opening.removeValue(forKey: number) else { return nil }
@@ -162,7 +162,7 @@ final class StateWatches: Sendable {
     // MARK: Failures
 
     /// Ends the readers that were opened by this time.
-    func fail(openedBy time: UInt64, with error: ClusterError) {
+    func fail(openedBy time: Nanoseconds, with error: ClusterError) {
         let readers = state.withLock { $0.actors }.values.flatMap(\.readers).filter { $0.value.openedAt <= time }
         for (_, reader) in readers.sorted(by: { $0.key < $1.key }) { reader.continuation.finish(throwing: error) }
     }

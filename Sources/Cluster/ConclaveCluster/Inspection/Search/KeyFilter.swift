@@ -61,7 +61,7 @@ package struct KeyFilter: Equatable, Sendable {
             let advice = "Write one like 90s, 15min, 1h or 7d, of at most 100 years"
             throw ClusterError(.invalid, "'\(text.excerpt)' is no idle time. \(advice)")
         }
-        return Microseconds(milliseconds) * 1000
+        return Microseconds(count: UInt64(milliseconds) * 1000)
     }
 }
 

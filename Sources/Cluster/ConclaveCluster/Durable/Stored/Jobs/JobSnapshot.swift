@@ -87,7 +87,7 @@ extension FieldWriter {
         put(blob: record.lastError)
         put(blob: record.checkpoint)
         put(optional: record.lastServer?.rawValue)
-        put(optional: record.preference?.until)
+        put(optional: record.preference?.until.count)
         if let preference = record.preference { put(optional: preference.server?.rawValue) }
         for numbers in [record.failedOn.map(\.rawValue), record.unreadableFor] {
             put(count: numbers.count)
@@ -136,7 +136,10 @@ extension FieldReader {
         record.lastServer = try optionalNumber().map { NodeID($0) }
         if let until = try optionalNumber() {
             try require(until <= DurableLimit.number)
-            record.preference = JobRecord.Preference(server: try optionalNumber().map { NodeID($0) }, until: until)
+            record.preference = JobRecord.Preference(
+                server: try optionalNumber().map { NodeID($0) },
+                until: Microseconds(count: until)
+            )
         }
         record.failedOn = try numbers().map { NodeID($0) }
         record.unreadableFor = try numbers()

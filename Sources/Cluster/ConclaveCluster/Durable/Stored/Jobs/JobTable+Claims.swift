@@ -121,7 +121,7 @@ extension JobRecord {
             let present = unreadableFor.filter { other in runners.contains { $0.process == other } }
             unreadableFor = Set(present + [process.process]).sorted()
             preference = nil
-        case .postponed(let delay): state = .delayed(until: min(now + delay, DurableLimit.number))
+        case .postponed(let delay): state = .delayed(until: min(now + delay, DurableLimit.time))
         case .crashed:
             // `message(for:)` is at fault, so only a new build helps.
             state = .paused
@@ -147,7 +147,7 @@ extension JobRecord {
         case .end: endWithoutValue(.failed)
         case .pause: state = .paused
         case .retry(let delay), .lastRetry(let delay):
-            let due = min(now + delay, DurableLimit.number)
+            let due = min(now + delay, DurableLimit.time)
             state = .delayed(until: due)
             let others = runners.map(\.server).filter { $0 != server }
             guard !others.isEmpty, !PlantedBug.stickyRetry.fires else { return }
@@ -157,7 +157,7 @@ extension JobRecord {
             failedOn = (kept + [server]).sorted()
             let time = JobLimit.avoidance[Int(min(repeatedFailures, UInt64(JobLimit.avoidance.count - 1)))]
             // A broken server is always idle, and must not use up a job's attempts.
-            let until = next == .lastRetry(after: delay) ? DurableLimit.number : min(due + time, DurableLimit.number)
+            let until = next == .lastRetry(after: delay) ? DurableLimit.time : min(due + time, DurableLimit.time)
             preference = Preference(server: nil, until: until)
         }
     }

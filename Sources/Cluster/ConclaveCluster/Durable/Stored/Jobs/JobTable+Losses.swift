@@ -77,7 +77,7 @@ extension JobTable {
                 }
                 record.needsIsolation = true
                 record.lastServer = process.server
-                let until = min(since + lease * (record.losses.count < 2 ? 2 : 15), DurableLimit.number)
+                let until = min(since + (record.losses.count < 2 ? 2 : 15) * lease, DurableLimit.time)
                 record.preference = record.isBlamed ? nil : JobRecord.Preference(server: process.server, until: until)
                 record.makeWaiting()
             }
@@ -88,6 +88,6 @@ extension JobTable {
 extension Ownership {
     /// The longest lease of a member.
     fileprivate var lease: Microseconds {
-        (memberships.map(\.leaseNanoseconds).max() ?? LeaseTimes.allowedNanoseconds.lowerBound) / 1000
+        (memberships.map(\.leaseNanoseconds).max() ?? LeaseTimes.allowedNanoseconds.lowerBound).microseconds
     }
 }

@@ -19,7 +19,8 @@ enum OldJob {
     fileprivate struct Status: Decodable {
         let attempts: UInt64
         let failures: UInt64
-        let notBefore: Microseconds
+        /// In microseconds.
+        let notBefore: UInt64
         let claim: Claim?
         let lost: [Claim]
         let isSuspect: Bool
@@ -98,8 +99,8 @@ extension JobRecord {
         }
         if let claim = status.claim {
             state = .running(JobClaim(holder: claim.holder, token: job.number, grantedAt: now, takesSlot: true))
-        } else if status.notBefore > now {
-            state = .delayed(until: min(status.notBefore, DurableLimit.number))
+        } else if status.notBefore > now.count {
+            state = .delayed(until: min(Microseconds(count: status.notBefore), DurableLimit.time))
         }
         if status.isCancelled { cancel() }
     }
@@ -116,17 +117,5 @@ extension JobRecord {
         guard wasSetAside else { return }
         state = .paused
         needsIsolation = true
-    }
-}
-
-extension CommitStep {
-    /// The step for a cluster that has servers of release 0.3.0.
-    func withOldJobs(of actor: ActorKey) -> CommitStep? {
-        switch self {
-        case .startJob(let job): .send(job.id, OldJob.startMessage(of: job, by: actor))
-        case .cancelJob(let id): .send(id, OldJob.cancelMessage)
-        case .cancelOwnJobs, .trace, .noteError: nil
-        default: self
-        }
     }
 }

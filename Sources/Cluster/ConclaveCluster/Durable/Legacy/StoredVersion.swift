@@ -1,0 +1,47 @@
+/// A `machineVersion` that all members are known to have, and what it lets the table and the servers do.
+///
+/// Without an ability, each command does exactly what it does in the release that lacks it, because servers of that
+/// release may be members. So old logs replay alike. Other files ask for an ability, and compare no versions.
+enum StoredVersion: UInt8, Sendable {
+    /// Release 0.2.0.
+    case v0
+    /// Release 0.3.0. The first `host` command with fields raises the table to it.
+    case v1
+    /// Release 0.4.0. The first command that `upgradesTable` raises the table to it.
+    case v2
+
+    static let latest = v2
+
+    mutating func raise(to version: Self) { if !includes(version) { self = version } }
+
+    private func includes(_ version: Self) -> Bool { rawValue >= version.rawValue }
+
+    var recordsFields: Bool { includes(.v1) }
+    /// Sends and timers keep their times, and the log checks the order of their turns.
+    var ordersInboxes: Bool { includes(.v1) }
+    /// Cancelling a timer also removes it from the set-aside messages.
+    var cancelsSetAsideTimers: Bool { includes(.v1) }
+    /// A turn waits for room in a full inbox, instead of failing.
+    var waitsForRoom: Bool { includes(.v1) }
+    /// Request ids have digests and deadlines, and shards note which ids they have forgotten.
+    var guardsRequestIDs: Bool { includes(.v1) }
+    var namesFailedOwners: Bool { includes(.v1) }
+    var sendsTimesOfCalls: Bool { includes(.v1) }
+    var carriesOriginalErrors: Bool { includes(.v1) }
+    /// A job that is stored as an actor may continue in a full cluster.
+    var letsOldJobsGrow: Bool { includes(.v1) }
+
+    /// Jobs are records in `JobTable`, not actors.
+    var storesJobsAsRecords: Bool { includes(.v2) }
+    var hasUpkeep: Bool { includes(.v2) }
+    /// See `LogTime`.
+    var usesLogTime: Bool { includes(.v2) }
+    var storesTraces: Bool { includes(.v2) }
+    /// The table has the time of each key's last turn, and its last error.
+    var keepsKeyHistory: Bool { includes(.v2) }
+    /// See `DurableTable.endedHosts`.
+    var keepsLanesOfEndedHosts: Bool { includes(.v2) }
+    /// The last request ids of an actor expire too, and so do the notes of forgotten ids.
+    var expiresAllRequestIDs: Bool { includes(.v2) }
+    var readsSlowKeys: Bool { includes(.v2) }
+}

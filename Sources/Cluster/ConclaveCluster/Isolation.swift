@@ -1,0 +1,29 @@
+import Conclave
+
+/// Runs the program's code where a trap does not end the process: in a second system, which has trap isolation.
+///
+/// Each trap costs a thread. So each use has its own budget, and cannot spend that of another.
+struct Isolation {
+    enum Use {
+        case turns, jobs, inspection
+
+        /// How many traps the process survives in this use.
+        var budget: Int { 32 }
+    }
+
+    private let use: Use
+    private var twin: ActorSystem?
+
+    init(for use: Use) { self.use = use }
+
+    /// The second system. The first call starts it, and it ends with the calling actor.
+    mutating func system<Message>(_ parts: ClusterParts, _ context: borrowing Context<Message>) throws -> ActorSystem {
+        if let twin { return twin }
+        let twin = context.system.makeTwin(with: .upTo(use.budget))
+        // A killed step does not run, and neither does one that fails to start.
+        ActorHandle(context.myself).watch { _ in Task { await twin.shutdown() } }
+        try context.spawn(nil) { StopStep(parts: parts) { _ in await twin.shutdown() } }
+        self.twin = twin
+        return twin
+    }
+}
