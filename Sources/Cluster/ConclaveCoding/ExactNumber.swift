@@ -13,6 +13,10 @@ package struct ExactNumber: Comparable, Sendable, CustomStringConvertible {
         self.exponent = exponent
     }
 
+    package init(secondsOf duration: Duration) {
+        self.init(isNegative: duration < .zero, digits: duration.attoseconds.magnitude, exponent: -18)
+    }
+
     /// Reads text such as `-19.99` or `1e6`. Nil for other text, and if the digits need more than 128 bits.
     package init?(_ text: String) {
         let parts = text.utf8.split(maxSplits: 1, omittingEmptySubsequences: false) { $0 | 0x20 == UInt8(ascii: "e") }
@@ -42,6 +46,20 @@ package struct ExactNumber: Comparable, Sendable, CustomStringConvertible {
         guard exponent < 0 else { return sign + text + String(repeating: "0", count: exponent) }
         let padded = String(repeating: "0", count: max(0, 1 - exponent - text.utf8.count)) + text
         return "\(sign)\(padded.dropLast(-exponent)).\(padded.suffix(-exponent))"
+    }
+
+    /// Appends bytes whose order is that of the numbers. Those of one number never begin with those of another.
+    package func appendOrderedBytes(to bytes: inout [UInt8]) {
+        guard digits > 0 else { return bytes.append(1) }
+        let text = UInt64(exactly: digits).map { String($0) } ?? String(digits)
+        let magnitude = 0x8000 + text.utf8.count + exponent
+        let mask: UInt8 = isNegative ? 0xFF : 0
+        bytes.append(isNegative ? 0 : 2)
+        bytes.append(UInt8(magnitude >> 8) ^ mask)
+        bytes.append(UInt8(magnitude & 0xFF) ^ mask)
+        for digit in text.utf8 { bytes.append(digit ^ mask) }
+        while bytes.last == UInt8(ascii: "0") ^ mask { bytes.removeLast() }
+        bytes.append(mask)
     }
 
     package static func == (a: Self, b: Self) -> Bool { a.isNegative == b.isNegative && compareSizes(a, b) == 0 }

@@ -23,6 +23,27 @@ struct WireBytes {
         guard end == bytes.count else { throw malformed("more bytes follow the value", at: end) }
     }
 
+    /// Checks the fields of a record, but looks only into those with these names. The caller must not enter others.
+    init(checking bytes: UnsafeRawBufferPointer, fields names: [[UInt8]]) throws {
+        guard bytes.first == Tag.record, bytes.count <= WireFormat.maximumSizeBytes else {
+            try self.init(checking: bytes)
+            return
+        }
+        self.init(checked: bytes)
+        let content = try checkSpan(at: 1, before: bytes.count)
+        var cursor = content.lowerBound
+        while cursor < content.upperBound {
+            let name = try checkSpan(at: cursor, before: content.upperBound)
+            cursor = name.upperBound
+            let isContainer = cursor < content.upperBound && (Tag.list...Tag.record).contains(bytes[cursor])
+            if isContainer, !names.contains(where: { $0.count == name.count && self[name].elementsEqual($0) }) {
+                cursor = try checkSpan(at: cursor + 1, before: content.upperBound).upperBound
+            } else {
+                cursor = try checkValue(at: cursor, before: content.upperBound, depth: 1)
+            }
+        }
+    }
+
     /// `bytes` have passed ``init(checking:)`` before.
     init(checked bytes: UnsafeRawBufferPointer) { self.bytes = bytes }
 

@@ -40,6 +40,37 @@ package struct WireValue {
         }
     }
 
+    /// Like `read`, but the time does not grow with the size of other fields.
+    ///
+    /// SAFETY: on the whole value, `body` may call `field` only with these names, and must not use `content`.
+    package static func read<Result>(_ bytes: [UInt8], fields: [[UInt8]], _ body: (WireValue) -> Result) -> Result? {
+        bytes.withUnsafeBytes { bytes in
+            guard let input = try? WireBytes(checking: bytes, fields: fields) else { return nil }
+            return body(WireValue(at: 0, in: input))
+        }
+    }
+
+    /// The encoding of this part.
+    package var bytes: UnsafeRawBufferPointer { input[offset..<input.end(at: offset)] }
+
+    /// Whether the writer of the whole value knew a field, and left it out. A nil in `path` stands for any element.
+    package func writerLeftOut(_ path: some Sequence<[UInt8]?>) -> Bool {
+        let digest = path.reduce(Digest.root) { path, name in
+            Digest.join(path, name?.withUnsafeBytes { Digest.of($0) } ?? Digest.element)
+        }
+        return WriterNote(in: input).isNil(digest)
+    }
+
+    /// Nil unless this is a list with the form of a `Duration`: the two halves of its attoseconds.
+    package var seconds: ExactNumber? {
+        guard isList, let duration = try? WireFormat.decode(Duration.self, from: bytes, context: nil) else {
+            return nil
+        }
+        return ExactNumber(secondsOf: duration)
+    }
+
+    package var isRecord: Bool { input[offset] == Tag.record }
+
     package var isList: Bool { input[offset] == Tag.list }
 
     package var content: Content {

@@ -204,6 +204,7 @@ extension PlantedBug {
         case .earlyJob: "before its commit"
         case .secondOutcome: "must have one outcome"
         case .staleWatch: "lacks the last state"
+        case .staleIndex: "queries"
         case .unfairJobs: "only job has waited"
         case .stickyRetry: "a retry has returned"
         case .lostCheckpoint: "has lost steps"

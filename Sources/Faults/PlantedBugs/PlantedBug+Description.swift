@@ -14,7 +14,8 @@ extension PlantedBug {
         case .revivesExpiredKeys, .expiresByOwnClock, .tearsTransactions, .losesWatches, .skipsMessages: .store
         case .twiceAfterReconnect, .lostMonitor, .earlyEviction, .ignoredGap: .actors
         case .noEpochCheck, .earlyReply, .uncheckedRead, .sendOutsideCommit, .lateCall, .ownClock, .timerFirst,
-            .sharedRoom, .earlyJob, .secondOutcome, .staleWatch, .unfairJobs, .stickyRetry, .lostCheckpoint:
+            .sharedRoom, .earlyJob, .secondOutcome, .staleWatch, .unfairJobs, .stickyRetry, .lostCheckpoint,
+            .staleIndex:
             .durable
         default: .raft
         }
@@ -68,6 +69,7 @@ extension PlantedBug {
         case .unfairJobs: "A starter keeps its turn until it has no job left."
         case .stickyRetry: "A retry does not avoid the server on which the job has failed."
         case .lostCheckpoint: "The checkpoints of a running attempt are not committed."
+        case .staleIndex: "An index keeps the old entries of a state that has changed."
         case .staleWatch: "A slow reader keeps the oldest state that it has not taken, not the latest."
         }
     }
