@@ -33,10 +33,10 @@ final class MessageTimer: TimerEntry, @unchecked Sendable {
     func start(after delay: Duration) {
         let relations = target.require()
         if let name {
-            relations.namedTimers[name]?.cancel()
-            relations.namedTimers[name] = self
+            relations.activities.namedTimers[name]?.cancel()
+            relations.activities.namedTimers[name] = self
         }
-        place = relations.timers.join(self)
+        place = relations.activities.timers.join(self)
         let timers = target.system.timers
         timers.add(self, deadline: timers.deadline(after: delay))
     }
@@ -49,8 +49,8 @@ final class MessageTimer: TimerEntry, @unchecked Sendable {
     }
 
     private func unlist() {
-        _ = target.relations?.timers.leave(place)
-        if let name { target.relations?.namedTimers[name] = nil }
+        _ = target.relations?.activities.timers.leave(place)
+        if let name { target.relations?.activities.namedTimers[name] = nil }
     }
 
     override func fire() {

@@ -99,7 +99,7 @@ public struct Context<Message>: ~Copyable {
     public func monitor<Other>(_ target: ActorRef<Other>, _ message: @escaping (ExitReason) -> Message) -> Monitor {
         let watch = ActorWatch(watcher: cell, target: target.cell, messageWriter(message))
         call { cell in
-            watch.placeAtWatcher = cell.require().monitoring.join(watch)
+            watch.placeAtWatcher = cell.require().activities.monitoring.join(watch)
             watch.begin()
         }
         return Monitor(watch: watch)
@@ -146,7 +146,7 @@ public struct Context<Message>: ~Copyable {
     }
 
     /// Cancels the timer with this name, if there is one, and discards its message even if it is in the mailbox.
-    public func cancelTimer(_ name: String) { call { $0.relations?.namedTimers[name]?.cancel() } }
+    public func cancelTimer(_ name: String) { call { $0.relations?.activities.namedTimers[name]?.cancel() } }
 
     @discardableResult
     private func addTimer(

@@ -73,16 +73,16 @@ extension Consensus {
 
     mutating func noteFullDisk(of peer: NodeID, takesDeletions: Bool) {
         guard core.configuration.isVoter(peer) else { return }
-        fullDisks[peer] = (takesDeletions, now + UInt64(options.timing.electionTicks.lowerBound))
+        space.fullDisks[peer] = (takesDeletions, now + UInt64(options.timing.electionTicks.lowerBound))
     }
 
     /// Whether the entry would need a follower that has no room for it. A leader cannot commit past an entry that most
     /// servers cannot store, so after the next election it would answer no reads.
     private mutating func lacksQuorum(withRoomFor payload: [UInt8]) -> Bool {
-        if fullDisks.isEmpty { return false }
-        fullDisks = fullDisks.filter { [now] in $0.value.until > now }
+        if space.fullDisks.isEmpty { return false }
+        space.fullDisks = space.fullDisks.filter { [now] in $0.value.until > now }
         let addsData = adds(payload)
-        let unable = fullDisks.filter { addsData || !$0.value.takesDeletions }
+        let unable = space.fullDisks.filter { addsData || !$0.value.takesDeletions }
         let able = core.configuration.members.filter { $0 == core.id || links.reaches($0) && unable[$0] == nil }
         return !unable.isEmpty && !core.configuration.isQuorum(Set(able))
     }
@@ -90,8 +90,8 @@ extension Consensus {
     /// Requests a snapshot to shrink the log in memory. The snapshot policy is not enough, because it does not count
     /// the entries that were appended while the last snapshot was being written.
     private mutating func askForSnapshot() {
-        guard !hasAskedForSnapshot else { return }
-        hasAskedForSnapshot = true
+        guard !space.hasAskedForSnapshot else { return }
+        space.hasAskedForSnapshot = true
         writer.send(.snapshotNeeded)
     }
 
@@ -116,13 +116,13 @@ extension Consensus {
 
     /// Transfers leadership if the disk is full, so that writes can resume. A target with a full disk declines.
     mutating func handOverForSpace() {
-        guard core.role == .leader, disk.space != .ample, now >= handoverDueAt, let best = core.successor else {
+        guard core.role == .leader, disk.space != .ample, now >= space.handoverDueAt, let best = core.successor else {
             return
         }
-        handoverDueAt = now + Self.handoverInterval.nanoseconds / options.tick.nanoseconds
+        space.handoverDueAt = now + Self.handoverInterval.nanoseconds / options.tick.nanoseconds
         // Tries another server each time, because the best one may also have no space.
         let candidates = [best] + core.configuration.voters.filter { $0 != core.id && $0 != best }
-        _ = core.transferLeadership(to: candidates[handoverCount % candidates.count])
-        handoverCount += 1
+        _ = core.transferLeadership(to: candidates[space.handoverCount % candidates.count])
+        space.handoverCount += 1
     }
 }

@@ -31,48 +31,24 @@ struct Consensus: Behavior {
     private let onEvent: @Sendable (RaftEvent) -> Void
     private let onStanding: @Sendable (MemberStanding) -> Void
 
-    /// In nanoseconds of the actor's clock.
-    private var startedAt: UInt64 = 0
+    private var ticking = Ticking()
+    var space = Space()
+    private var transfers = Transfers()
+    private var observed = Observed()
     /// Ticks since the start, updated once per batch or, with leases, per message.
     private(set) var now: UInt64 = 0
-    /// The first message of a batch was received, so `now` is up to date.
-    private var isBatchOpen = false
-    /// When the timer fires, in ticks. Nil if no timer is set.
-    private var timer: (timer: ActorTimer, dueAt: UInt64)?
-    /// Whether the last message was the timer, which has published the status.
-    private var isStatusCurrent = false
-    /// The log time when this server became leader, and its own clock at that time, in ticks.
-    private var leadership = (logTime: UInt64(0), since: UInt64(0))
     private var applierDeadline: UInt64 = 0
     private(set) var proposals = PendingProposals<Completion>()
     /// Commands wait for room in memory, see `obstacle(to:)`.
     private var isHoldingBack = false
-    var hasAskedForSnapshot = false
     var remoteRequests: RemoteRequests<Completion>
-    /// The next time to transfer leadership because of a full disk, in ticks.
-    var handoverDueAt: UInt64 = 0
-    var handoverCount = 0
-    /// The followers that have reported a full disk, each with the tick at which its report expires.
-    var fullDisks: [NodeID: (takesDeletions: Bool, until: UInt64)] = [:]
     /// Queries that wait for a read index. All queries of a batch share one read of the core.
     private var reads = PendingReads<Completion>()
     private var leaderWait: LeaderWait<MembershipMessage>
     private(set) var links: OpenLinks
     var health = HealthChecks<EntryCompletion<RaftHealth>>()
     private var openWrites = 0
-    /// Snapshots fully received in this batch. The one to install goes to the log writer; the rest are deleted.
-    private var received: [SealedSnapshot] = []
-    /// The size of the last snapshot that this server began to receive.
-    private var incomingSnapshotBytes = 0
-    /// The positions of the snapshots that the sender has open for peers.
-    private var sentSnapshots: Set<LogPosition> = []
-    /// The next time to replace a damaged snapshot, in ticks.
-    private var replacementDueAt: UInt64 = 0
     private var membership: Membership
-    private var standing: MemberStanding?
-    /// The number of terms in which this server knew a leader, and the latest such term.
-    private var leaders = (count: 0, term: Term.zero)
-    private var trace: ConsensusTrace?
     var clocks: ClockExchange?
     /// False while commands need a stamp and the server has not compared its clock with a majority.
     var knowsTime = true
@@ -124,7 +100,7 @@ struct Consensus: Behavior {
 
     mutating func started(_ context: borrowing Context<ConsensusMessage>) {
         context.runAfterReadyActors()
-        startedAt = context.now.nanoseconds
+        ticking.startedAt = context.now.nanoseconds
         membership.follow(core)
         followVoters()
         publishStatus()
@@ -132,11 +108,11 @@ struct Consensus: Behavior {
     }
 
     mutating func receive(_ message: consuming ConsensusMessage, _ context: borrowing Context<ConsensusMessage>) {
-        if !isBatchOpen || grantsLeases { lookAtClock(context) }
-        isStatusCurrent = false
+        if !ticking.isBatchOpen || grantsLeases { lookAtClock(context) }
+        ticking.isStatusCurrent = false
         switch consume message {
         case .peer(let message):
-            trace?.record(received: message, at: context.now.nanoseconds)
+            observed.trace?.record(received: message, at: context.now.nanoseconds)
             membership.answerStranger(message, core)
             // A server that is low on disk space declines a leadership transfer.
             if case .timeoutNow = message.kind, disk.space != .ample { break }
@@ -166,7 +142,7 @@ struct Consensus: Behavior {
         case .announceCommit: core.announceCommit()
         case .snapshotTaken(let snapshot):
             core.snapshotTaken(snapshot, keeping: options.logTail)
-            hasAskedForSnapshot = false
+            space.hasAskedForSnapshot = false
             if isHoldingBack { submitWaiting() }
         case .chunkStored(let chunk, let sealed): chunkStored(chunk, sealed)
         case .chunkRefused(let chunk, let lacksSpace):
@@ -205,10 +181,10 @@ struct Consensus: Behavior {
             if !membership.isIdle { membership.proceed(&core) }
         } while core.hasOutput
         if !health.isEmpty { advanceHealthChecks(context) }
-        for sealed in received { snapshots.send(.discard(sealed)) }
-        received.removeAll()
+        for sealed in transfers.received { snapshots.send(.discard(sealed)) }
+        transfers.received.removeAll()
         setTimer(context)
-        isBatchOpen = false
+        ticking.isBatchOpen = false
     }
 
     mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<ConsensusMessage>) {
@@ -227,15 +203,15 @@ struct Consensus: Behavior {
 
     /// Passes the elapsed time to the core. This must happen before the first message of a batch is handled.
     private mutating func lookAtClock(_ context: borrowing Context<ConsensusMessage>) {
-        isBatchOpen = true
-        let ticks = (context.now.nanoseconds - startedAt) / options.tick.nanoseconds
+        ticking.isBatchOpen = true
+        let ticks = (context.now.nanoseconds - ticking.startedAt) / options.tick.nanoseconds
         guard ticks > now else { return }
         core.timePassed(ticks: ticks - now)
         now = ticks
     }
 
     private mutating func checkTimeouts() {
-        timer = nil
+        ticking.timer = nil
         core.checkTimeouts()
         let neverProposed: RaftError = core.leader == nil || lacksLinkToLeader ? .noLeader : .overloaded
         let transfer = core.leader.map { _ in (term: core.term, bytesPerTick: options.slowestBytesPerTick) }
@@ -255,16 +231,16 @@ struct Consensus: Behavior {
             if applierDeadline <= now { applierDeadline = 0 }
         }
         membership.timePassed(&core, now: now)
-        if !sentSnapshots.isEmpty { endSending() }
+        if !transfers.sent.isEmpty { endSending() }
         publishStatus()
-        isStatusCurrent = true
+        ticking.isStatusCurrent = true
     }
 
     private mutating func chunkStored(_ stored: ReceivedChunk, _ sealed: SealedSnapshot?) {
-        if let sealed { received.append(sealed) }
+        if let sealed { transfers.received.append(sealed) }
         let chunk = stored.chunk
         if chunk.offset == 0, let info = try? SnapshotStream.info(in: chunk.bytes, at: chunk.snapshot.last) {
-            incomingSnapshotBytes = info.sizeBytes
+            transfers.incomingBytes = info.sizeBytes
         }
         core.chunkStored(stored)
         publishStatus()
@@ -272,16 +248,16 @@ struct Consensus: Behavior {
 
     private mutating func endSending() {
         let underWay = core.snapshotsUnderWay
-        for position in sentSnapshots where !underWay.contains(position) {
+        for position in transfers.sent where !underWay.contains(position) {
             snapshotSender.send(.sendingEnded(position))
         }
-        sentSnapshots.formIntersection(underWay)
+        transfers.sent.formIntersection(underWay)
     }
 
     /// Requests a replacement for a damaged snapshot. The applied state still has everything that the file had.
     private mutating func replaceSnapshot(_ position: LogPosition, _ damage: String) {
-        guard now >= replacementDueAt else { return }
-        replacementDueAt = now + Self.replacementInterval.nanoseconds / options.tick.nanoseconds
+        guard now >= transfers.replacementDueAt else { return }
+        transfers.replacementDueAt = now + Self.replacementInterval.nanoseconds / options.tick.nanoseconds
         writer.send(.snapshotDamaged(position))
         announce(.snapshotDamaged(index: position.index, reason: damage))
     }
@@ -297,19 +273,19 @@ struct Consensus: Behavior {
             clientsWait || isNewcomer ? options.deadlineCheckTicks : .max
         )
         let dueAt = now + ticks
-        if let timer {
+        if let timer = ticking.timer {
             if timer.dueAt <= dueAt { return }
             context.cancel(timer.timer)
         }
-        let due = startedAt + dueAt * options.tick.nanoseconds
+        let due = ticking.startedAt + dueAt * options.tick.nanoseconds
         let nanoseconds = context.now.nanoseconds
         let delay = Duration.nanoseconds(Int64(clamping: due > nanoseconds ? due - nanoseconds : 0))
-        timer = (context.after(delay, send: .timerFired), dueAt)
+        ticking.timer = (context.after(delay, send: .timerFired), dueAt)
     }
 
     /// Whether this server runs alone, and has nothing to do until its next message.
     private var needsNoHeartbeat: Bool {
-        guard runsAlone, isStatusCurrent, openWrites == 0, health.isEmpty else { return false }
+        guard runsAlone, ticking.isStatusCurrent, openWrites == 0, health.isEmpty else { return false }
         return core.role == .leader && core.appliedIndex == core.lastIndex
     }
 
@@ -485,7 +461,9 @@ struct Consensus: Behavior {
 
     /// The timestamp for new entries: the log time at this leader's election, plus the monotonic time elapsed since
     /// then. This is like LogCabin's cluster time, and never uses the wall clock (rule P40).
-    private var logTime: UInt64 { leadership.logTime + (now - leadership.since) * options.tick.nanoseconds }
+    private var logTime: UInt64 {
+        ticking.leadership.logTime + (now - ticking.leadership.since) * options.tick.nanoseconds
+    }
 
     private var stamp: LeaderStamp { LeaderStamp(logTime: logTime, stamper: stamper, memoryLimit: options.memoryLimit) }
 
@@ -523,7 +501,7 @@ struct Consensus: Behavior {
 
     private mutating func perform(_ output: RaftOutput, _ context: borrowing Context<ConsensusMessage>) {
         let myself = context.myself
-        trace?.record(output, at: context.now.nanoseconds)
+        observed.trace?.record(output, at: context.now.nanoseconds)
         for message in output.messages { outbox.send(message) }
         if output.snapshotToInstall != nil { beginInstall() }
         write(output, myself)
@@ -531,7 +509,7 @@ struct Consensus: Behavior {
         for read in output.readsReady { answer(read, context) }
         for id in output.readsFailed { readFailed(id) }
         for request in output.chunksToSend {
-            sentSnapshots.insert(request.snapshot.last)
+            transfers.sent.insert(request.snapshot.last)
             snapshotSender.send(.send(request, consensus: myself))
         }
         for chunk in output.chunksToStore { snapshots.send(.store(chunk, consensus: myself)) }
@@ -567,10 +545,10 @@ struct Consensus: Behavior {
     }
 
     private mutating func takeReceived(_ position: LogPosition) -> SealedSnapshot {
-        guard let place = received.firstIndex(where: { $0.info.position == position }) else {
+        guard let place = transfers.received.firstIndex(where: { $0.info.position == position }) else {
             preconditionFailure("a snapshot is installed that has not arrived: \(position)")
         }
-        return received.remove(at: place)
+        return transfers.received.remove(at: place)
     }
 
     private mutating func apply(_ entries: [LogEntry], _ myself: ActorRef<ConsensusMessage>) {
@@ -594,12 +572,12 @@ struct Consensus: Behavior {
     func warn(_ text: String) { onEvent(.warning(text)) }
 
     private mutating func announce(_ event: RaftEvent) {
-        if case .roleChanged(.leader, _) = event { leadership = (status.logTime, now) }
+        if case .roleChanged(.leader, _) = event { ticking.leadership = (status.logTime, now) }
         publishStatus()
         onEvent(event)
         switch event {
         case .leaderChanged(let leader?, let term):
-            if term > leaders.term { leaders = (leaders.count + 1, term) }
+            if term > observed.leaders.term { observed.leaders = (observed.leaders.count + 1, term) }
             membership.leaderChanged(to: leader)
             leaderFound()
         case .transferAborted:
@@ -616,14 +594,14 @@ struct Consensus: Behavior {
     }
 
     private mutating func inspect(isTracing: Bool, at nanoseconds: UInt64) -> ConsensusInspection {
-        trace = isTracing ? trace ?? ConsensusTrace(isLeading: core.role == .leader) : nil
+        observed.trace = isTracing ? observed.trace ?? ConsensusTrace(isLeading: core.role == .leader) : nil
         var inspection = ConsensusInspection(core, applied: status.appliedIndex)
         inspection.catchUp = status.current.catchUp?.description
-        inspection.leaderChanges = leaders.count
+        inspection.leaderChanges = observed.leaders.count
         inspection.pendingProposals = proposals.count
         inspection.clock = nanoseconds / 1000
-        inspection.trace = trace
-        trace?.steps = []
+        inspection.trace = observed.trace
+        observed.trace?.steps = []
         return inspection
     }
 
@@ -646,13 +624,13 @@ struct Consensus: Behavior {
         let encrypted = transport.encryption == .off ? [] : core.configuration.members.filter(transport.isEncrypted)
         status.update {
             $0.follow(core, standing)
-            $0.incomingSnapshotBytes = incomingSnapshotBytes
+            $0.incomingSnapshotBytes = transfers.incomingBytes
             $0.encryptedPeers = encrypted
             $0.unlinked = unlinked
         }
         status.setLatestPlausibleTerm(core.latestPlausibleTerm)
-        guard standing != self.standing else { return }
-        self.standing = standing
+        guard standing != observed.standing else { return }
+        observed.standing = standing
         onStanding(standing)
     }
 }

@@ -145,7 +145,7 @@ extension ActorCell {
         case .end(var order):
             if awaitsRestart { order.finishesMail = false }
             take(life.receiveOrder(order, finishesHold: finishesHold), deadline: order.deadline)
-        case .endTimeOver(let entry): if relations?.endTimer === entry { take(life.receiveTimeout()) }
+        case .endTimeOver(let entry): if relations?.ending.timer === entry { take(life.receiveTimeout()) }
         case .watch(let watch):
             if exitReason != nil { watch.deliverDown(.noProcess) } else { require().add(watch) }
         case .unwatch(let watch): relations?.remove(watch)
@@ -161,7 +161,7 @@ extension ActorCell {
             if let successor = relations?.children?.member(child.number), successor !== child { return }
             supervise(nil) { $0.childGone(child.asEnded(byItself), byItself: byItself, now: $1, children: $2) }
         case .restart(let notBefore, let isAnswered): restart(notBefore: notBefore, isAnswered: isAnswered)
-        case .backoffOver(let entry): if relations?.restartTimer === entry { restartIncarnation() }
+        case .backoffOver(let entry): if relations?.starts.restartTimer === entry { restartIncarnation() }
         case .checkWait: relations?.waitWatch?.check()
         case .mailboxOverflowed: failOverOverflow()
         case .inspect(let inquiry): answer(inquiry)
@@ -207,7 +207,7 @@ extension ActorCell {
 
     private func setEndTimer(_ deadline: UInt64) {
         let relations = require()
-        if let earlier = relations.endTimer, earlier.deadline <= deadline { return }
+        if let earlier = relations.ending.timer, earlier.deadline <= deadline { return }
         // The entry captures `self` strongly and is dropped when the incarnation ends. A weak capture would permanently
         // move the reference count to a side table, which is several times slower.
         let entry = TimerCallback { entry in
@@ -215,8 +215,8 @@ extension ActorCell {
             // An actor that finishes its mail may have begun a handler since the last check.
             self.checkCode(after: deadline)
         }
-        if let earlier = relations.endTimer { system.timers.cancel(earlier) }
-        relations.endTimer = entry
+        if let earlier = relations.ending.timer { system.timers.cancel(earlier) }
+        relations.ending.timer = entry
         system.timers.add(entry, deadline: deadline)
     }
 

@@ -58,7 +58,7 @@ extension ActorCell {
         options.borrowsTaskThreads = borrowsTaskThreads.load(ordering: .relaxed)  // relaxed: see `canBorrowThread`
         if let relations {
             options.intensity = relations.intensity
-            options.backoff = relations.backoff?.backoff
+            options.backoff = relations.starts.backoff?.backoff
         }
         if let lane { options.mailbox = .bounded(lane.capacity, overflow: lane.overflow) }
         return EndedChild(

@@ -94,17 +94,17 @@ extension ActorCell {
         if incarnation.pointee.isAwaiting { return watchStoppingHook(after: reason, isThrown: isThrown) }
         // Relaxed: see `start`.
         if isStarting.load(ordering: .relaxed) { startIsOver() }
-        relations?.hasBegunStopping = false
+        relations?.ending.hasBegunStopping = false
         incarnation.pointee.needsAttention = false
         // `stopping` may have thrown.
         if case .failed(let error) = life.endReason {
             reason = .failed(error)
             isSuspended = life.willRestart(after: reason)
         }
-        if case .failed(let error) = reason, relations?.hasReportedFailure != true {
+        if case .failed(let error) = reason, relations?.ending.hasReportedFailure != true {
             system.publishFailure(of: self, error, isThrown: isThrown)
         }
-        relations?.hasReportedFailure = false
+        relations?.ending.hasReportedFailure = false
         if isSuspended, let parent {
             life.suspend()
             reportDroppedMail()
@@ -121,7 +121,7 @@ extension ActorCell {
     }
 
     private func endOfBackoff() -> UInt64 {
-        guard let backoff = relations?.backoff else { return 0 }
+        guard let backoff = relations?.starts.backoff else { return 0 }
         let now = system.timers.now
         return now + backoff.delay(at: now, random: system.random())
     }
@@ -150,4 +150,18 @@ extension ActorCell {
         // Relaxed: only a hint. A sender that reads the old value uses the mailbox, which is drained.
         isPlain.store(false, ordering: .relaxed)
     }
+}
+
+/// How far the end of an actor's incarnation has come.
+struct CellEnding {
+    /// Kills this actor if it takes too long to stop.
+    var timer: TimerEntry?
+    /// This incarnation's `stopping` hook was suspended, and may have returned since.
+    var hasBegunStopping = false
+    /// The failure that ends this incarnation was reported while `stopping` was suspended.
+    var hasReportedFailure = false
+    /// The actor has just reached the end of its mail, and must call `batchEnded` before it stops.
+    var owesLastBatchEnd = false
+    /// This incarnation has reached a signal that `ActorCell.endsOfMail` counts.
+    var hasReachedEndOfMail = false
 }

@@ -23,7 +23,7 @@ extension ActorCell {
                 defer { thread.pointee.spawns.innermost = frame.pointee.outer }
                 thread.pointee.spawns.firstStart = make
                 try start()
-                if let timeout = relations?.startLimit?.missed, !incarnation.pointee.isAwaiting { throw timeout }
+                if let timeout = relations?.starts.limit?.missed, !incarnation.pointee.isAwaiting { throw timeout }
             }
         } catch let abandoned as AbandonedStart {
             _ = incarnation.finishIfAbandoned()
@@ -89,7 +89,7 @@ extension ActorCell {
         isStarting.store(true, ordering: .relaxed)
         isPlain.store(false, ordering: .relaxed)
         lane?.aheadCount.store(0, ordering: .relaxed)
-        if let backoff = relations?.backoff { backoff.noteStart(at: system.timers.now) }
+        if let backoff = relations?.starts.backoff { backoff.noteStart(at: system.timers.now) }
         incarnation.pointee.owesBatchEnd = false
         let limit = limitStart()
         var failure: (any Error)?
@@ -123,7 +123,7 @@ extension ActorCell {
     }
 
     func startIsOver() {
-        relations?.startLimit?.end()
+        relations?.starts.limit?.end()
         incarnation.resumeIdleTimer()
         isStarting.store(false, ordering: .relaxed)
         let watchesSenders = owningSystem._withUnsafeGuaranteedRef { $0.onOutsider != nil }
@@ -133,11 +133,11 @@ extension ActorCell {
 
     func restart(notBefore: UInt64, isAnswered: Bool) {
         guard life.phase == .suspended else { return }
-        require().isStartAnswered = isAnswered
+        require().starts.isAnswered = isAnswered
         let now = system.timers.now
         guard notBefore > now else { return restartIncarnation() }
         let entry = TimerCallback { entry in self.header.post(.backoffOver(entry)) }
-        require().restartTimer = entry
+        require().starts.restartTimer = entry
         publish(.restartDelayed(path: path, by: .nanoseconds(Int64(clamping: notBefore - now))))
         system.timers.add(entry, deadline: notBefore)
     }
@@ -150,8 +150,10 @@ extension ActorCell {
         if codeDeadline.isSet { codeDeadline.allowGrace(from: system.timers.now) }
         expectEndOfHook()
         if let relations {
-            if exchange(&relations.hasReachedEndOfMail, with: false) { endsOfMail.subtract(1, ordering: .relaxed) }
-            relations.restartTimer = nil
+            if exchange(&relations.ending.hasReachedEndOfMail, with: false) {
+                endsOfMail.subtract(1, ordering: .relaxed)
+            }
+            relations.starts.restartTimer = nil
             relations.children?.reopen(relations.intensity)
         }
         let thread = ThreadState.current
@@ -161,10 +163,10 @@ extension ActorCell {
             try start()
             lane?.keeper?.startReturned(in: self)  // the first start may have trapped
             let relations = require()
-            relations.restartCount += 1
+            relations.starts.restartCount += 1
             system.counters.withLock { $0.restarts += 1 }
-            publish(.actorRestarted(path: path, restarts: relations.restartCount))
-            if relations.isStartAnswered { parent?.header.post(.childStarted(self)) }
+            publish(.actorRestarted(path: path, restarts: relations.starts.restartCount))
+            if relations.starts.isAnswered { parent?.header.post(.childStarted(self)) }
         } catch is AbandonedStart {
             // Another thread runs this actor now.
         } catch {
@@ -177,4 +179,16 @@ extension ActorCell {
 struct AbandonedStart: Error {
     /// Set if the start has missed its own time limit.
     let timeout: StartTimeout?
+}
+
+/// What an actor keeps for its starts and restarts.
+struct CellStarts {
+    /// Starts the next incarnation of this actor when its backoff is over.
+    var restartTimer: TimerEntry?
+    var backoff: BackoffHistory?
+    /// See `SpawnOptions.startTimeout`.
+    var limit: StartLimit?
+    var restartCount = 0
+    /// The parent waits for `childStarted` after the next start.
+    var isAnswered = false
 }

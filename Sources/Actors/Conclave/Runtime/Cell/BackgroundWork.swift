@@ -54,7 +54,7 @@ final class MessageWork: @unchecked Sendable {
 
     fileprivate func start<Value: Sendable>(_ work: @escaping @Sendable () async throws -> Value) {
         ThreadState.current.noteSend(in: target.owningSystem)
-        place = target.require().work.join(self)
+        place = target.require().activities.work.join(self)
         let baggage = target.packBaggage()
         // A simulation must run all tasks itself. In production, work must not occupy the actors' worker threads.
         let executor: (any TaskExecutor)? = target.system.onOutsider == nil ? nil : target.system.scheduler
@@ -77,7 +77,7 @@ final class MessageWork: @unchecked Sendable {
 
     private func leave() {
         task = nil
-        _ = target.relations?.work.leave(place)
+        _ = target.relations?.activities.work.leave(place)
     }
 
     private func finish(_ outcome: Outcome, _ baggage: Baggage?) {

@@ -3,95 +3,85 @@ internal import Synchronization
 
 /// Guarded by the actor's scheduling right, except the child table, which has its own lock.
 ///
-/// The fields that each job of a handler uses have no exclusivity checks: see `ActorCell`.
+/// The fields that each job of a handler uses have no exclusivity checks: see `ActorCell`. They share no struct,
+/// because accesses to two of them would then overlap.
 final class CellRelations {
+    var starts = CellStarts()
+    var ending = CellEnding()
+    var watchers = CellWatchers()
+    var activities = CellActivities()
+
+    // MARK: Supervision
+
     var children: ChildTable?
     /// The limit on restarts of children, unless the incarnation sets another.
     var intensity = RestartIntensity.default
-    /// Kills this actor if it takes too long to stop.
-    var endTimer: TimerEntry?
-    /// Starts the next incarnation of this actor when its backoff is over.
-    var restartTimer: TimerEntry?
-    var backoff: BackoffHistory?
-    /// See `SpawnOptions.startTimeout`.
-    var startLimit: StartLimit?
-    var restartCount = 0
-    /// The parent waits for `childStarted` after the next start.
-    var isStartAnswered = false
     /// This incarnation's links, keyed by the other actor. Two actors that link simultaneously have two links.
     var links = OrderedEntries<[Link]>()
     /// Turns exit signals into messages, if this incarnation traps them.
     var exitTrap: MessageWriter<Exit>?
-    /// Watches that remove this actor from registries, groups and topics. Notified before `watches`.
-    var listings = WaitingLine<Watch>()
-    /// Other watches that are notified when this actor ends.
-    var watches = WaitingLine<Watch>()
-    /// This actor's watches on other actors.
-    var monitoring = WaitingLine<ActorWatch>()
-    /// Timers of the current incarnation that will still fire.
-    var timers = WaitingLine<MessageTimer>()
-    /// Those of `timers` that have a name.
-    var namedTimers: [String: MessageTimer] = [:]
     /// Names reserved in `started`. They become visible when it returns.
     var reservedNames: [String] = []
-    var idleTimer: IdleTimer?
-    /// This incarnation's background work that has not delivered its result yet.
-    var work = WaitingLine<MessageWork>()
+    /// The error of an agent that waits for `Agent.restart`.
+    var agentFailure: (any Error)?
+
+    // MARK: Mail outside the mailbox
+
     @exclusivity(unchecked) var stash = NodeChain()
     /// Messages that have left the stash, and are to be received next.
     @exclusivity(unchecked) var unstashed = NodeChain()
+    /// What `started` has sent to its own actor. Held until the running code returns.
+    @exclusivity(unchecked) var sentAhead = NodeChain()
+    /// System mail that was taken out of its lane and waits until the running code returns.
+    @exclusivity(unchecked) var unreadMail: ArraySlice<SystemMail> = []
+
+    // MARK: Asks
+
     /// This incarnation's asks whose results it has not received.
     @exclusivity(unchecked) var asks = PipedAsk.List()
     /// The answers that wait for the last ask that holds the mailbox.
     @exclusivity(unchecked) var heldAnswers = NodeChain()
     /// Set if the actor was told to stop during a hold: how many answers it must still receive first.
     @exclusivity(unchecked) var answersBeforeStop: Int?
-    /// The error of an agent that waits for `Agent.restart`.
-    var agentFailure: (any Error)?
-    /// Nil until the actor first awaits or holds its mailbox.
-    @exclusivity(unchecked) var waitWatch: WaitWatch?
-    /// What `started` has sent to its own actor. Held until the running code returns.
-    @exclusivity(unchecked) var sentAhead = NodeChain()
     /// Asks whose tokens the current handler has dropped without an answer.
     @exclusivity(unchecked) var droppedAsks: [AskPromise] = []
-    /// Set only for the root of a system, which keeps the system alive for all its actors.
-    var system: ActorSystem?
+
+    // MARK: Running handlers
+
     /// The task that runs an asynchronous handler.
     @exclusivity(unchecked) var handler: Task<Void, Never>?
     @exclusivity(unchecked) var handlerExecutor: HandlerExecutor?
-    /// This incarnation's `stopping` hook was suspended, and may have returned since.
-    var hasBegunStopping = false
-    /// The failure that ends this incarnation was reported while `stopping` was suspended.
-    var hasReportedFailure = false
-    /// The actor has just reached the end of its mail, and must call `batchEnded` before it stops.
-    var owesLastBatchEnd = false
-    /// This incarnation has reached a signal that `ActorCell.endsOfMail` counts.
-    var hasReachedEndOfMail = false
-    /// System mail that was taken out of its lane and waits until the running code returns.
-    @exclusivity(unchecked) var unreadMail: ArraySlice<SystemMail> = []
+    /// Nil until the actor first awaits or holds its mailbox.
+    @exclusivity(unchecked) var waitWatch: WaitWatch?
     var ownQueue: DispatchQueue?
     /// Set at the start, for an actor that has a standby and runs on real workers.
     @exclusivity(unchecked) var standby: (scheduler: DispatchScheduler, slot: StandbySlot)?
+    /// Set only for the root of a system, which keeps the system alive for all its actors.
+    var system: ActorSystem?
+
+    // MARK: Changes
 
     func clearTimers(_ service: TimerService) {
-        if let timer = endTimer.take() { service.cancel(timer) }
-        if let timer = restartTimer.take() { service.cancel(timer) }
-        startLimit.take()?.end()
+        if let timer = ending.timer.take() { service.cancel(timer) }
+        if let timer = starts.restartTimer.take() { service.cancel(timer) }
+        starts.limit.take()?.end()
         waitWatch.take()?.end()
     }
 
     /// Whether timers, background work, asks or stashed messages are pending.
-    var isBusy: Bool { !timers.isEmpty || !work.isEmpty || !asks.isEmpty || !stash.isEmpty || !unstashed.isEmpty }
+    var isBusy: Bool {
+        !activities.timers.isEmpty || !activities.work.isEmpty || !asks.isEmpty || !stash.isEmpty || !unstashed.isEmpty
+    }
 
     /// Also releases their messages now, so that a reply token in one fails with the reason for this end.
     func endActivities() {
-        idleTimer?.cancel()
-        while let timer = timers.popFirst() {
+        activities.idleTimer?.cancel()
+        while let timer = activities.timers.popFirst() {
             timer.cancel()
             timer.releaseMessage()
         }
-        while let job = work.popFirst() { job.cancel() }
-        while let watch = monitoring.popFirst() {
+        while let job = activities.work.popFirst() { job.cancel() }
+        while let watch = activities.monitoring.popFirst() {
             watch.cancel()
             watch.releaseMessage()
         }
@@ -102,18 +92,20 @@ final class CellRelations {
     }
 
     func add(_ watch: Watch) {
-        watch.placeAtTarget = watch.comesFirst ? listings.join(watch) : watches.join(watch)
+        watch.placeAtTarget = watch.comesFirst ? watchers.listings.join(watch) : watchers.watches.join(watch)
     }
 
     func remove(_ watch: Watch) {
-        _ = watch.comesFirst ? listings.leave(watch.placeAtTarget) : watches.leave(watch.placeAtTarget)
+        _ =
+            watch.comesFirst
+            ? watchers.listings.leave(watch.placeAtTarget) : watchers.watches.leave(watch.placeAtTarget)
     }
 
-    func endMonitor(_ watch: ActorWatch) { _ = monitoring.leave(watch.placeAtWatcher) }
+    func endMonitor(_ watch: ActorWatch) { _ = activities.monitoring.leave(watch.placeAtWatcher) }
 
     func deliverDowns(_ reason: ExitReason) {
-        while let watch = listings.popFirst() { watch.deliverDown(reason) }
-        while let watch = watches.popFirst() { watch.deliverDown(reason) }
+        while let watch = watchers.listings.popFirst() { watch.deliverDown(reason) }
+        while let watch = watchers.watches.popFirst() { watch.deliverDown(reason) }
     }
 
     func add(_ link: Link, of end: ActorCell) {
@@ -154,6 +146,27 @@ final class CellRelations {
             link.deliverExit(reason, to: link.other(than: end))
         }
     }
+}
+
+/// The watches on an actor.
+struct CellWatchers {
+    /// Watches that remove this actor from registries, groups and topics. Notified before `watches`.
+    var listings = WaitingLine<Watch>()
+    /// Other watches that are notified when this actor ends.
+    var watches = WaitingLine<Watch>()
+}
+
+/// What an incarnation has begun, and what ends with it. See `CellRelations.endActivities`.
+struct CellActivities {
+    /// This actor's watches on other actors.
+    var monitoring = WaitingLine<ActorWatch>()
+    /// Timers of the current incarnation that will still fire.
+    var timers = WaitingLine<MessageTimer>()
+    /// Those of `timers` that have a name.
+    var namedTimers: [String: MessageTimer] = [:]
+    var idleTimer: IdleTimer?
+    /// This incarnation's background work that has not delivered its result yet.
+    var work = WaitingLine<MessageWork>()
 }
 
 /// Options that most actors leave at their defaults. Constant, because any thread may ask for an actor's path.

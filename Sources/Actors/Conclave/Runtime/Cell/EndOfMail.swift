@@ -22,8 +22,8 @@ extension ActorCell {
         let isParentEnding = keeper != nil && parent?.isEndingChildren == true
         let signal = MessageSignal(baggage: nil) { [self] _ in
             if isParentEnding { keeper?.hasFinishedMail = true }
-            if isLast { require().hasReachedEndOfMail = true }
-            require().owesLastBatchEnd = true
+            if isLast { require().ending.hasReachedEndOfMail = true }
+            require().ending.owesLastBatchEnd = true
             requestEnd(.shutdown)
             return false
         }
@@ -67,6 +67,6 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
     @usableFromInline
     func takeLastBatchEnd() -> Bool {
         guard let relations = pointee.cell.relations else { return false }
-        return exchange(&relations.owesLastBatchEnd, with: false)
+        return exchange(&relations.ending.owesLastBatchEnd, with: false)
     }
 }

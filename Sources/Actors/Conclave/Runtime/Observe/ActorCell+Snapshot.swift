@@ -34,11 +34,11 @@ extension ActorCell {
         guard let state = stateFromInside else { return nil }
         let waitTime = waitTime
         let details = ActorSnapshot.Details(
-            restartCount: relations?.restartCount ?? 0,
+            restartCount: relations?.starts.restartCount ?? 0,
             stashDepth: relations?.stash.count ?? 0,
-            timerCount: relations?.timers.count ?? 0,
-            watcherCount: relations.map { $0.listings.count + $0.watches.count } ?? 0,
-            monitoring: relations?.monitoring.all.map(\.target.path) ?? [],
+            timerCount: relations?.activities.timers.count ?? 0,
+            watcherCount: relations.map { $0.watchers.listings.count + $0.watchers.watches.count } ?? 0,
+            monitoring: relations?.activities.monitoring.all.map(\.target.path) ?? [],
             links: relations?.links.all.compactMap { $0.first(where: \.isActive)?.other(than: self).path } ?? [],
             failure: relations?.agentFailure,
             waitTime: waitTime.map { .nanoseconds(Int64(clamping: $0)) }

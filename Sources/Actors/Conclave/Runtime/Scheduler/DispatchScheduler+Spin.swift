@@ -57,7 +57,7 @@ struct SpinSlot: ~Copyable, @unchecked Sendable {
     private static var opened: UInt { 2 }
 
     init() {
-        word = UnsafeMutableRawPointer.allocate(byteCount: 128, alignment: 128)
+        word = UnsafeMutableRawPointer.allocate(byteCount: CacheLine.pairBytes, alignment: CacheLine.pairBytes)
             .initializeMemory(as: Atomic<UInt>.self, to: Atomic(Self.closed))
     }
 

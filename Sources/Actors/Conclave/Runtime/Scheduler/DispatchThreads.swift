@@ -22,7 +22,7 @@ package enum DispatchThreads {
 
         func run() { repeat { code.take()?() } while awaitCode() }
 
-        /// Returns false if no request comes within 200 ms.
+        /// Returns false if no request comes within `Linger.milliseconds`.
         private func awaitCode() -> Bool {
             let hasCode = state.withLock { state in
                 code = state.waiting.popFirst()?.code
@@ -30,7 +30,7 @@ package enum DispatchThreads {
                 if code == nil { state.idle.append(self) }
                 return code != nil
             }
-            if hasCode || wakeUp.wait(timeout: .now() + .milliseconds(200)) == .success { return true }
+            if hasCode || wakeUp.wait(timeout: .now() + .milliseconds(Linger.milliseconds)) == .success { return true }
             let isWoken = state.withLock { state in
                 state.idle.removeAll { $0 === self }
                 return code != nil

@@ -4,7 +4,8 @@ internal import Synchronization
 package enum Linger {
     /// The most workers that wait at a time, in all systems together.
     package static let limit = ActorSystem.allowedProcessors + 8
-    private static var milliseconds: Int { 200 }
+    /// How long an idle thread waits for more work.
+    static var milliseconds: Int { 200 }
     /// Relaxed: no other data depends on the count.
     private static let count = Atomic<Int>(0)
 

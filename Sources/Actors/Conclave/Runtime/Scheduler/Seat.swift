@@ -14,8 +14,9 @@ final class Seat: @unchecked Sendable {
     init(index: Int, scheduler: DispatchScheduler) {
         self.index = index
         // Whole pairs of cache lines. If two workers share a line, each runs at less than half its rate.
-        let bytes = (MemoryLayout<WorkerState>.size + 127) & ~127
-        let memory = UnsafeMutableRawPointer.allocate(byteCount: bytes, alignment: 128)
+        let pair = CacheLine.pairBytes
+        let bytes = (MemoryLayout<WorkerState>.size + pair - 1) / pair * pair
+        let memory = UnsafeMutableRawPointer.allocate(byteCount: bytes, alignment: pair)
         worker = memory.bindMemory(to: WorkerState.self, capacity: 1)
         worker.initialize(to: WorkerState(index: index, scheduler: scheduler))
     }

@@ -1,19 +1,21 @@
 internal import Synchronization
 
+enum CacheLine {
+    /// Processors fetch cache lines in pairs. Values that are this far apart cause no contention.
+    static var pairBytes: Int { 128 }
+}
+
 /// Values on separate cache lines, so that threads can use them without contention. Any thread may use any of them.
 struct Shards<Value: ~Copyable & Sendable>: ~Copyable, @unchecked Sendable {
     // SAFETY: `memory` is constant, and so are the values, which are `Sendable`.
     private let memory: UnsafeMutableRawPointer
     let count: Int
 
-    /// Bytes from one value to the next: two cache lines, since processors fetch them in pairs.
-    private static var stride: Int { 128 }
-
     init(count: Int = ThreadState.shardCount, _ make: () -> Value) {
-        precondition(MemoryLayout<Value>.size <= Self.stride, "a shard must fit into two cache lines")
+        precondition(MemoryLayout<Value>.size <= CacheLine.pairBytes, "a shard must fit into two cache lines")
         self.count = count
-        memory = .allocate(byteCount: count * Self.stride, alignment: Self.stride)
-        for index in 0..<count { (memory + index * Self.stride).initializeMemory(as: Value.self, to: make()) }
+        memory = .allocate(byteCount: count * CacheLine.pairBytes, alignment: CacheLine.pairBytes)
+        for index in 0..<count { (memory + index * CacheLine.pairBytes).initializeMemory(as: Value.self, to: make()) }
     }
 
     deinit {
@@ -22,7 +24,7 @@ struct Shards<Value: ~Copyable & Sendable>: ~Copyable, @unchecked Sendable {
     }
 
     subscript(index: Int) -> UnsafeMutablePointer<Value> {
-        (memory + index * Self.stride).assumingMemoryBound(to: Value.self)
+        (memory + index * CacheLine.pairBytes).assumingMemoryBound(to: Value.self)
     }
 }
 

@@ -6,9 +6,9 @@ extension Context {
     /// first. The timeout ends with the incarnation.
     public func receiveTimeout(after delay: Duration, send message: @escaping () -> Message) {
         call { cell in
-            cell.relations?.idleTimer?.cancel()
+            cell.relations?.activities.idleTimer?.cancel()
             let timer = IdleTimer(target: cell, delay: delay, messageWriter { message() })
-            cell.require().idleTimer = timer
+            cell.require().activities.idleTimer = timer
             incarnation.pointee.notesActivity = true
             timer.noteActivity()
             timer.pause()
@@ -16,7 +16,7 @@ extension Context {
     }
 
     /// Cancels `receiveTimeout` and discards its message, even if it is already in the mailbox.
-    public func cancelReceiveTimeout() { call { $0.relations?.idleTimer?.cancel() } }
+    public func cancelReceiveTimeout() { call { $0.relations?.activities.idleTimer?.cancel() } }
 }
 
 /// A message does not move this timer. When it fires, the actor checks how long it has been idle.
@@ -59,13 +59,13 @@ final class IdleTimer: TimerEntry, @unchecked Sendable {
     /// Requires that this is the actor's current timer.
     func cancel() {
         target.system.timers.cancel(self)
-        target.relations?.idleTimer = nil
+        target.relations?.activities.idleTimer = nil
         target.incarnation.pointee.notesActivity = false
         ThreadState.current.release(write as Any) { write = nil }
     }
 
     private func receive(at destination: UnsafeMutableRawPointer) -> Bool {
-        guard target.relations?.idleTimer === self, let write else { return false }
+        guard target.relations?.activities.idleTimer === self, let write else { return false }
         resume()
         guard target.system.timers.now >= idleAt else {
             target.system.timers.add(self, deadline: idleAt)
@@ -87,7 +87,7 @@ extension IncarnationPointer {
     }
 
     @usableFromInline @inline(never)
-    func tellIdleTimer() { pointee.cell.relations?.idleTimer?.noteActivity() }
+    func tellIdleTimer() { pointee.cell.relations?.activities.idleTimer?.noteActivity() }
 
     /// Called before code that may not restart the idle timer's wait, and whose time is not idle time.
     @inlinable @inline(__always)
@@ -99,7 +99,7 @@ extension IncarnationPointer {
 
     @usableFromInline @inline(never)
     func tellIdleTimer(isBusy: Bool) {
-        guard let timer = pointee.cell.relations?.idleTimer else { return }
+        guard let timer = pointee.cell.relations?.activities.idleTimer else { return }
         if isBusy { timer.pause() } else { timer.resume() }
     }
 }
