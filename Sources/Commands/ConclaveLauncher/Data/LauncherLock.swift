@@ -10,11 +10,8 @@ struct LauncherLock {
     init(_ path: String) throws(CommandFailure) {
         let file = "\(path)/\(DataDirectory.lockName)"
         do throws(Errno) {
-            do throws(Errno) { try lock(.open(path, .directory)) } catch {
-                // Some network file systems lock only files.
-                if error == .wouldBlock { throw error }
-            }
-            try lock(.open(file, [.readWrite, .create], permissions: 0o600))
+            if let folder = try? keep(.open(path, .directory)), !folder.lockDirectory() { throw .wouldBlock }
+            try keep(.open(file, [.readWrite, .create], permissions: 0o600)).lock()
         } catch {
             close()
             guard error == .wouldBlock else { throw CommandFailure(cannot: "lock \(file)", error) }
@@ -30,8 +27,8 @@ struct LauncherLock {
 
     func close() { for descriptor in descriptors.reversed() { descriptor.close() } }
 
-    private mutating func lock(_ descriptor: FileDescriptor) throws(Errno) {
+    private mutating func keep(_ descriptor: FileDescriptor) -> FileDescriptor {
         descriptors.append(descriptor)
-        try descriptor.lock()
+        return descriptor
     }
 }

@@ -48,10 +48,7 @@ package final class PosixDisk: Disk {
         // A lock belongs to its descriptor, so each attempt needs a new one.
         let folder = try perform(.lock, nil, FileDescriptor.open(".", .directory, in: directory))
         do throws(DiskError) {
-            do throws(Errno) { try folder.lock() } catch {
-                // Some network file systems lock only files.
-                if error == .wouldBlock { throw lockIsHeld() }
-            }
+            guard folder.lockDirectory() else { throw lockIsHeld() }
             var file = try lockFile()
             file.lockedDirectory = folder.rawValue
             return file

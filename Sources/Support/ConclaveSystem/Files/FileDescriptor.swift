@@ -69,6 +69,15 @@ package struct FileDescriptor: Hashable, Sendable {
 
     /// Takes the file's advisory lock until the descriptor is closed. Throws `wouldBlock` if another one holds it.
     package func lock() throws(Errno) { try checked { flock(rawValue, LOCK_EX | LOCK_NB) } }
+
+    /// Locks an open directory, which stays locked if a script removes its lock file.
+    /// Returns false if the lock is held.
+    ///
+    /// Other errors count as success, because some network file systems lock only files. So lock a file too.
+    package func lockDirectory() -> Bool {
+        do { try lock() } catch { return error != .wouldBlock }
+        return true
+    }
 }
 
 // MARK: - Reading and writing
