@@ -20,9 +20,10 @@ indirect enum JSONTree: Sendable {
     /// - Throws: `ClusterError` with `invalid` or `limit`.
     init(parsing bytes: [UInt8]) throws(ClusterError) {
         guard bytes.count <= Self.limitBytes else { throw ClusterError(.limit, "the JSON has more than 4 MiB") }
-        var parser = Parser(bytes: bytes)
+        var parser = Parser(input: ByteScanner(bytes[...], line: 1))
         self = try parser.value(depth: 0)
-        guard parser.peek() == nil else { throw parser.error("more text follows the value") }
+        parser.input.skipJSONSpaces()
+        guard parser.input.peek == nil else { throw parser.error("more text follows the value") }
     }
 
     /// One line, with escapes for all characters that control a terminal.
@@ -127,40 +128,18 @@ indirect enum JSONTree: Sendable {
 
 extension JSONTree {
     private struct Parser {
-        private static let quote = UInt8(ascii: "\"")
-        private static let backslash = UInt8(ascii: "\\")
-        private static let escapes = Dictionary(
-            uniqueKeysWithValues: zip(#""\/bfnrt"#.utf8, "\"\\/\u{8}\u{C}\n\r\t".utf8)
-        )
-
-        let bytes: [UInt8]
-        var place = 0
+        var input: ByteScanner
 
         func error(_ problem: String) -> ClusterError {
-            guard place < bytes.count else { return ClusterError(.invalid, "the JSON ends too early: \(problem)") }
-            let rest = String(exactly: bytes[place...].prefix(20)).printable
+            guard input.peek != nil else { return ClusterError(.invalid, "the JSON ends too early: \(problem)") }
+            let place = input.position
+            let rest = String(exactly: input.bytes[place...].prefix(20)).printable
             return ClusterError(.invalid, "the JSON is invalid at byte \(place + 1), at '\(rest)': \(problem)")
-        }
-
-        /// Skips spaces.
-        mutating func peek() -> UInt8? {
-            while place < bytes.count {
-                let byte = bytes[place]
-                guard byte == 0x20 || byte == 0x09 || byte == 0x0A || byte == 0x0D else { return byte }
-                place += 1
-            }
-            return nil
-        }
-
-        private mutating func skip(_ character: Unicode.Scalar) -> Bool {
-            guard peek() == UInt8(ascii: character) else { return false }
-            place += 1
-            return true
         }
 
         mutating func value(depth: Int) throws(ClusterError) -> JSONTree {
             guard depth <= JSONTree.depthLimit else { throw error("it is nested too deeply") }
-            if peek() == Self.quote { return .string(try string()) }
+            if let text = try string() { return .string(text) }
             if skip("{") { return try object(depth: depth) }
             guard skip("[") else { return try word() }
             var elements: [JSONTree] = []
@@ -177,8 +156,7 @@ extension JSONTree {
             var names = Set<String>()
             while !skip("}") {
                 guard members.isEmpty || skip(",") else { throw error("a comma or } is expected") }
-                guard peek() == Self.quote else { throw error("a name in double quotes is expected") }
-                let name = try string()
+                guard let name = try string() else { throw error("a name in double quotes is expected") }
                 guard names.insert(name).inserted else {
                     throw ClusterError(.invalid, "an object has the name '\(name.excerpt)' twice")
                 }
@@ -188,78 +166,18 @@ extension JSONTree {
             return .object(members)
         }
 
+        private mutating func skip(_ character: Unicode.Scalar) -> Bool {
+            input.skipJSONSpaces()
+            return input.take(character)
+        }
+
         private mutating func word() throws(ClusterError) -> JSONTree {
-            let start = place
-            if !skipNumber() {
-                let known = ["true", "false", "null"].first { bytes[start...].starts(with: $0.utf8) }
-                place = start + (known?.utf8.count ?? 0)
-                guard known != nil else { throw error("a value is expected") }
-            }
-            return .word(String(decoding: bytes[start..<place], as: UTF8.self))
+            do { return .word(try input.jsonWord()) } catch { throw self.error(error.problem) }
         }
 
-        private mutating func skipNumber() -> Bool {
-            _ = skip(oneOf: "-")
-            guard skip(oneOf: "0") || skipDigits(), !skip(oneOf: ".") || skipDigits() else { return false }
-            guard skip(oneOf: "eE") else { return true }
-            _ = skip(oneOf: "+-")
-            return skipDigits()
-        }
-
-        private mutating func skip(oneOf characters: String) -> Bool {
-            guard place < bytes.count, characters.utf8.contains(bytes[place]) else { return false }
-            place += 1
-            return true
-        }
-
-        private mutating func skipDigits() -> Bool {
-            let start = place
-            while place < bytes.count, bytes[place] &- UInt8(ascii: "0") < 10 { place += 1 }
-            return place > start
-        }
-
-        private mutating func string() throws(ClusterError) -> String {
-            let start = place
-            var content: [UInt8] = []
-            place += 1
-            while place < bytes.count, bytes[place] != Self.quote {
-                guard bytes[place] >= 0x20 else { throw error("a control character in a string needs an escape") }
-                if bytes[place] == Self.backslash {
-                    content += try escape()
-                } else {
-                    content.append(bytes[place])
-                    place += 1
-                }
-            }
-            guard place < bytes.count else { throw error("a string has no closing quote") }
-            guard let text = String(validating: content, as: UTF8.self) else {
-                place = start
-                throw error("the text is not UTF-8. Save it as UTF-8")
-            }
-            place += 1
-            return text
-        }
-
-        private mutating func escape() throws(ClusterError) -> [UInt8] {
-            if place + 1 < bytes.count, let byte = Self.escapes[bytes[place + 1]] {
-                place += 2
-                return [byte]
-            }
-            guard let first = unit(at: place) else { throw error("this escape does not exist") }
-            let units = UTF16.isLeadSurrogate(first) ? [first, unit(at: place + 6) ?? 0] : [first]
-            guard let text = String(validating: units, as: UTF16.self) else {
-                throw error("the escape is half of a character")
-            }
-            place += 6 * units.count
-            return Array(text.utf8)
-        }
-
-        /// Reads an escape such as `\u00e9`.
-        private func unit(at start: Int) -> UInt16? {
-            guard start + 6 <= bytes.count, bytes[start...].starts(with: #"\u"#.utf8),
-                bytes[start + 2] >= UInt8(ascii: "0")
-            else { return nil }
-            return UInt16(String(decoding: bytes[start + 2..<start + 6], as: UTF8.self), radix: 16)
+        private mutating func string() throws(ClusterError) -> String? {
+            input.skipJSONSpaces()
+            do { return try input.jsonString() } catch { throw self.error(error.problem) }
         }
     }
 }

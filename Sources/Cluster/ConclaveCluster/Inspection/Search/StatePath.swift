@@ -118,12 +118,9 @@ extension ArraySlice<UInt8> {
 
     /// Removes a JSON string from the start, and returns its content. Nil if the string is malformed.
     mutating func takeQuoted() -> [UInt8]? {
-        var end = startIndex + 1
-        while end < endIndex, self[end] != UInt8(ascii: "\"") { end += self[end] == UInt8(ascii: "\\") ? 2 : 1 }
-        guard end < endIndex, let text = try? JSONDecoder().decode(String.self, from: Data(self[...end])) else {
-            return nil
-        }
-        self = self[(end + 1)...]
+        var input = ByteScanner(self, line: 1)
+        guard let text = try? input.jsonString() else { return nil }
+        self = self[input.position...]
         return Array(text.utf8)
     }
 }

@@ -1,24 +1,22 @@
-internal import ConclaveText
-
-/// A position in a text, with what the parsers of JSON and EDN have in common.
-struct ByteScanner {
-    /// How deep values may be nested.
-    static let maximumDepth = 32
-
-    let bytes: ArraySlice<UInt8>
-    var position: Int
+/// A position in a text, with what all readers of JSON and EDN have in common.
+///
+/// The steps over single bytes are inlinable, because a history may have gigabytes.
+@usableFromInline
+package struct ByteScanner {
+    @usableFromInline package let bytes: ArraySlice<UInt8>
+    @usableFromInline package var position: Int
     /// The line at `position`.
-    private(set) var line: Int
+    @usableFromInline package var line: Int
 
-    init(_ bytes: ArraySlice<UInt8>, line: Int) {
+    package init(_ bytes: ArraySlice<UInt8>, line: Int) {
         self.bytes = bytes
         position = bytes.startIndex
         self.line = line
     }
 
-    var peek: UInt8? { position < bytes.endIndex ? bytes[position] : nil }
+    @inlinable package var peek: UInt8? { position < bytes.endIndex ? bytes[position] : nil }
 
-    mutating func skip(while isSkipped: (UInt8) -> Bool) {
+    @inlinable package mutating func skip(while isSkipped: (UInt8) -> Bool) {
         var position = position
         var line = line
         let end = bytes.endIndex
@@ -30,33 +28,20 @@ struct ByteScanner {
         self.line = line
     }
 
-    /// Takes the bytes up to the first that `isEnd` accepts, but only if they are one of the keywords.
-    mutating func take<Word>(_ keywords: Keywords<Word>, until isEnd: (UInt8) -> Bool) -> Word? {
-        var end = position
-        while end < bytes.endIndex, !isEnd(bytes[end]) { end += 1 }
-        guard let word = keywords[bytes[position..<end]] else { return nil }
-        position = end
-        return word
-    }
-
-    mutating func take(_ character: Unicode.Scalar) -> Bool {
+    @inlinable package mutating func take(_ character: Unicode.Scalar) -> Bool {
         guard peek == UInt8(ascii: character) else { return false }
         position += 1
         return true
     }
 
     /// The text from `start` up to the position.
-    func text(from start: Int) -> String { String(exactly: bytes[start..<position]) }
+    package func text(from start: Int) -> String { String(exactly: bytes[start..<position]) }
 
-    func error(_ problem: String) -> TextError { TextError(line: line, problem) }
-
-    func check(depth: Int) throws(TextError) {
-        guard depth < Self.maximumDepth else { throw error("values are nested more than \(Self.maximumDepth) deep") }
-    }
+    package func error(_ problem: String) -> TextError { TextError(line: line, problem) }
 
     /// Takes the rest of a string whose opening quote has been taken.
     /// - Parameter isStrict: whether an invalid escape is an error. Otherwise it stands for itself.
-    mutating func string(isStrict: Bool) throws(TextError) -> String {
+    package mutating func string(isStrict: Bool) throws(TextError) -> String {
         var content: [UInt8] = []
         while true {
             let start = position
@@ -77,7 +62,8 @@ struct ByteScanner {
         }
     }
 
-    private mutating func escapedScalar() -> Unicode.Scalar? {
+    /// Takes an escape whose backslash has been taken.
+    mutating func escapedScalar() -> Unicode.Scalar? {
         guard let kind = peek.map({ Unicode.Scalar($0) }) else { return nil }
         position += 1
         switch kind {
