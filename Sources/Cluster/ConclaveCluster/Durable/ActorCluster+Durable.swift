@@ -80,10 +80,10 @@ extension ActorCluster {
         surveyedFields: Set<UInt64>
     ) {
         let digests = surveyedFields.union(declaredFields(of: type))
-        let hosting = HostedKind(fields: KindFields(version: UInt64(Actor.version), digests: digests), turns: turns) {
+        let hosting = HostedKind(fields: KindFields(version: UInt64(Actor.version), digests: digests)) {
             TurnLoop<Actor>($0, stored: $1, fieldsOfVersion: $2, in: self)
         }
-        actors.durable.owner.send(.host(kind, hosting))
+        actors.durable.owner.send(.host(kind, hosting, turns: turns))
     }
 
     /// Returns the reference that ``host(_:)`` returns, but runs none of the actors on this server.

@@ -18,11 +18,9 @@ package struct DurableOptions: Sendable {
     var keyLimitBytes = defaultKeyLimitBytes
     /// While this many actors have work, mail for further ones waits.
     var gateLimit = 4096
-    /// Lets the next turns of an actor hang for a time. A handler cannot do that in a simulation.
-    package var batchDelay: (@Sendable (_ kind: String, _ key: String) -> Duration?)?
     /// False in a simulation, which can start no second system.
     var hasThreads = false
-    /// Decides which surprises happen. Nil outside of an exploration.
+    /// Decides which surprises happen. Nil outside of simulations.
     package var surprises: Surprise.Source?
     var instrument: (any DurableInstrument)?
     package var witness: (any DurableWitness)?

@@ -1,6 +1,7 @@
 // What planted bugs do if that takes more than the line at their site. Only simulations run this code.
 
 import Conclave
+import ConclaveRaft
 import Synchronization
 
 extension ActorCluster {
@@ -22,10 +23,21 @@ extension DurableOwner {
     }
 
     /// For `PlantedBug.sendOutsideCommit`: the sends follow in the next commit.
-    mutating func deferringSends(_ steps: [CommitStep], of slot: Gates.Slot) -> [CommitStep] {
-        func isSend(_ step: CommitStep) -> Bool { step.receiver != nil }
-        guard steps.contains(where: isSend), steps.contains(where: \.changesState) else { return steps }
-        gates[slot].append([HeldTurn(steps: steps.filter(isSend))])
-        return steps.filter { !isSend($0) }
+    mutating func ranWithSeparateSends(_ result: TurnBatch.Result) {
+        let turns = result.turns.flatMap { turn in
+            let sends = turn.steps.filter { $0.receiver != nil }
+            guard !sends.isEmpty, turn.steps.contains(where: \.changesState) else { return [turn] }
+            var rest = turn
+            rest.steps.removeAll { $0.receiver != nil }
+            return [rest, HeldTurn(steps: sends)]
+        }
+        core.ran((result.gate, turns, result.activation))
+        if turns.count > result.turns.count { core.gates[result.gate].singles = core.gates[result.gate].held.count }
+    }
+
+    /// For `PlantedBug.ownClock`.
+    mutating func useOwnClock() {
+        core.time.timeOfDay = Microseconds(clamping: parts.replicaView.clock.timeOfDay())
+        core.time.logTime = core.time.timeOfDay
     }
 }

@@ -1,5 +1,3 @@
-import ConclaveFaultSites
-
 /// How long request ids are kept, and which calls that makes safe.
 ///
 /// A call may be a retry of any request that was done up to `retention` before the call began. So it runs only while
@@ -17,33 +15,31 @@ struct RequestRetention: Sendable {
     var lastKeptFor: Microseconds? { lifetime.map { min(max($0, keptFor), DurableLimit.time) } }
 }
 
-extension ClusterParts {
+extension RequestRetention {
     /// Whether a request may repeat one whose id is forgotten.
     ///
     /// - Parameter forgottenThrough: the time of the latest such id, or 0.
-    func isTooOld(_ request: Call.Request, forgottenThrough: Microseconds) -> Bool {
+    func isTooOld(_ request: Call.Request, forgottenThrough: Microseconds, at time: OwnerTime) -> Bool {
         // The table keeps `forgottenThrough` only for calls that can still commit.
-        let isLate = age(of: request) >= requestRetention.keptFor
-        guard isLate || forgottenThrough > 0, !PlantedBug.lateCall.fires else { return false }
+        let isLate = age(of: request, at: time) >= keptFor
+        guard isLate || forgottenThrough > 0 else { return false }
         return isLate
-            || forgottenThrough + requestRetention.retention + DurableLimit.clockSkew >= agreedStart(of: request)
+            || forgottenThrough + retention + DurableLimit.clockSkew >= agreedStart(of: request, at: time)
     }
 
     /// From this time on, the log refuses the request's turn: the id of a retry that began later may have expired.
-    func commitDeadline(of request: Call.Request) -> Microseconds {
-        guard !PlantedBug.lateCall.fires else { return 0 }
-        return min(agreedStart(of: request) + requestRetention.keptFor, DurableLimit.time)
+    func commitDeadline(of request: Call.Request, at time: OwnerTime) -> Microseconds {
+        min(agreedStart(of: request, at: time) + keptFor, DurableLimit.time)
     }
 
     /// When the ask began in log time, or earlier.
-    private func agreedStart(of request: Call.Request) -> Microseconds {
-        let time = replicaView.logTime
-        return time.since(age(of: request))
+    private func agreedStart(of request: Call.Request, at time: OwnerTime) -> Microseconds {
+        time.logTime.since(age(of: request, at: time))
     }
 
     /// At least the true age. A process's clock may be slow by up to a tenth.
-    private func age(of request: Call.Request) -> Microseconds {
-        let age = Nanoseconds(clamping: now.signed - request.askedAt).microseconds
+    private func age(of request: Call.Request, at time: OwnerTime) -> Microseconds {
+        let age = Nanoseconds(clamping: time.now.signed - request.askedAt).microseconds
         return age + age / 10
     }
 }

@@ -1,6 +1,6 @@
 /// Something that the contract allows, but that a real fault causes only if it hits the right moment.
 ///
-/// The code offers one to `DurableOptions.surprises` at each such moment. Only an exploration sets that.
+/// The code offers one to `DurableOptions.surprises` at each such moment. Only simulations set that.
 package struct Surprise: Sendable {
     /// Returns nil unless the surprise happens, and otherwise its delay. That is zero for a kind without one.
     package typealias Source = @Sendable (Surprise) -> Duration?
@@ -33,6 +33,8 @@ package struct Surprise: Sendable {
     package let kind: Kind
     /// Names the actor or the job in the same way in each run: "order/17", or "charge of order/17".
     package let subject: String
+    /// Nil for a job.
+    fileprivate var actor: (kind: String, key: String)?
     /// How long it may hold up the program, beyond its delay.
     package var aftermath = Duration.zero
     /// Whether it is one of a few in a row that lead to another outcome.
@@ -40,6 +42,7 @@ package struct Surprise: Sendable {
 
     package init(_ kind: Kind, actor: (kind: String, key: String)) {
         self.kind = kind
+        self.actor = actor
         subject = "\(actor.kind)/\(actor.key)"
     }
 
@@ -53,5 +56,17 @@ package struct Surprise: Sendable {
         self.kind = kind
         subject = "\(KindName(job.id.kind).name) of \(job.starter.kind.text)/\(job.starter.key.text)"
         self.aftermath = aftermath
+    }
+}
+
+extension DurableOptions {
+    /// Adds a source, which decides the surprises that the earlier sources do not cause.
+    package mutating func addSurprises(_ source: @escaping Surprise.Source) {
+        surprises = { [earlier = surprises] in earlier?($0) ?? source($0) }
+    }
+
+    /// Lets the next turns of chosen actors hang for a time. A handler cannot do that in a simulation.
+    package mutating func delayTurns(_ delay: @escaping @Sendable (_ kind: String, _ key: String) -> Duration?) {
+        addSurprises { $0.kind == .lateTurn ? $0.actor.flatMap(delay) : nil }
     }
 }

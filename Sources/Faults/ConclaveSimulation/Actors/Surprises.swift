@@ -23,8 +23,7 @@ final class Surprises: Sendable {
     }
 
     func install(in options: inout DurableOptions) {
-        options.surprises = { self.decide($0) }
-        if options.batchDelay == nil { options.batchDelay = { self.decide(Surprise(.lateTurn, actor: ($0, $1))) } }
+        options.addSurprises { self.decide($0) }
     }
 
     func begin(with driver: FaultDriver, for duration: Duration) {

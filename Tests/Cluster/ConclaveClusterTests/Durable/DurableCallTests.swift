@@ -73,7 +73,7 @@ private struct Lobby: DurableBehavior {
     func timedOutInQueue(caller: NodeID) throws {
         let slowKey = Guarded<String?>(nil)
         let world = try DurableWorld {
-            $0.durable.batchDelay = { _, key in slowKey.withLock { $0.take() } == key ? .seconds(1) : nil }
+            $0.durable.delayTurns { _, key in slowKey.withLock { $0.take() } == key ? .seconds(1) : nil }
         }
         let key = try world.key(on: Self.first)
         slowKey.withLock { $0 = key }
@@ -200,7 +200,7 @@ private struct Lobby: DurableBehavior {
     @Test("a shutdown gives accepted sends its time, and logs what is left", .proves("durable-11"), arguments: [30, 4])
     func shutdown(seconds: Int) throws {
         let world = try DurableWorld(servers: 1) {
-            $0.durable.batchDelay = { _, _ in .milliseconds(600) }
+            $0.durable.delayTurns { _, _ in .milliseconds(600) }
             $0.durable.routerLimit = 200
         }
         let journals = try world.journals()

@@ -26,7 +26,7 @@ private struct Spinner: DurableBehavior {
         try DurableWorld(servers: servers) {
             change(&$0)
             $0.durable.routerLimit = 100
-            $0.durable.batchDelay = { _, key in key.hasPrefix("hung") ? .seconds(100) : nil }
+            $0.durable.delayTurns { _, key in key.hasPrefix("hung") ? .seconds(100) : nil }
         }
     }
 

@@ -54,7 +54,7 @@ import Testing
     func flaps() throws {
         let hangs = Guarded(true)
         let world = try DurableWorld {
-            $0.durable.batchDelay = { _, key in key.hasPrefix("sink") && hangs.withLock { $0 } ? .seconds(500) : nil }
+            $0.durable.delayTurns { _, key in key.hasPrefix("sink") && hangs.withLock { $0 } ? .seconds(500) : nil }
         }
         let sink = try world.key(on: Self.first, prefix: "sink")
         let source = try world.key(on: Self.second)
@@ -124,7 +124,7 @@ import Testing
     func fanIn() throws {
         let world = try DurableWorld {
             $0.durable.inboxLimit = 5
-            $0.durable.batchDelay = { _, key in key == "sum" ? .seconds(5) : nil }
+            $0.durable.delayTurns { _, key in key == "sum" ? .seconds(5) : nil }
         }
         for number in 0..<40 { try world.ask("\(number)", timer("t", 2000, .send([.append(number)], to: "sum"))) }
         var most = 0
@@ -142,7 +142,7 @@ import Testing
     func callerWaits() throws {
         let world = try DurableWorld(servers: 1) {
             $0.durable.inboxLimit = 2
-            $0.durable.batchDelay = { _, key in key == "b" ? .seconds(35) : nil }
+            $0.durable.delayTurns { _, key in key == "b" ? .seconds(35) : nil }
         }
         for number in 1...2 { try world.ask("a", .send([.append(number)], to: "b")) }
         #expect(clusterFailure { try world.ask("a", .append(9), .send([.append(9)], to: "b")) } == .limit)
@@ -191,7 +191,7 @@ import Testing
     func waitsOnlyForOthers() throws {
         let world = try DurableWorld(servers: 1) {
             $0.durable.inboxLimit = 1
-            $0.durable.batchDelay = { _, key in key == "slow" ? .milliseconds(50) : nil }
+            $0.durable.delayTurns { _, key in key == "slow" ? .milliseconds(50) : nil }
         }
         let relay = Journal.Step.send([.send([.append(1)], to: "b"), .send([], to: "slow")], to: "b")
         try world.ask("a", .send([], to: "slow"), relay)

@@ -94,7 +94,7 @@ import Testing
     func reserve() throws {
         let world = try DurableWorld(servers: 1) {
             $0.durable.keyLimitBytes = 200_000
-            $0.durable.batchDelay = { _, key in key.hasPrefix("hung") ? .seconds(100) : nil }
+            $0.durable.delayTurns { _, key in key.hasPrefix("hung") ? .seconds(100) : nil }
         }
         let journals = try world.journals()
         let text = String(repeating: "x", count: 70_000)

@@ -282,7 +282,7 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         let now = SharedValue<@Sendable () -> Duration>({ .zero })
         let world = try JobWorld(servers: 1, limit: 4) {
             $0.durable.inboxLimit = 4
-            $0.durable.batchDelay = { _, key in
+            $0.durable.delayTurns { _, key in
                 let time = now.value()
                 return key == "s" && time > .zero && time < hangsUntil ? hangsUntil - time : nil
             }

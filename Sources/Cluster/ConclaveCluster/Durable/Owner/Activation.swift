@@ -22,7 +22,7 @@ class Activation: @unchecked Sendable {
 /// What a server needs to run the actors of one kind.
 struct HostedKind: Sendable {
     let fields: KindFields
-    let turns: WorkCounter
+    /// Runs no code of the user: the first turn decodes the state.
     let activate: @Sendable (ActorKey, StoredState?, _ fieldsOfVersion: Set<UInt64>) -> Activation
 }
 

@@ -31,9 +31,22 @@ struct Gate: Sendable {
     /// That work builds on turns that were refused.
     private var isOutdated = false
     /// How many turns are committed alone, to find the one that exceeds a limit.
-    private var singles = 0
+    var singles = 0
 
     var isIdle: Bool { waiting.isEmpty && held.isEmpty && !isBusy && !hasMail }
+
+    var callCount: Int { heldCallCount + waiting.count }
+
+    private var heldCallCount: Int { held.count { $0.call != nil } }
+    private var startedCount: Int { isBusy && !isOutdated ? busyCount : 0 }
+
+    var brokenInvariant: String? {
+        if heldBytes != held.reduce(0, { $0 + $1.memoryBytes }) { return "the bytes of the held turns are wrong" }
+        if inFlightCount > held.count { return "a turn is in flight, and is not held" }
+        if startedCount > waiting.count { return "a running call has left its gate" }
+        if waitsForRoom, waiting.isEmpty { return "a gate waits for room without a call" }
+        return nil
+    }
 
     mutating func add(_ call: Call) { waiting.append(call) }
 
@@ -48,7 +61,7 @@ struct Gate: Sendable {
     }
 
     /// Returns nil unless the actor has work and room.
-    mutating func beginJob() -> NextCalls? {
+    mutating func beginBatch() -> NextCalls? {
         let ready = waitsForRoom ? 0 : waiting.count
         guard !isBusy, hasMail || ready > 0, held.count < Self.heldLimit, heldBytes < Self.heldLimitBytes,
             singles == 0 || held.isEmpty
@@ -59,14 +72,14 @@ struct Gate: Sendable {
         return NextCalls(count: busyCount, requests: requests, mayFollowMail: exchange(&hasMail, with: false))
     }
 
-    /// Removes and returns the waiting calls that expire by `time`, except those that the running work uses.
-    mutating func removeCalls(expiringBy time: Nanoseconds) -> [Call] {
-        let kept = isBusy && !isOutdated ? busyCount : 0
-        let expired = waiting[kept...].filter { $0.expiresAt <= time }
-        guard !expired.isEmpty else { return [] }
-        if expired[0] === waiting[0] { waitsForRoom = false }
-        waiting.replaceSubrange(kept..., with: waiting[kept...].filter { $0.expiresAt > time })
-        return expired
+    /// Removes and returns waiting calls, except those that the running work uses.
+    mutating func removeUnstartedCalls(where isRemoved: (Call) -> Bool) -> [Call] {
+        let kept = startedCount
+        let removed = waiting[kept...].filter(isRemoved)
+        guard !removed.isEmpty else { return [] }
+        if removed[0] === waiting[0] { waitsForRoom = false }
+        waiting.replaceSubrange(kept..., with: waiting[kept...].filter { !isRemoved($0) })
+        return removed
     }
 
     /// Returns false if the loaded data cannot be used.
@@ -76,9 +89,10 @@ struct Gate: Sendable {
         return false
     }
 
-    /// Ends the work that `beginJob` began. Returns false if the turns are discarded.
+    /// Ends the work that `beginBatch` began. Returns false if the turns are discarded.
     @discardableResult
     mutating func hold(_ turns: [HeldTurn]) -> Bool {
+        precondition(isBusy, "the gate has no batch")
         isBusy = false
         guard !exchange(&isOutdated, with: false) else { return false }
         waiting.removeFirst(turns.indices.count { turns[$0].call != nil })
@@ -86,7 +100,7 @@ struct Gate: Sendable {
         return true
     }
 
-    mutating func append(_ turns: [HeldTurn]) {
+    private mutating func append(_ turns: [HeldTurn]) {
         if held.isEmpty { held = turns } else { held += turns }
         for index in turns.indices { heldBytes += turns[index].memoryBytes }
     }
@@ -122,6 +136,7 @@ struct Gate: Sendable {
 
     /// Returns the steps to commit, with only the last state.
     mutating func beginCommit() -> [CommitStep] {
+        precondition(isEnqueued && inFlightCount == 0, "the gate does not wait for a commit")
         inFlightCount = nextCommitTurnCount
         isEnqueued = false
         // A turn saves at most once.
@@ -136,6 +151,7 @@ struct Gate: Sendable {
 
     /// The commit was accepted. Returns its turns.
     mutating func release() -> [HeldTurn] {
+        precondition(inFlightCount > 0, "the gate has no commit in flight")
         let count = exchange(&inFlightCount, with: 0)
         singles = max(0, singles - count)
         guard count < held.count else {

@@ -26,15 +26,6 @@ struct Outboxes {
         outboxes[index(of: router)].queue.add(.shutdownNotice, parts)
     }
 
-    /// Does nothing while the connection is full. The next tick repeats the report.
-    mutating func addSlowKeys(_ actors: [ActorKey], for receiver: ServerProcess) {
-        if receiver == parts.own {
-            router?.send(.slowKeys(actors))
-        } else if case let index = index(of: receiver), outboxes[index].queue.isEmpty {
-            outboxes[index].queue.add(.slowKeys(actors), parts)
-        }
-    }
-
     mutating func pack() {
         for index in outboxes.indices where !outboxes[index].outcomes.isEmpty {
             guard outboxes[index].queue.receiver != parts.own else { continue }

@@ -1,11 +1,20 @@
-import Conclave
-import ConclaveFaultSites
 import ConclaveRaft
 
-/// The owner's commits in flight: batches for the log, and read-only checks. Each is repeated until it has a result.
-struct PendingCommits {
-    typealias Owner = ActorRef<DurableOwner.Message>
+/// Stands for the commits of turns that have changed nothing.
+struct ReadCheck: Sendable {
+    let number: UInt64
+    let gates: [(slot: Gates.Slot, id: GateID)]
 
+    /// What the table would say to each commit.
+    func results(in table: DurableTable) -> [CommitResult] {
+        gates.map { table.map[$1.actor.shard].epoch == $1.epoch ? .applied : .stale }
+    }
+}
+
+/// The owner's commits: batches for the log, and read-only checks. A pure value.
+///
+/// Each is repeated until it has a result.
+struct PendingCommits {
     private struct Batch {
         var batch: CommitBatch
         /// For each commit.
@@ -15,55 +24,93 @@ struct PendingCommits {
         var isInDoubt = false
     }
 
-    private struct Check {
-        let number: UInt64
-        let gates: [(slot: Gates.Slot, id: GateID)]
-        var repeatsAt: Nanoseconds
-    }
-
-    private let parts: ClusterParts
+    private let times: LeaseTimes
+    /// Gates that wait for a commit. Each is listed once, and keeps its slot because it holds turns.
+    private var toCommit: ArraySlice<Gates.Slot> = []
+    private var toCheck: [Gates.Slot] = []
     private var lanes = [Batch?](repeating: nil, count: DurableLimit.lanes)
-    private var checks: [Check] = []
+    private var checks: [(check: ReadCheck, askedAt: Nanoseconds)] = []
     private var lastNumber: UInt64 = 0
 
-    init(_ parts: ClusterParts) { self.parts = parts }
+    init(_ times: LeaseTimes) { self.times = times }
 
-    var canCommit: Bool { lanes.contains { $0 == nil } }
-    var canCheck: Bool { checks.count < DurableLimit.lanes }
+    var canStart: Bool { canStartCheck || !toCommit.isEmpty && freeLane != nil }
 
-    mutating func commit(
-        _ commits: [UInt8],
-        of gates: [Gates.Slot],
+    /// The gates whose commits wait or are in flight.
+    var slots: [Gates.Slot] {
+        let writing = lanes.flatMap { $0?.gates ?? [] }
+        let reading = checks.flatMap { $0.check.gates.map(\.slot) }
+        return toCheck + toCommit + writing + reading
+    }
+
+    private var freeLane: Int? { lanes.firstIndex { $0 == nil } }
+    private var canStartCheck: Bool { !toCheck.isEmpty && checks.count < DurableLimit.lanes }
+
+    mutating func enqueue(_ slot: Gates.Slot, writes: Bool) {
+        if writes { toCommit.append(slot) } else { toCheck.append(slot) }
+    }
+
+    mutating func startCheck(_ gates: inout Gates, at now: Nanoseconds, _ effects: inout [OwnerEffect]) {
+        guard canStartCheck else { return }
+        var ready: [(slot: Gates.Slot, id: GateID)] = []
+        for slot in exchange(&toCheck, with: []) {
+            // Later turns have changed something.
+            guard !gates[slot].nextCommitWrites else {
+                toCommit.append(slot)
+                continue
+            }
+            _ = gates[slot].beginCommit()
+            ready.append((slot, gates.id(of: slot)))
+        }
+        guard !ready.isEmpty else { return }
+        lastNumber += 1
+        let check = ReadCheck(number: lastNumber, gates: ready)
+        checks.append((check, now))
+        effects.append(.check(check))
+    }
+
+    mutating func startBatches(
+        _ gates: inout Gates,
         memberEpoch: UInt64,
-        version: StoredVersion,
-        _ owner: Owner
+        _ version: StoredVersion,
+        _ effects: inout [OwnerEffect]
     ) {
-        guard let lane = lanes.firstIndex(where: { $0 == nil }) else { preconditionFailure("no lane is free") }
-        lastNumber += 1
-        var batch = CommitBatch(memberEpoch: memberEpoch, lane: lane, sequence: lastNumber, commits: commits[...])
-        batch.version = version
-        lanes[lane] = Batch(batch: batch, gates: gates)
-        propose(lane, owner)
+        while !toCommit.isEmpty, let lane = freeLane {
+            var commits = FieldWriter()
+            var slots = [Gates.Slot]()
+            commits.reserve(bytes: min(toCommit.count * FieldWriter.usualEntryBytes, Gate.commitBytes))
+            slots.reserveCapacity(toCommit.count)
+            while commits.bytes.count < Gate.commitBytes, let slot = toCommit.popFirst() {
+                let id = gates.id(of: slot)
+                var steps = gates[slot].beginCommit()
+                version.makeReadable(&steps, of: id.actor)
+                commits.put(Commit(actor: id.actor, epoch: id.epoch, steps: steps))
+                slots.append(slot)
+            }
+            lastNumber += 1
+            let bytes = commits.bytes[...]
+            var batch = CommitBatch(memberEpoch: memberEpoch, lane: lane, sequence: lastNumber, commits: bytes)
+            batch.version = version
+            lanes[lane] = Batch(batch: batch, gates: slots)
+            propose(lane, &effects)
+        }
     }
 
-    mutating func check(_ gates: [(slot: Gates.Slot, id: GateID)], _ owner: Owner) {
-        lastNumber += 1
-        checks.append(Check(number: lastNumber, gates: gates, repeatsAt: 0))
-        ask(checks.count - 1, owner)
-    }
-
-    mutating func tick(_ owner: Owner) {
-        for lane in lanes.indices where lanes[lane]?.isWaitingForRetry == true { propose(lane, owner) }
+    mutating func tick(at now: Nanoseconds, _ effects: inout [OwnerEffect]) {
+        for lane in lanes.indices where lanes[lane]?.isWaitingForRetry == true { propose(lane, &effects) }
         // A query may hang on a failed leader.
-        for index in checks.indices where parts.now >= checks[index].repeatsAt { ask(index, owner) }
+        for index in checks.indices where now >= checks[index].askedAt + 2 * times.tick {
+            checks[index].askedAt = now
+            effects.append(.check(checks[index].check))
+        }
     }
 
     /// Returns the result for each gate of the lane, or nothing if the batch is repeated. Nil means that the shard has
     /// moved, and that the commit may have been applied before.
-    mutating func proposed(_ lane: Int, _ result: Result<ClusterAnswer, RaftError>, _ owner: Owner)
+    mutating func proposed(_ lane: Int, _ result: Result<ClusterAnswer, RaftError>, _ effects: inout [OwnerEffect])
         -> [(Gates.Slot, CommitResult?)]
     {
-        guard var pending = lanes[lane].take() else { return [] }
+        guard var pending = lanes[lane].take() else { preconditionFailure("lane \(lane) has no batch") }
         let gates = pending.gates
         switch result {
         case .success(.committed(let results)): return zip(gates, results).map { ($0, CommitResult(rawValue: $1)) }
@@ -75,44 +122,20 @@ struct PendingCommits {
             if !error.isDefinitelyNotDone { pending.isInDoubt = true }
             pending.isWaitingForRetry = true
             lanes[lane] = pending
-            if lacksSpace { propose(lane, owner) }
+            if lacksSpace { propose(lane, &effects) }
             return []
         }
     }
 
-    mutating func checked(_ number: UInt64, _ map: ShardMap) -> [(Gates.Slot, CommitResult?)] {
-        guard let index = checks.firstIndex(where: { $0.number == number }) else { return [] }
-        return checks.remove(at: index).gates.map { ($0, map[$1.actor.shard].epoch == $1.epoch ? .applied : .stale) }
+    /// Returns the gates of the check, or none if a repetition has ended it before.
+    mutating func endCheck(_ number: UInt64) -> [(slot: Gates.Slot, id: GateID)] {
+        guard let index = checks.firstIndex(where: { $0.check.number == number }) else { return [] }
+        return checks.remove(at: index).check.gates
     }
 
-    private mutating func propose(_ lane: Int, _ owner: Owner) {
+    private mutating func propose(_ lane: Int, _ effects: inout [OwnerEffect]) {
         guard let batch = lanes[lane]?.batch else { return }
         lanes[lane]?.isWaitingForRetry = false
-        let memberEpoch = batch.memberEpoch
-        let sequence = batch.sequence
-        let completion = CommandCompletion<ClusterMachine> { [parts] result in
-            guard case .success(.committed) = result else { return owner.send(.proposed(lane, result)) }
-            // With a full disk, the leader answers before this replica has the batch. The next turns load from here.
-            parts.readReplica(
-                DurableQuery { table in
-                    let isHere = table.lanes[memberEpoch].map { $0[lane].sequence >= sequence } ?? true
-                    owner.send(.proposed(lane, isHere ? result : .failure(.timeout)))
-                }
-            )
-        }
-        parts.server.propose(DurableCommand.commit(batch).encoded, completion)
+        effects.append(.commit(batch))
     }
-
-    private mutating func ask(_ index: Int, _ owner: Owner) {
-        let number = checks[index].number
-        checks[index].repeatsAt = parts.now + 2 * parts.times.tick
-        let query = DurableQuery { owner.send(.checked(number, $0.map)) }
-        if PlantedBug.uncheckedRead.fires { return parts.readReplica(query) }
-        parts.server.read(QueryCompletion<ClusterMachine>(.durable(query)) { _ in })
-    }
-}
-
-extension ClusterParts {
-    /// Reads this server's replica as it is. What `query` sends is in order with the results of the commits.
-    func readReplica(_ query: DurableQuery) { server.readLocally(QueryCompletion(.durable(query)) { _ in }) }
 }

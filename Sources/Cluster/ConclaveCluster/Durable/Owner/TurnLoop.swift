@@ -145,7 +145,8 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         if let saved { held.steps.append(.save(saved)) }
         if turn.isDeleted { held.steps.append(.delete) }
         if let request = held.call?.request {
-            let deadline = cluster.parts.commitDeadline(of: request)
+            let deadline =
+                cluster.parts.enforcedRetention?.commitDeadline(of: request, at: cluster.parts.ownerTime) ?? 0
             held.steps.append(.remember(request.id, answer: outcome.stored, digest: request.digest, deadline: deadline))
         }
         held.outcome = outcome

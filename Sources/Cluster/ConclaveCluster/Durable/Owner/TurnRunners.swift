@@ -4,6 +4,8 @@ import Synchronization
 
 /// Some turns of one actor.
 struct TurnBatch: Sendable {
+    typealias Result = (gate: Gates.Slot, turns: [HeldTurn], activation: Activation?)
+
     let gate: Gates.Slot
     let actor: ActorKey
     let activation: Activation
@@ -22,8 +24,6 @@ final class RunnerState: @unchecked Sendable {
         var beganAt: Nanoseconds?
         /// The `beganAt` of the turn that the log has reported.
         var logged: Nanoseconds?
-        /// The owner's ticks since the first turn began.
-        var ticks = 0
     }
 
     let replies: TurnReplies
@@ -56,27 +56,23 @@ final class RunnerState: @unchecked Sendable {
         }
     }
 
-    /// A batch that has run for more than a tick.
-    fileprivate struct SlowBatch {
+    fileprivate struct RunningTurn {
         let runnerState: RunnerState
         let gate: Gates.Slot
         let actor: ActorKey
-        /// When the running turn began. `.max` between two turns, and once the log has reported the turn.
         let beganAt: Nanoseconds
     }
 
-    fileprivate func tick() -> SlowBatch? {
+    /// Nil between two turns, and once the log has reported the turn.
+    fileprivate var unreportedTurn: RunningTurn? {
         work.withLock {
-            guard let batch = $0.batch, $0.beganAt != nil || !$0.turns.isEmpty else { return nil }
-            $0.ticks += 1
-            guard $0.ticks > 1 else { return nil }
-            let beganAt = $0.beganAt == $0.logged ? nil : $0.beganAt
-            return SlowBatch(runnerState: self, gate: batch.gate, actor: batch.actor, beganAt: beganAt ?? .max)
+            guard let batch = $0.batch, let beganAt = $0.beganAt, beganAt != $0.logged else { return nil }
+            return RunningTurn(runnerState: self, gate: batch.gate, actor: batch.actor, beganAt: beganAt)
         }
     }
 
     /// The turns that have run. If one has not returned, it fails with `reason`. Nil without a batch.
-    fileprivate func clear(after reason: ExitReason?) -> TurnRunners.Result? {
+    fileprivate func clear(after reason: ExitReason?) -> TurnBatch.Result? {
         let work = work.withLock { exchange(&$0, with: Work()) }
         guard let batch = work.batch else { return nil }
         let turns = work.turns
@@ -93,7 +89,6 @@ final class RunnerState: @unchecked Sendable {
 ///
 /// A batch that may have ended another process runs with trap isolation, in a second system if this one has none.
 struct TurnRunners {
-    typealias Result = (gate: Gates.Slot, turns: [HeldTurn], activation: Activation?)
     private typealias Runner = (actor: ActorRef<Void>, runnerState: RunnerState)
 
     private struct Pool {
@@ -138,7 +133,7 @@ struct TurnRunners {
         runner.actor.send(())
     }
 
-    mutating func finished(_ runner: ActorRef<Void>, _ runnerState: RunnerState) -> Result? {
+    mutating func finished(_ runner: ActorRef<Void>, _ runnerState: RunnerState) -> TurnBatch.Result? {
         if runnerState.isGuarded {
             guarded.idle.append((runner, runnerState))
         } else {
@@ -147,7 +142,12 @@ struct TurnRunners {
         return runnerState.clear(after: nil)
     }
 
-    mutating func ended(_ runnerState: RunnerState, _ reason: ExitReason) -> Result? {
+    mutating func ended(_ runnerState: RunnerState, _ reason: ExitReason) -> TurnBatch.Result? {
+        if runnerState.isGuarded, case .failed = reason {
+            let limit =
+                "This process survives \(Isolation.Use.turns.budget) such traps. Fix the handler, and restart"
+            parts.log(.error, "a durable actor has trapped after a server failed. \(limit)")
+        }
         runnerStates[ObjectIdentifier(runnerState)] = nil
         if !runnerState.isRetired.load(ordering: .relaxed) {
             own.idle.removeAll { $0.runnerState === runnerState }
@@ -156,20 +156,21 @@ struct TurnRunners {
         return runnerState.clear(after: reason)
     }
 
-    /// Logs the turns that hang, the oldest first. Returns the gates whose batches have run for more than a tick.
-    mutating func tick() -> [Gates.Slot] {
+    /// Logs the turns that hang, the oldest first.
+    mutating func tick() {
         own.retireUnused()
         guarded.retireUnused()
-        let slow = runnerStates.values.compactMap { $0.tick() }.sorted { ($0.beganAt, $0.gate) < ($1.beganAt, $1.gate) }
         let now = parts.now
-        for batch in slow where now - min(now, batch.beganAt) >= parts.times.lease {
-            // A turn that exceeds the quota is reported later, if it still runs.
-            guard warnings.allows(batch.actor, at: now) else { continue }
-            batch.runnerState.work.withLock { $0.logged = batch.beganAt }
-            let text = "has been in one turn for more than \(parts.times.lease.wholeMilliseconds) ms. Its messages wait"
-            parts.log(.warning, about: batch.actor, text + ". Keep slow and blocking work out of handlers")
+        let hung = runnerStates.values.compactMap(\.unreportedTurn).filter {
+            now.since($0.beganAt) >= parts.times.lease
         }
-        return slow.map(\.gate)
+        for turn in hung.sorted(by: { ($0.beganAt, $0.gate) < ($1.beganAt, $1.gate) }) {
+            // A turn that exceeds the quota is reported later, if it still runs.
+            guard warnings.allows(turn.actor, at: now) else { continue }
+            turn.runnerState.work.withLock { $0.logged = turn.beganAt }
+            let text = "has been in one turn for more than \(parts.times.lease.wholeMilliseconds) ms. Its messages wait"
+            parts.log(.warning, about: turn.actor, text + ". Keep slow and blocking work out of handlers")
+        }
     }
 
     private mutating func spawn(_ isGuarded: Bool, _ context: borrowing Context<DurableOwner.Message>) throws -> Runner
@@ -177,12 +178,14 @@ struct TurnRunners {
         let runnerState = RunnerState(isGuarded: isGuarded, in: parts.root)
         let owner = context.myself
         let options = SpawnOptions(restart: .temporary)
-        let delay = parts.durable.batchDelay
+        let surprises = parts.durable.surprises
         let runner =
             if isGuarded {
-                try isolation.system(parts, context).spawn(options: options) { TurnRunner(runnerState, owner, delay) }
+                try isolation.system(parts, context).spawn(options: options) {
+                    TurnRunner(runnerState, owner, surprises)
+                }
             } else {
-                try context.spawn(nil, options: options) { TurnRunner(runnerState, owner, delay) }
+                try context.spawn(nil, options: options) { TurnRunner(runnerState, owner, surprises) }
             }
         context.monitor(runner) { .runnerEnded(runnerState, $0) }
         runnerStates[ObjectIdentifier(runnerState)] = runnerState
@@ -191,24 +194,21 @@ struct TurnRunners {
 }
 
 private struct TurnRunner: Behavior {
-    typealias Delay = @Sendable (_ kind: String, _ key: String) -> Duration?
-
     private let runnerState: RunnerState
     private let owner: ActorRef<DurableOwner.Message>
-    /// See `DurableOptions.batchDelay`.
-    private let delay: Delay?
+    private let surprises: Surprise.Source?
     private var isDelayed = false
 
-    init(_ runnerState: RunnerState, _ owner: ActorRef<DurableOwner.Message>, _ delay: Delay?) {
+    init(_ runnerState: RunnerState, _ owner: ActorRef<DurableOwner.Message>, _ surprises: Surprise.Source?) {
         self.runnerState = runnerState
         self.owner = owner
-        self.delay = delay
+        self.surprises = surprises
     }
 
     mutating func receive(_ message: consuming Void, _ context: borrowing Context<Void>) {
         guard let batch = runnerState.work.withLock({ $0.batch }) else { return }
-        if let delay, !exchange(&isDelayed, with: false),
-            let time = delay(batch.actor.kind.text, batch.actor.key.text)
+        if let surprises, !exchange(&isDelayed, with: false),
+            let time = surprises(Surprise(.lateTurn, batch.actor))
         {
             isDelayed = true
             runnerState.work.withLock { $0.beganAt = Nanoseconds(context.now) }

@@ -1,9 +1,8 @@
-import Conclave
 import ConclaveRaft
 
-/// Proposes `DurableCommand.upkeep` when it is due. Times without a unit are nanoseconds of this process's clock.
+/// Decides when `DurableCommand.upkeep` is due. A pure value.
 struct Upkeep {
-    private let parts: ClusterParts
+    private let settings: OwnerSettings
     /// Nil while a command is in flight.
     private var quietUntil: Nanoseconds? = 0
     /// The leader may not have noticed a step of the clocks yet. So a command only for that is not repeated at once.
@@ -13,42 +12,47 @@ struct Upkeep {
     /// Why the last command was not admitted.
     private(set) var gap: VersionGap?
 
-    init(_ parts: ClusterParts) { self.parts = parts }
+    init(_ settings: OwnerSettings) { self.settings = settings }
 
-    mutating func follow(_ content: ReplicaView.Content, _ owner: ActorRef<DurableOwner.Message>) {
-        let now = parts.now
-        guard content.ownership.membership(of: parts.own)?.phase == .active, now >= quietUntil ?? .max else { return }
-        let time = parts.replicaView.logTime
-        let freesBytes = time >= content.freesMemoryAt ?? .max ? wantedBytes : 0
+    mutating func follow(_ view: OwnerView, at moment: OwnerTime, _ effects: inout [OwnerEffect]) {
+        let content = view.content
+        let now = moment.now
+        guard content.ownership.membership(of: settings.own)?.phase == .active, now >= quietUntil ?? .max else {
+            return
+        }
+        let time = moment.logTime
+        let freesBytes = time >= content.freesMemoryAt ?? .max ? wantedBytes(view) : 0
         let epoch = content.ownership.memberships.map(\.epoch).max() ?? 0
         let isDue = time >= min(content.reviewsJobsAt ?? .max, content.upkeepAt ?? .max)
-        let isForClocks = epoch != latestEpoch || now >= comparesClockAt && !parts.replicaView.steadyClock.isSettled
+        let isForClocks = epoch != latestEpoch || now >= comparesClockAt && !view.isClockSettled
         guard isDue || isForClocks || freesBytes > 0 else { return }
         quietUntil = nil
-        comparesClockAt = now + parts.times.recheck
+        comparesClockAt = now + settings.times.recheck
         latestEpoch = epoch
-        let completion = CommandCompletion<ClusterMachine> { owner.send(.upkept($0)) }
-        parts.server.propose(DurableCommand.upkeep(freesBytes: freesBytes).encoded, completion)
+        effects.append(.upkeep(.upkeep(freesBytes: freesBytes)))
     }
 
-    mutating func proposed(_ result: Result<ClusterAnswer, RaftError>) {
+    mutating func proposed(_ result: Result<ClusterAnswer, RaftError>, at now: Nanoseconds) {
         gap = if case .failure(.notAdmitted(let gap)) = result { gap } else { nil }
         if case .failure = result { latestEpoch = 0 }
-        quietUntil = parts.now + (gap?.found == nil ? parts.times.tick / 2 : parts.times.patience)
+        quietUntil = now + (gap?.found == nil ? settings.times.tick / 2 : settings.times.patience)
     }
 
-    /// The time until `follow` has something to do, unless the replica changes.
-    func idleTime(_ content: ReplicaView.Content) -> Nanoseconds {
-        guard latestEpoch == content.ownership.memberships.map(\.epoch).max(), parts.replicaView.steadyClock.isSettled
-        else { return 0 }
-        let times = [content.reviewsJobsAt, content.upkeepAt, wantedBytes > 0 ? content.freesMemoryAt : nil]
-        return parts.idleTime(untilLogTime: times.compactMap(\.self).min())
+    /// Whether no command is needed for the clocks.
+    func hasSettledClocks(_ view: OwnerView) -> Bool {
+        latestEpoch == view.content.ownership.memberships.map(\.epoch).max() && view.isClockSettled
+    }
+
+    /// The log time at which another command is due, unless the replica changes.
+    func dueAt(_ view: OwnerView) -> Microseconds? {
+        let content = view.content
+        let times = [content.reviewsJobsAt, content.upkeepAt, wantedBytes(view) > 0 ? content.freesMemoryAt : nil]
+        return times.compactMap(\.self).min()
     }
 
     /// 0 unless this server is short of memory. The steps are small, so that no more ids leave than necessary.
-    private var wantedBytes: Int {
-        guard let limit = parts.server.memoryLimit?.stateBytes, parts.server.status.stateBytes > limit - limit / 8
-        else { return 0 }
+    private func wantedBytes(_ view: OwnerView) -> Int {
+        guard let limit = view.stateLimitBytes, view.stateBytes > limit - limit / 8 else { return 0 }
         return min(limit / 128, DurableCommand.freesLimitBytes)
     }
 }

@@ -53,6 +53,10 @@ extension DurableTable {
         return InboxRoom(free: free, isDraining: !inbox.mail.isEmpty)
     }
 
+    func rooms(of receivers: Set<ActorKey>) -> [ActorKey: InboxRoom] {
+        Dictionary(uniqueKeysWithValues: receivers.map { ($0, room(of: $0)) })
+    }
+
     private func waits(_ first: ActorKey, for last: ActorKey) -> Bool {
         var actor = first
         var seen = Set<ActorKey>()

@@ -43,7 +43,7 @@ final class DurableWorkload: ActorWorkload {
         options.requestIDRetention = limits.retention
         options.durable.inboxLimit = limits.inbox
         options.durable.routerLimit = limits.router
-        options.durable.batchDelay = { [hangs] in hangs.remainingTime(of: $1, kind: $0) }
+        options.durable.delayTurns { [hangs] in hangs.remainingTime(of: $1, kind: $0) }
     }
 
     func surround(_ body: () throws -> RaftRunReport) rethrows -> RaftRunReport {

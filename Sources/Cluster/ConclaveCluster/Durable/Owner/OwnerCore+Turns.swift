@@ -1,37 +1,48 @@
-import Conclave
-import ConclaveFaultSites
-import ConclaveRaft
-
 // From a gate with work to its held turns.
-extension DurableOwner {
-    mutating func wake(_ id: GateID) { gates[gates.open(id)].hasMail = true }
+extension OwnerCore {
+    /// These inboxes have changed in the replica.
+    mutating func noteWakes(_ wakes: [DurableTable.Wake]) {
+        for (actor, due) in wakes {
+            if due == .max {
+                owned.dueQueue.remove(actor)
+            } else if owned.shards[actor.shard] != nil {
+                owned.dueQueue.add(actor, at: due)
+            }
+        }
+    }
 
-    mutating func advanceGates(at now: Microseconds, _ context: borrowing Context<Message>) {
+    mutating func alarmRang() { alarmAt = nil }
+
+    /// Starts the loads and turns that the events since the last call have made possible.
+    mutating func advance() {
+        advanceGates(at: time.logTime)
+        if !gates.passivated.isEmpty { effects.append(.passivate(exchange(&gates.passivated, with: []))) }
+        setAlarm(at: time.logTime)
+    }
+
+    private mutating func wake(_ id: GateID) { gates[gates.open(id)].hasMail = true }
+
+    private mutating func advanceGates(at now: Microseconds) {
         gates.settleIdle()
         while let actor = owned.dueQueue.takeDue(at: now) { ready.add(actor) }
-        let limit = max(parts.durable.gateLimit + waits.callCount, gates.busyCount + 1)
+        let limit = max(settings.gateLimit + waits.callCount, gates.busyCount + 1)
         while gates.busyCount < limit, let actor = ready.take() {
             if let shard = owned.shards[actor.shard] { wake(GateID(actor: actor, epoch: shard.epoch)) }
         }
-        var loads: [(Gates.Slot, ActorKey, Gate.NextCalls)] = []
+        var loads: [(slot: Gates.Slot, actor: ActorKey, calls: Gate.NextCalls)] = []
         let changed = gates.takeChanged()
         for slot in changed {
-            guard let calls = gates[slot].beginJob() else { continue }
+            guard let calls = gates[slot].beginBatch() else { continue }
             // A call does not overtake mail that waits in the queue.
             let needsLoad = calls.mayFollowMail || !ready.isEmpty && ready.contains(gates.id(of: slot).actor)
             if !needsLoad, areNew(calls.requests, in: slot), let activation = gates[activation: slot].take() {
-                runWithoutLoad(slot, activation, callCount: calls.count, context)
+                runWithoutLoad(slot, activation, callCount: calls.count)
                 continue
             }
             loads.reserveCapacity(changed.count)
             loads.append((slot, gates.id(of: slot).actor, calls))
         }
-        guard !loads.isEmpty else { return }
-        parts.readReplica(
-            DurableQuery { [loads, myself = context.myself] table in
-                myself.send(.loaded(loads.map { ($0, LoadedActor($1, for: $2, at: now, from: table)) }))
-            }
-        )
+        if !loads.isEmpty { effects.append(.load(loads, at: now)) }
     }
 
     /// Whether the requests are known to be no retries. Adds their ids to the actor's filter.
@@ -40,53 +51,48 @@ extension DurableOwner {
         guard let activation = gates[activation: slot], var filter = activation.requests.take() else { return false }
         defer { activation.requests = filter.isFull ? nil : filter }
         return requests.allSatisfy {
-            filter.insert($0.id) && !parts.isTooOld($0, forgottenThrough: filter.forgottenThrough)
+            filter.insert($0.id) && !isTooOld($0, forgottenThrough: filter.forgottenThrough)
         }
     }
 
+    private func isTooOld(_ request: Call.Request, forgottenThrough: Microseconds) -> Bool {
+        settings.retention?.isTooOld(request, forgottenThrough: forgottenThrough, at: time) ?? false
+    }
+
     /// Covers a time before the next tick.
-    mutating func setAlarm(at now: Microseconds, _ context: borrowing Context<Message>) {
-        guard let due = owned.dueQueue.next, due > now, due - now < parts.times.tick.microseconds, due < alarmAt ?? .max
+    private mutating func setAlarm(at now: Microseconds) {
+        guard let due = owned.dueQueue.next, due > now, due - now < settings.times.tick.microseconds,
+            due < alarmAt ?? .max
         else {
             return
         }
         alarmAt = due
-        context.after(.microseconds(due - now), send: .alarm)
+        effects.append(.setAlarm(after: due - now))
     }
 
-    private mutating func runWithoutLoad(
-        _ slot: Gates.Slot,
-        _ activation: Activation,
-        callCount: Int,
-        _ context: borrowing Context<Message>
-    ) {
+    private mutating func runWithoutLoad(_ slot: Gates.Slot, _ activation: Activation, callCount: Int) {
         let id = gates.id(of: slot)
         let inputs = (0..<callCount).map { TurnInput.call(gates[slot].waiting[$0]) }
         let needsIsolation = owned.content.shards[id.actor.shard].mayRepeatCrash(inEpoch: id.epoch, owned.members)
         let batch = TurnBatch(gate: slot, actor: id.actor, activation: activation, inputs: inputs)
-        runners.start(batch, needsIsolation: needsIsolation, context)
+        effects.append(.run(batch, needsIsolation: needsIsolation))
     }
 
-    mutating func run(
-        _ slot: Gates.Slot,
-        _ loaded: LoadedActor,
-        at now: Microseconds,
-        _ context: borrowing Context<Message>
-    ) {
+    mutating func loaded(_ slot: Gates.Slot, _ loaded: LoadedActor) {
         let id = gates.id(of: slot)
         gates.markChanged(slot)
         guard gates[slot].endLoad(), let kind = kinds[id.actor.kind] else { return }
         let situation = TurnPlan.Situation(
-            now: now,
-            timeOfDay: owned.now.timeOfDay,
-            ownedFor: (parts.now - (owned.shards[id.actor.shard]?.since ?? 0)).microseconds,
-            lease: parts.times.lease.microseconds,
+            now: time.logTime,
+            timeOfDay: time.timeOfDay,
+            ownedFor: (time.now - (owned.shards[id.actor.shard]?.since ?? 0)).microseconds,
+            lease: settings.times.lease.microseconds,
             mayRunAlone: isolatedRetries.first ?? id == id,
             holdsInbox: waits.holdsInbox(of: id.actor),
             members: owned.members
         )
         let plan = TurnPlan(gates[slot], loaded, situation) {
-            parts.isTooOld($0, forgottenThrough: loaded.forgottenThrough)
+            isTooOld($0, forgottenThrough: loaded.forgottenThrough)
         }
         if let time = plan.wakesAt { owned.dueQueue.add(id.actor, at: time) }
         if plan.waitsForFailedServer {
@@ -115,7 +121,7 @@ extension DurableOwner {
         }
         let batch = TurnBatch(gate: slot, actor: id.actor, activation: activation, inputs: plan.inputs)
         let needsIsolation = loaded.mayRepeatCrash(inEpoch: id.epoch, owned.members)
-        runners.start(batch, needsIsolation: needsIsolation, context)
+        effects.append(.run(batch, needsIsolation: needsIsolation))
     }
 
     mutating func removeIsolatedRetry(_ id: GateID) {
@@ -124,7 +130,7 @@ extension DurableOwner {
         if index == 0, let next = isolatedRetries.first { wake(next) }
     }
 
-    mutating func hold(_ result: TurnRunners.Result) {
+    mutating func ran(_ result: TurnBatch.Result) {
         gates[activation: result.gate] = result.activation
         var turns = result.turns
         for index in turns.indices where turns[index].hasFailed && turns[index].call != nil {
@@ -132,15 +138,14 @@ extension DurableOwner {
             let mayHaveState = result.activation.map { $0.stored != nil } ?? true
             guard mayHaveState, owned.content.shards.version.keepsKeyHistory, let actor = turns[index].call?.actor
             else { continue }
-            if repeatedErrors.isNew(turns[index].storedReason, of: actor, at: parts.now) { turns[index].noteError() }
+            if repeatedErrors.isNew(turns[index].storedReason, of: actor, at: time.now) { turns[index].noteError() }
         }
         hold(turns, in: result.gate)
     }
 
-    mutating func hold(_ turns: [HeldTurn], in slot: Gates.Slot) {
+    private mutating func hold(_ turns: [HeldTurn], in slot: Gates.Slot) {
         let isHeld = gates[slot].hold(turns)
         if !isHeld { gates.passivate(slot) }
-        if isHeld, PlantedBug.earlyReply.fires { replyBeforeCommit(turns) }
         enqueue(slot)
     }
 }

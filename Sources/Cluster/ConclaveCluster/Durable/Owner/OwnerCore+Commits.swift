@@ -1,0 +1,128 @@
+import Conclave
+import ConclaveRaft
+
+// From held turns through the log to their release.
+extension OwnerCore {
+    mutating func enqueue(_ slot: Gates.Slot) {
+        gates.markChanged(slot)
+        guard let writes = gates[slot].enqueue() else { return }
+        commits.enqueue(slot, writes: writes)
+    }
+
+    /// The driver may delay this while `commits.canStart`, so that more turns share a command.
+    mutating func startCommits() {
+        commits.startCheck(&gates, at: time.now, &effects)
+        commits.startBatches(&gates, memberEpoch: owned.membership?.epoch ?? 0, owned.content.shards.version, &effects)
+    }
+
+    mutating func proposed(lane: Int, _ result: Result<ClusterAnswer, RaftError>) {
+        for (slot, end) in commits.proposed(lane, result, &effects) { finishCommit(slot, end) }
+    }
+
+    mutating func checked(_ number: UInt64, _ results: [CommitResult]) {
+        for (gate, end) in zip(commits.endCheck(number), results) { finishCommit(gate.slot, end) }
+    }
+
+    mutating func finishCommit(_ slot: Gates.Slot, _ result: CommitResult?) {
+        switch result {
+        case .applied, .appliedInCycle:
+            let turns = gates[slot].release()
+            let actor = gates.id(of: slot).actor
+            if result == .appliedInCycle {
+                let text =
+                    "is in a cycle of full inboxes, whose actors wait for each other. They continue in extra room"
+                report(.cycle, about: actor, text + ". If that fills too, their messages are set aside")
+            }
+            // If the batch was repeated, the replica's own wake came while these turns still hid their items.
+            var mayHaveMail = !isolatedRetries.isEmpty && isolatedRetries[0] == gates.id(of: slot)
+            effects.append(.release(turns, of: actor))
+            for index in turns.indices {
+                let isCall = turns[index].call != nil
+                if isCall { callCount -= 1 }
+                guard turns[index].steps.contains(where: \.changesOwnInbox) else { continue }
+                mayHaveMail = true
+                if isCall { waits.releaseInbox(of: actor) }
+            }
+            // An actor that always has mail must give its gate to those that wait for one.
+            if mayHaveMail { if ready.isEmpty { gates[slot].hasMail = true } else { ready.add(actor) } }
+            if hasMoved(slot) { return finishCommit(slot, .stale) }
+        case .inboxFull:
+            let text = "an inbox holds at most \(settings.inboxLimit) messages and timers, and the turn needs more"
+            refuse(slot, ClusterError(.limit, text + ". Nothing has changed. Try again later"), .ordinary)
+        case .cycleFull:
+            let text = "the turn sends into a cycle of full inboxes, which has used up its extra room"
+            refuse(slot, ClusterError(.limit, text + ". Nothing has changed. Send fewer messages"), .ordinary)
+        case .tooLate: refuse(slot, .tooOld, .ordinary)
+        case .noRoom, .outOfOrder: postpone(slot, needsRoom: result == .noRoom)
+        case .noSpace:
+            let text = "the cluster's memory limit is reached or its disks are full. Nothing has changed"
+            refuse(slot, ClusterError(.limit, text + ". Delete actors, or give the servers more room"), .obstacle)
+        case .stale, nil:
+            let (calls, inFlight) = gates[slot].close()
+            gates.passivate(slot)
+            for (index, call) in calls.enumerated() {
+                finish(call, result == nil && index < inFlight ? .failed(.outcomeUnknown) : .moved)
+            }
+            removeIsolatedRetry(gates.id(of: slot))
+        }
+        enqueue(slot)
+    }
+
+    private mutating func refuse(_ slot: Gates.Slot, _ error: ClusterError, _ failure: HeldTurn.Failure) {
+        gates[slot].refuse { HeldTurn(call: $0.call, item: $0.item, failed: .failed(error), failure) }
+        gates.passivate(slot)
+    }
+
+    // MARK: Turns that wait
+
+    private mutating func postpone(_ slot: Gates.Slot, needsRoom: Bool) {
+        let id = gates.id(of: slot)
+        let turn = gates[slot].postpone()
+        gates.passivate(slot)
+        guard let turn else { return }
+        // An item's turn never waits for its own inbox.
+        let receivers = turn.steps.compactMap(\.receiver).filter { needsRoom && (turn.call != nil || $0 != id.actor) }
+        let retriesAt = time.now + settings.times.longWait
+        waits.add(.init(id, isItem: turn.call == nil, receivers: receivers, retriesAt: retriesAt))
+        if turn.call != nil { gates[slot].waitsForRoom = true }
+    }
+
+    mutating func endWaits(_ rooms: [ActorKey: InboxRoom]) {
+        let now = time.now
+        for wait in waits.takeEnded(rooms, at: now) {
+            if wait.isItem {
+                ready.add(wait.id.actor)
+            } else if let slot = gates.find(wait.id) {
+                gates[slot].waitsForRoom = false
+                gates.markChanged(slot)
+            }
+            guard let receiver = wait.needs.first?.receiver else { continue }
+            report(
+                .fullInbox,
+                about: receiver,
+                "has a full inbox. \(wait.id.actor) and its other senders wait for room"
+            )
+        }
+    }
+
+    /// What may affect many actors at once, or one for a long time.
+    enum Trouble: Hashable {
+        case fullInbox, cycle, failedServer
+    }
+
+    /// Logs each kind of trouble at most once in 15 leases.
+    mutating func report(_ trouble: Trouble, about actor: ActorKey, _ text: @autoclosure () -> String) {
+        if mayReport(trouble) { effects.append(.log(.warning, text(), about: actor)) }
+    }
+
+    private mutating func mayReport(_ trouble: Trouble) -> Bool {
+        warnings[trouble, default: WarningLimit()].allows(at: time.now, every: settings.times.warningInterval)
+    }
+}
+
+extension ClusterError {
+    static let receiverFull = ClusterError(
+        .limit,
+        "a turn of this actor waits for room in a full inbox. This message has had no effect. Try again later"
+    )
+}

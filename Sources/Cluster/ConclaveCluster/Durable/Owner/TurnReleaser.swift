@@ -1,0 +1,86 @@
+import Conclave
+import ConclaveText
+
+/// Lets the output of committed turns leave the server, and counts the turns.
+struct TurnReleaser {
+    var counters: [ClusterName: WorkCounter] = [:]
+    private let parts: ClusterParts
+    private let noticeSender: ActorRef<Notice>
+    private var endedTurns = EndedTurns()
+    /// For failed calls, by kind.
+    private var warnings: [ClusterName: WarningLimit] = [:]
+
+    init(_ parts: ClusterParts, noticeSender: ActorRef<Notice>) {
+        self.parts = parts
+        self.noticeSender = noticeSender
+    }
+
+    mutating func release(_ turns: [HeldTurn], of actor: ActorKey, to outboxes: inout Outboxes) {
+        let counter = counters[actor.kind]
+        for turn in turns {
+            if let counter { count(turn, of: actor, in: counter) }
+            parts.durable.witness?.turnIsCommitted(input: turn.input(of: actor))
+            if let call = turn.call, let outcome = turn.outcome { outboxes.add(outcome, of: call) }
+            publish(turn, of: actor)
+        }
+    }
+
+    /// Adds the turns since the last call to the system's history.
+    mutating func record() {
+        guard !endedTurns.isEmpty else { return }
+        let turns = exchange(&endedTurns, with: EndedTurns())
+        parts.system.recorder.add(turns.step(endingAt: parts.now))
+    }
+
+    /// Also logs the failure of a caller's message. That of an inbox item has its own warning.
+    private mutating func count(_ turn: HeldTurn, of actor: ActorKey, in counter: WorkCounter) {
+        let failure: String?
+        switch turn.outcome {
+        case .done?: failure = nil
+        case .thrown(let error)?: failure = error.description
+        case .failed(let error)? where error.reason != .timeout && error.reason != .alreadyDone:
+            failure = error.description
+        // No turn has run.
+        case .failed?, .moved?, nil: return
+        }
+        counter.add(hasFailed: failure != nil)
+        endedTurns.add(beganAt: turn.beganAt, hasFailed: failure != nil)
+        guard let failure, turn.call != nil else { return }
+        let interval = parts.times.warningInterval
+        let mayWarn = warnings[actor.kind, default: WarningLimit()].allows(at: parts.now, every: interval)
+        let level: LogLine.Level = mayWarn ? .warning : .debug
+        parts.log(level, about: actor, "has failed a caller's message: " + String(forLog: failure.shortened))
+    }
+
+    private func publish(_ turn: HeldTurn, of actor: ActorKey) {
+        for var notice in turn.notices {
+            notice.releasedAt = parts.now
+            noticeSender.send(notice)
+        }
+        for line in turn.lines { parts.log(line, of: actor) }
+        guard let warning = turn.warning else { return }
+        let isSetAside = if case .setAside? = turn.steps.first { true } else { false }
+        parts.log(isSetAside ? .error : .warning, about: actor, String(forLog: warning.shortened))
+    }
+}
+
+extension ClusterParts {
+    func log(_ level: LogLine.Level, about actor: ActorKey, _ text: String) {
+        let fields = ["kind": actor.kind.text, "key": actor.key.text]
+        log(level, "the durable actor \(actor) \(text)", fields, printed: true)
+    }
+
+    fileprivate func log(_ line: TurnLine, of actor: ActorKey) {
+        let fields = ["node": "\(id)", "kind": actor.kind.text, "key": actor.key.text]
+        system.publishAndPrint(LogLine(line.level, "\(actor): \(String(forLog: line.text))", event: "turn", fields))
+    }
+}
+
+extension String {
+    /// Escapes UTF-8 that may come from strangers, so that it is one line without control characters.
+    init(forLog bytes: [UInt8]) {
+        let quoted = String(decoding: bytes, as: UTF8.self).jsonQuoted
+        // By bytes, because a combining character at the start forms one `Character` with the quote.
+        self.init(decoding: quoted.utf8.dropFirst().dropLast(), as: UTF8.self)
+    }
+}
