@@ -26,18 +26,15 @@ extension ActorCluster {
     /// - All keys together have 384 MiB of them, and this key has 64 KiB; or all keys have 512 MiB.
     /// - The key or the message is invalid or too large. The log then says why, because a retry cannot succeed.
     ///
-    /// A server limits its calls in flight, so that one slow key or kind cannot stop the others. Each call counts as
-    /// its size plus 4 KiB. Further calls wait on that server:
+    /// A server counts each call until its outcome, so that one slow key or kind cannot stop the others:
     ///
-    /// | for | in flight | waiting |
-    /// |---|---|---|
-    /// | one key | 2 MB, or 500 small calls | as above, with at most 128 MiB |
-    /// | one kind | may always have 2.5 MB, or 625 small calls | 10,000 |
-    /// | all keys | about 40 MB, or 10,000 small calls | 384 MiB |
-    ///
-    /// A key is *slow* once a turn has run for 0.1 to 0.2 s, or while it waits for a full inbox.
-    /// The calls of up to 1,000 slow keys count only as waiting, and may use a reserve of 128 MiB. While 384 MiB wait,
-    /// a `send` or an ask that would wait behind a slow key's 2 MB fails with `limit`.
+    /// | when | then |
+    /// |---|---|
+    /// | a key has 2 MB or 500 calls in flight | its further calls wait: as above, with at most 128 MiB |
+    /// | all keys have 40 MB or 10,000 calls in flight | each key gets an equal part of that, and at least one call |
+    /// | all calls take 384 MiB | a `send` or an ask fails with `limit` if its key has 2 MB or 500 calls |
+    /// | all calls take 512 MiB | messages wait in the reference of each kind that has 2.5 MB |
+    /// | 10,000 keys have calls | messages wait in the reference of each kind that has 625 of those keys |
     ///
     /// An ask throws `RemoteError` if the handler threw, unless the error is among ``DurableBehavior/declaredErrors``.
     /// It throws `ClusterError` if the cluster refused the turn. After `AskError.timeout` or `outcomeUnknown`, the
@@ -98,17 +95,24 @@ extension ActorCluster {
         let kind = try ClusterName(Actor.kind, as: "a kind")
         let errors = try parts.errors.adding(Actor.declaredErrors)
         let router = actors.durable.router
+        let admission = actors.durable.admission
         var options = SpawnOptions(restart: .transient, mailbox: .bounded(10_000, overflow: .suspendSender))
         // The router decides how long a stop waits for messages.
         options.stopsAfterMail = true
         options.shutdown = .infinite
         let new = try ActorOrigin.library.marking {
-            try system.spawn(options: options) { [parts, room = actors.durable.room, directory = durableActors] in
-                DurableFront<Actor>(kind: kind, parts: parts, router: router, room: room, directory: directory)
+            try system.spawn(options: options) { [parts, directory = durableActors] in
+                DurableFront<Actor>(
+                    kind: kind,
+                    parts: parts,
+                    router: router,
+                    admission: admission,
+                    directory: directory
+                )
             }
         }
         ActorHandle(new).issueRoomTickets()
-        new.checkOffers { [offers = actors.durable.offers] in offers.accept($1, for: $0, of: kind) }
+        new.checkOffers { admission.accept($1, for: $0, of: kind) }
         let first = kinds.withLock { kinds in
             if kinds[kind] == nil, kinds.count < DurableLimit.kinds {
                 kinds[kind] = (Actor.self, ActorHandle(new), isHosted: false)

@@ -12,7 +12,7 @@ package struct DurableOptions: Sendable {
     package var idleTicks = 300
     /// The items of one inbox. It decides what commands do, so it must be the same on all servers.
     package var inboxLimit = DurableLimit.inboxItems
-    /// The small messages that a router has in flight. The limits for one key and one kind follow from it.
+    /// The small messages that a router has in flight. The counts of `CallBudget` follow from it.
     package var routerLimit = defaultRouterLimit
     /// Of the calls that wait for one key.
     var keyLimitBytes = defaultKeyLimitBytes
@@ -27,11 +27,6 @@ package struct DurableOptions: Sendable {
     /// Of a caller's message, and of its answers.
     var messageLimitBytes = DurableLimit.messageBytes
 
-    /// Of the calls that wait for all keys. Offered calls count apart from the others.
-    var sharedLimitBytes: Int { 3 * keyLimitBytes }
-    /// With a reserve, which keeps a few full keys from stopping the others.
-    var reserveEndBytes: Int { 4 * keyLimitBytes }
-
     func fitting(_ remote: RemoteOptions) -> DurableOptions {
         var options = self
         options.messageLimitBytes = min(messageLimitBytes, remote.messageLimitBytes - Packet.overheadBytes)
@@ -43,8 +38,7 @@ package struct DurableOptions: Sendable {
 struct DurableActors: Sendable {
     let owner: ActorRef<DurableOwner.Message>
     let router: ActorRef<DurableRouter.Message>
-    let room: RouterRoom
-    let offers: DurableOffers
+    let admission: CallAdmission
 
     /// Call this before the `HandoverStep` is spawned: after that has moved the shards, the owner answers the
     /// calls that are still on their way.
@@ -53,10 +47,12 @@ struct DurableActors: Sendable {
         buffer.mailbox = .bounded(10_000, overflow: .rejectNewest)
         buffer.standby = .none
         let noticeSender = try context.spawn("durable-notices", options: buffer) { NoticeSender(parts: parts) }
-        let room = RouterRoom(parts.durable)
+        let admission = CallAdmission(parts)
         let owner = try context.spawn("durable", options: options) { DurableOwner(parts, noticeSender: noticeSender) }
-        let router = try context.spawn("durable-router", options: options) { DurableRouter(parts, owner: owner, room) }
-        ActorHandle(router).watch { _ in room.close() }
+        let router = try context.spawn("durable-router", options: options) {
+            DurableRouter(parts, owner: owner, admission)
+        }
+        ActorHandle(router).watch { _ in admission.close() }
         let packetService = try context.spawn("durable-post", options: options) {
             PacketService(parts: parts, owner: owner, router: router)
         }
@@ -68,8 +64,7 @@ struct DurableActors: Sendable {
         }
         self.owner = owner
         self.router = router
-        self.room = room
-        offers = DurableOffers(parts)
+        self.admission = admission
     }
 
     /// Call this last, so that a stop first delivers the messages of this server's callers.

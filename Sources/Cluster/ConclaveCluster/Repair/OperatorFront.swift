@@ -39,8 +39,8 @@ struct OperatorFront: Behavior {
 
     let parts: ClusterParts
     let router: ActorRef<DurableRouter.Message>
-    let room: RouterRoom
-    let share: RouterRoom.Share
+    let admission: CallAdmission
+    let share: CallBudget.Share
 
     func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         let message = consume message
@@ -51,16 +51,13 @@ struct OperatorFront: Behavior {
             message: message.message.bytes,
             expiresAt: remaining < Call.longestTime ? parts.now + remaining : .max,
             from: parts.own,
-            number: room.nextNumber()
+            number: admission.nextNumber()
         )
         let collector = Collector()
         let count = message.message.readers.count
         let slots = (0...count).map { Slot(collector: collector, reply: message.reply, isLast: $0 == count) }
         let pending = PendingCall(call: call, replies: slots, type: Message.self, share: share)
-        guard room.take(call.weight, of: share, for: ActorHandle(context.myself)) else {
-            return pending.finish(.failed(.stopped), parts)
-        }
-        router.send(.send(pending))
+        admission.submit(pending, to: router, from: ActorHandle(context.myself))
     }
 }
 
@@ -73,8 +70,8 @@ extension ActorCluster {
                 var options = SpawnOptions(restart: .transient, mailbox: .bounded(64, overflow: .rejectNewest))
                 options.stopsAfterMail = true
                 let new = try ActorOrigin.library.marking {
-                    try system.spawn(options: options) { [parts, share = durable.room.addShare()] in
-                        OperatorFront(parts: parts, router: durable.router, room: durable.room, share: share)
+                    try system.spawn(options: options) { [parts, share = durable.admission.addShare()] in
+                        OperatorFront(parts: parts, router: durable.router, admission: durable.admission, share: share)
                     }
                 }
                 durable.router.send(.adopt(ActorHandle(new)))

@@ -24,9 +24,9 @@ private struct Spinner: DurableBehavior {
         -> DurableWorld
     {
         try DurableWorld(servers: servers) {
-            change(&$0)
             $0.durable.routerLimit = 100
             $0.durable.delayTurns { _, key in key.hasPrefix("hung") ? .seconds(100) : nil }
+            change(&$0)
         }
     }
 
@@ -75,7 +75,7 @@ private struct Spinner: DurableBehavior {
 
     @Test("the log names each hung key once, escaped, and at most 100 in 30 s")
     func hungKeysInLog() throws {
-        let world = try makeWorld()
+        let world = try makeWorld { $0.durable.routerLimit = 200 }
         for key in 0..<120 { try world.send("hung\n\(key)") }
         var lines: [String] { world.ledger.now.lines.filter { $0.contains("has been in one turn") } }
         try world.simulation.advance(by: .seconds(4))
@@ -107,22 +107,6 @@ private struct Spinner: DurableBehavior {
             #expect((14...20).contains(refusals))
             try world.simulation.advance(by: .milliseconds(300))
         }
-    }
-
-    @Test("large messages for one key are refused at its limit of bytes")
-    func keyBytes() throws {
-        var keys = KeyQueues(DurableOptions())
-        let call = try Call(
-            for: ActorKey(kind: "k", key: "a"),
-            request: nil,
-            message: Array(repeating: 0, count: 1 << 20),
-            expiresAt: .max,
-            from: ServerProcess(server: Self.first, process: 1),
-            number: 1
-        )
-        let pending = PendingCall(call: call, replies: [], type: Int.self, share: 0)
-        for _ in 0..<200 where keys.admit(pending) == .waits { keys.append(pending) }
-        #expect(keys.waitingCount == 128)
     }
 
     @Test("sendWhenRoom waits for its own key, and loses nothing")

@@ -22,6 +22,9 @@ final class Call: Sendable {
     static let longestTime = Nanoseconds(count: DurableLimit.number)
     /// An estimate of the memory of a call, without its message.
     static let overheadBytes = 300
+    /// The `weight` of an empty message, and of a small one.
+    static let baseWeight = 4096
+    static let usualWeight = 4200
 
     let actor: ActorKey
     let request: Request?
@@ -53,7 +56,7 @@ final class Call: Sendable {
     }
 
     /// Limits both the number and the size of calls.
-    var weight: Int { 4096 + message.count }
+    var weight: Int { Self.baseWeight + message.count }
 
     /// An estimate of its memory.
     var sizeBytes: Int { Self.overheadBytes + message.count + (trace?.utf8.count ?? 0) }

@@ -4,21 +4,21 @@ import ConclaveRemote
 
 /// The actor behind the reference that `host` returns. Encodes each message and passes it to the router.
 ///
-/// While the router is full, this actor is paused, and its own mailbox fills.
+/// While the `CallBudget` is full, this actor is paused, and its own mailbox fills.
 struct DurableFront<Actor: DurableBehavior>: Behavior {
     typealias Message = KeyedMessage<String, Actor.Message>
 
     let kind: ClusterName
     let parts: ClusterParts
     let router: ActorRef<DurableRouter.Message>
-    let room: RouterRoom
+    let admission: CallAdmission
     let directory: DurableDirectory
-    private(set) var share: RouterRoom.Share?
+    private(set) var share: CallBudget.Share?
 
     func started(_ context: borrowing Context<Message>) { context.runAfterReadyActors() }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-        let share = share ?? room.addShare()
+        let share = share ?? admission.addShare()
         self.share = share
         // It outlives the message, so that the message's replies are destroyed where their error is known.
         // `Any` avoids a lookup of metadata in each call.
@@ -29,10 +29,7 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
                 var pending = try makePendingCall(message, offer?.message, for: key, requestID, share)
                 pending.ticket = offer?.reservation ?? ticket
                 if ticket != nil { pending.sender = offer == nil ? .sendWhenRoom : .offer }
-                guard room.take(pending.call.weight, of: share, for: ActorHandle(context.myself)) else {
-                    return pending.finish(.failed(.stopped), parts)
-                }
-                router.send(.send(pending))
+                admission.submit(pending, to: router, from: ActorHandle(context.myself))
             } catch {
                 _ = try? encodeDurable(message, limit: ReplyRefuser.limitBytes, context: ReplyRefuser(error))
                 parts.noteDeadLetter(for: kind.text, of: Actor.Message.self, error)
@@ -59,7 +56,7 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
         _ offered: EncodedMessage?,
         for key: String,
         _ id: RequestID?,
-        _ share: RouterRoom.Share
+        _ share: CallBudget.Share
     ) throws -> PendingCall {
         let encoded = try offered ?? EncodedMessage(message, parts.durable)
         let (expiresAt, remaining) = expiry(of: encoded.replies)
@@ -79,7 +76,7 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
             message: encoded.bytes,
             expiresAt: expiresAt,
             from: parts.own,
-            number: room.nextNumber(),
+            number: admission.nextNumber(),
             trace: parts.durable.instrument?.boundedTrace
         )
         return PendingCall(call: call, replies: encoded.replies, type: Actor.Message.self, share: share)

@@ -17,7 +17,7 @@ enum Packet: Sendable {
     case shutdownNotice
     /// The router has the outcomes of all calls that it sent to the server that stops.
     case settled
-    /// The router's calls for these keys wait for a long turn or a full inbox. Release 0.3.0 cannot read it.
+    /// Owners of release 0.4.0 send it. Routers ignore it.
     case slowKeys([ActorKey])
 
     /// The second byte. See "Between actors" in Internals/Formats.md.

@@ -17,7 +17,7 @@ struct PacketService: Behavior {
             case .outcomes(let outcomes): router.send(.outcomes(outcomes, from: sender))
             case .shutdownNotice: router.send(.shutdownNotice(sender))
             case .settled: owner.send(.settled(sender))
-            case .slowKeys(let actors): router.send(.slowKeys(actors))
+            case .slowKeys: break
             }
         } catch {
             parts.log(.error, "a message for durable actors is unreadable: \(error)")

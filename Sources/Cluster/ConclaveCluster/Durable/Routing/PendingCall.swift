@@ -5,7 +5,7 @@ import ConclaveRemote
 /// A call at its router, with the replies that wait for its outcome.
 struct PendingCall: Sendable {
     enum Sender {
-        /// `send` or an ask. The router may refuse the call.
+        /// `send` or an ask. The budget may refuse the call.
         case unconfirmed
         case sendWhenRoom, offer
     }
@@ -13,16 +13,15 @@ struct PendingCall: Sendable {
     let call: Call
     let replies: [any CallerReply]
     let type: Any.Type
-    let share: RouterRoom.Share
+    let share: CallBudget.Share
     /// A caller of `sendWhenRoom` waits until it is released. An offered call keeps its reservation here.
     var ticket: (any AnyObject & Sendable)?
     var sender = Sender.unconfirmed
-    /// False once it is in the `SideRoom`.
-    var holdsRoom = true
     var isInFlight = false
     /// Its key has a route of its own: see `RouteID`.
     var hasKeyRoute = false
 
+    var charge: CallBudget.Charge { .init(call: call, share: share, sender: sender, isAsk: !replies.isEmpty) }
     var route: RouteID { RouteID(shard: call.actor.shard, key: hasKeyRoute ? call.actor.key : nil) }
     var keyRoute: RouteID { RouteID(shard: call.actor.shard, key: call.actor.key) }
 

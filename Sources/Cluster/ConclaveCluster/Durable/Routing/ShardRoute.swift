@@ -27,8 +27,8 @@ struct ShardRoute {
     /// Where the calls in flight went.
     private var target: (epoch: UInt64, owner: MembershipEntry)?
     /// The numbers of the calls that cannot leave yet.
-    private var waiting: [UInt64] = []
-    private var inFlightCount = 0
+    private(set) var waiting: [UInt64] = []
+    private(set) var inFlightCount = 0
     /// The owner of this epoch has refused a call.
     private var refusedEpoch: UInt64 = 0
     /// When the router noticed that the target has lost the shard.
@@ -43,6 +43,7 @@ struct ShardRoute {
 
     /// A call in flight has its outcome. Returns whether calls wait.
     mutating func noteOutcome(_ number: UInt64, wasRefused: Bool) -> Bool {
+        precondition(inFlightCount > 0, "an outcome arrives on a route without calls in flight")
         inFlightCount -= 1
         if wasRefused {
             refusedEpoch = target?.epoch ?? 0

@@ -1,0 +1,322 @@
+import Conclave
+
+/// Decides where and when a server's calls go, and keeps each until it has an outcome. A pure value.
+///
+/// Pass any number of events, then call `dispatch`, and then carry out and clear `output`. Each call appears exactly
+/// once in `output.ended`.
+struct RouterCore {
+    typealias EndedCall = (pending: PendingCall, outcome: CallOutcome)
+    /// Whether the caller of an ask has stopped waiting by now. Such an ask is not sent, or not again.
+    typealias IsAbandoned = (PendingCall) -> Bool
+
+    enum Effect {
+        case send([RoutedCall], to: ServerProcess)
+        /// Call `flush` after the events that wait. Their calls then share one frame to each server.
+        case requestFlush
+        /// Call `connected` if this process can be reached.
+        case connect(ServerProcess)
+        /// Tell a server that stops that nothing is in flight to it.
+        case settle(ServerProcess)
+        /// Let a caller of `sendWhenRoom` continue.
+        case release(ticket: any AnyObject & Sendable)
+        case reportDiscarded(count: Int, inFlightCount: Int, reason: String)
+    }
+
+    struct Output {
+        var ended: [EndedCall] = []
+        var effects: [Effect] = []
+
+        mutating func clear() {
+            ended.removeAll(keepingCapacity: ended.count <= 1024)
+            effects.removeAll(keepingCapacity: effects.count <= 1024)
+        }
+    }
+
+    /// A link lasts as long as its connection, so that no call follows a lost one unnoticed.
+    private struct Link {
+        let server: ServerProcess
+        var calls: [RoutedCall] = []
+        /// The server stops.
+        var isClosed = false
+        var owesSettled = false
+    }
+
+    var output = Output()
+    private let own: ServerProcess
+    private let times: LeaseTimes
+    private(set) var shards = ShardMap()
+    private var ownership = Ownership()
+    private var keys: KeyQueues
+    /// The calls that have passed `keys`. Each is in flight, or waits in its route.
+    private(set) var pendingCalls: [UInt64: PendingCall] = [:]
+    private var routes: [RouteID: ShardRoute] = [:]
+    /// The routes of single keys. Each ends at a tick at which it has no calls.
+    private var keyRoutes: Set<RouteID> = []
+    /// The routes whose waiting calls may be free to leave.
+    private var changed: [RouteID] = []
+    private var links: [Link] = []
+    /// The owners without a link that calls have needed since the last `dispatch`.
+    private var unlinked: [ServerProcess] = []
+    /// Set once this server stops.
+    private var drainLimit: DrainLimit?
+
+    init(own: ServerProcess, _ times: LeaseTimes, _ options: DurableOptions) {
+        self.own = own
+        self.times = times
+        keys = KeyQueues(options)
+    }
+
+    /// The kinds that have calls and no host. Empty while this server is no active member.
+    var unhostedKinds: Set<ClusterName> {
+        guard !pendingCalls.isEmpty, ownership.membership(of: own)?.phase == .active else { return [] }
+        return Set(routes.compactMap { $1.hasWaitingCalls && shards[$0.shard].owner == 0 ? $0.shard.kind : nil })
+    }
+
+    // MARK: Events
+
+    mutating func add(_ pending: consuming PendingCall, _ isAbandoned: IsAbandoned) {
+        if keys.admit(pending) { route(pending, isAbandoned) }
+    }
+
+    mutating func noteOutcome(_ number: UInt64, _ outcome: CallOutcome, from sender: ServerProcess, at now: Nanoseconds)
+    {
+        drainLimit?.noteOutcome(at: now)
+        guard var pending = pendingCalls.removeValue(forKey: number) else { return }
+        let id = pending.route
+        guard pending.isInFlight, let route = routes.index(forKey: id), routes.values[route].isAimed(at: sender) else {
+            return pendingCalls[number] = pending
+        }
+        let wasRefused = if case .moved = outcome { true } else { false }
+        if routes.values[route].noteOutcome(number, wasRefused: wasRefused) { changed.append(id) }
+        guard wasRefused else { return finish(pending, outcome) }
+        pending.isInFlight = false
+        pendingCalls[number] = pending
+    }
+
+    mutating func connected(to server: ServerProcess) {
+        precondition(link(to: server) == nil, "a server has two links")
+        links.append(Link(server: server))
+        changed = busyRoutes
+    }
+
+    mutating func disconnected(from server: ServerProcess) {
+        links.removeAll { $0.server == server }
+        giveUp(busyRoutes.filter { routes[$0]?.isAimed(at: server) == true })
+    }
+
+    mutating func noteShutdown(of server: ServerProcess) {
+        guard let index = link(to: server) else { return }
+        links[index].isClosed = true
+        links[index].owesSettled = true
+    }
+
+    /// Takes the replica's placement. Call this at each tick too, and when a connection opens.
+    mutating func follow(_ shards: ShardMap, _ ownership: Ownership, at now: Nanoseconds) {
+        self.shards = shards
+        self.ownership = ownership
+        changed = busyRoutes
+        var overdue: [RouteID] = []
+        for id in changed {
+            let isOverdue = routes[id]?.isOverdue(
+                epoch: shards[id.shard].epoch,
+                ownership,
+                at: now,
+                patience: times.lease
+            )
+            if isOverdue == true { overdue.append(id) }
+        }
+        guard !overdue.isEmpty else { return }
+        let patient = keepAcceptedCalls(of: Set(overdue), at: now)
+        giveUp(overdue.filter { !patient.contains($0) })
+    }
+
+    mutating func tick(_ isAbandoned: IsAbandoned) {
+        assert(isConsistent, "the routes do not match the calls")
+        for id in busyRoutes {
+            let abandoned = routes[id]?.removeWaiting { [pendingCalls] in pendingCalls[$0].map(isAbandoned) == true }
+            for number in abandoned ?? [] { finish(number, .timedOut) }
+        }
+        for pending in keys.removeWaiting(onlyAsks: true, where: isAbandoned) {
+            output.ended.append((pending, .timedOut))
+        }
+        removeIdleKeyRoutes()
+    }
+
+    /// Lets the calls leave that the events have freed.
+    mutating func dispatch(_ isAbandoned: IsAbandoned) {
+        for id in changed where routes[id]?.hasWaitingCalls == true { _ = dispatch(id, with: nil, isAbandoned) }
+        changed.removeAll(keepingCapacity: true)
+        while case let dispatched = keys.takeDispatched(), !dispatched.isEmpty {
+            for pending in dispatched { route(pending, isAbandoned) }
+        }
+        precondition(pendingCalls.isEmpty == keys.isEmpty, "the windows do not match the calls")
+        for index in links.indices {
+            let server = links[index].server
+            if !links[index].calls.isEmpty { output.effects.append(server == own ? takeCalls(index) : .requestFlush) }
+            guard links[index].owesSettled,
+                !routes.values.contains(where: { $0.hasCallsInFlight && $0.isAimed(at: server) })
+            else { continue }
+            links[index].owesSettled = false
+            output.effects.append(.settle(server))
+        }
+        while let server = unlinked.popLast() { output.effects.append(.connect(server)) }
+    }
+
+    mutating func flush() {
+        for index in links.indices where !links[index].calls.isEmpty { output.effects.append(takeCalls(index)) }
+    }
+
+    // MARK: Stopping
+
+    /// - Parameter shutdown: nil if only the cluster stops.
+    mutating func beginDrain(_ shutdown: ActorSystem.ShutdownPlan?, at now: Nanoseconds) {
+        if drainLimit == nil { drainLimit = DrainLimit(shutdown, lease: times.lease, at: now) }
+    }
+
+    /// Call this at each tick while a stop waits for the calls.
+    mutating func checkDrain(at now: Nanoseconds, hasMajority: Bool, hasFailed: Bool) {
+        guard let reason = drainLimit?.reasonToGiveUp(at: now, hasMajority: hasMajority, hasFailed: hasFailed) else {
+            return
+        }
+        failAll(because: reason)
+    }
+
+    mutating func failAll(because reason: String) {
+        let count = pendingCalls.count + keys.waitingCount
+        guard count > 0 else { return }
+        let inFlightCount = pendingCalls.values.count { $0.isInFlight }
+        output.effects.append(.reportDiscarded(count: count, inFlightCount: inFlightCount, reason: reason))
+        giveUp(busyRoutes)
+        for id in busyRoutes { _ = routes[id]?.removeWaiting { _ in true } }
+        for number in pendingCalls.keys.sorted() { finish(number, .failed(.stopped)) }
+        for pending in keys.removeWaiting(onlyAsks: false, where: { _ in true }) {
+            output.ended.append((pending, .failed(.stopped)))
+        }
+    }
+
+    // MARK: Routes
+
+    /// Whether the routes count exactly the calls in flight, and list exactly the others.
+    var isConsistent: Bool {
+        let calls = Dictionary(grouping: pendingCalls.values, by: \.route)
+        guard routes.values.count(where: { $0.hasCallsInFlight || $0.hasWaitingCalls }) == calls.count else {
+            return false
+        }
+        return calls.allSatisfy { id, calls in
+            let waiting = calls.filter { !$0.isInFlight }.map(\.call.number).sorted()
+            return routes[id]?.waiting.sorted() == waiting && routes[id]?.inFlightCount == calls.count - waiting.count
+        }
+    }
+
+    private var busyRoutes: [RouteID] { Set(pendingCalls.values.map(\.route)).sorted() }
+
+    private func link(to server: ServerProcess) -> Int? { links.indices.first { links[$0].server == server } }
+
+    private mutating func takeCalls(_ index: Int) -> Effect {
+        .send(exchange(&links[index].calls, with: []), to: links[index].server)
+    }
+
+    private mutating func route(_ pending: consuming PendingCall, _ isAbandoned: IsAbandoned) {
+        if pending.sender == .sendWhenRoom, let ticket = pending.ticket.take() {
+            output.effects.append(.release(ticket: ticket))
+        }
+        guard !isAbandoned(pending) else { return finish(pending, .timedOut) }
+        pending.hasKeyRoute = !keyRoutes.isEmpty && keyRoutes.contains(pending.keyRoute)
+        pending.isInFlight = dispatch(pending.route, with: pending.call, isAbandoned)
+        let number = pending.call.number
+        let replaced = pendingCalls.updateValue(pending, forKey: number)
+        precondition(replaced == nil, "two calls have the same number")
+    }
+
+    /// Sends the waiting calls of a route, and then `new`. Returns false if they all must wait.
+    private mutating func dispatch(_ id: RouteID, with new: Call?, _ isAbandoned: IsAbandoned) -> Bool {
+        let shard = shards[id.shard]
+        guard let owner = ownership.membership(epoch: shard.owner), let index = openLink(to: owner.holder),
+            let waiting = routes[id, default: ShardRoute()]
+                .dispatch(newCount: new == nil ? 0 : 1, epoch: shard.epoch, owner: owner)
+        else {
+            if let new { routes[id, default: ShardRoute()].hold(new.number) }
+            return false
+        }
+        if links[index].calls.isEmpty { links[index].calls.reserveCapacity(Packet.usualCount) }
+        for number in waiting {
+            guard pendingCalls[number].map(isAbandoned) == false else {
+                _ = routes[id]?.noteOutcome(number, wasRefused: false)
+                finish(number, .timedOut)
+                continue
+            }
+            pendingCalls[number]?.isInFlight = true
+            if let call = pendingCalls[number]?.call { links[index].calls.append((call, shard.epoch)) }
+        }
+        if let new { links[index].calls.append((new, shard.epoch)) }
+        return true
+    }
+
+    /// Asks for the link if it is missing.
+    private mutating func openLink(to server: ServerProcess) -> Int? {
+        if let index = link(to: server) { return links[index].isClosed ? nil : index }
+        if !unlinked.contains(server) { unlinked.append(server) }
+        return nil
+    }
+
+    /// Gives a route of its own to each key that has an accepted call in flight, and returns these routes. Such a call
+    /// waits for its former owner as long as the connection lasts, but at most 15 leases.
+    private mutating func keepAcceptedCalls(of overdue: Set<RouteID>, at now: Nanoseconds) -> Set<RouteID> {
+        var patient: Set<RouteID> = []
+        for pending in pendingCalls.values where pending.isInFlight && pending.sender != .unconfirmed {
+            guard overdue.contains(pending.route), let movedAt = routes[pending.route]?.movedAt else { continue }
+            if now < movedAt + times.longWait { patient.insert(pending.keyRoute) }
+        }
+        guard !patient.isSubset(of: keyRoutes) else { return patient }
+        let leaving = pendingCalls.filter { !$1.hasKeyRoute && patient.contains($1.keyRoute) }
+        for (number, pending) in leaving {
+            if keyRoutes.insert(pending.keyRoute).inserted {
+                routes[pending.keyRoute] = routes[pending.route]?.branch()
+            }
+            routes[pending.keyRoute]?.adopt(number, isInFlight: pending.isInFlight)
+            pendingCalls[number]?.hasKeyRoute = true
+        }
+        for id in overdue where id.key == nil { _ = routes[id]?.removeWaiting { leaving[$0] != nil } }
+        return patient
+    }
+
+    private mutating func removeIdleKeyRoutes() {
+        for id in keyRoutes where routes[id]?.hasCallsInFlight != true && routes[id]?.hasWaitingCalls != true {
+            routes[id] = nil
+            keyRoutes.remove(id)
+        }
+    }
+
+    /// Fails the calls in flight on these routes.
+    private mutating func giveUp(_ ids: [RouteID]) {
+        guard !ids.isEmpty else { return }
+        let givenUp = Set(ids)
+        let lost = pendingCalls.filter { $0.value.isInFlight && givenUp.contains($0.value.route) }
+        for number in lost.keys.sorted() { finish(number, .failed(.outcomeUnknown)) }
+        for id in ids { routes[id]?.giveUp() }
+        changed += ids
+    }
+
+    private mutating func finish(_ number: UInt64, _ outcome: CallOutcome) {
+        if let pending = pendingCalls.removeValue(forKey: number) { finish(pending, outcome) }
+    }
+
+    /// For a call that has passed `keys`.
+    private mutating func finish(_ pending: PendingCall, _ outcome: CallOutcome) {
+        keys.finish(pending.call)
+        output.ended.append((pending, outcome))
+    }
+}
+
+extension CallOutcome {
+    /// The ask has timed out before its turn could start. The caller gets `AskError.timeout`.
+    static let timedOut = failed(ClusterError(.timeout, "the ask has timed out"))
+}
+
+extension ClusterError {
+    static let outcomeUnknown = ClusterError(
+        .outcomeUnknown,
+        "contact with the actor's server was lost, so the message may or may not have taken effect. "
+            + "Use a request id to retry safely"
+    )
+}
