@@ -82,6 +82,7 @@ final class ClusterParts: Sendable {
         remote = try RemoteNode(id: id, process: process, options: options.remote, transport: transport, in: system) {
             [remoteEvents] in remoteEvents.publish($0)
         }
+        if !runsAlone { server.announceCommits(at: replicaView.work) }
     }
 
     var now: Nanoseconds { Nanoseconds(count: system.clock.steadyNow) }

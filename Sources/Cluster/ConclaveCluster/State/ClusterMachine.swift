@@ -70,6 +70,9 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         }
         replicaView.publish(state, durable, isOnlyNames: isOnlyNames, hasReleases: hasReleases)
         hasReleases = false
+        if !isOnlyNames || !durable.jobs.changes.kinds.isEmpty || output.wakes.contains(where: { $0.due != .max }) {
+            replicaView.work.publish(())
+        }
         if !isOnlyNames { durable.jobs.changes.kinds.formUnion(replicaView.jobs.kinds) }
         if !durable.jobs.changes.kinds.isEmpty {
             replicaView.jobs.publish(exchange(&durable.jobs.changes, with: .init()), in: durable, state.ownership)

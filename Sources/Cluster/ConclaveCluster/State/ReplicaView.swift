@@ -27,6 +27,8 @@ package final class ReplicaView: Sendable {
     let changes = Topic<Void>()
     /// Published after `changes`, for the inboxes that a batch has changed.
     let wakes = Topic<[DurableTable.Wake]>()
+    /// Published when a batch may have given any server work: a shard, a job or an inbox item.
+    let work = Topic<Void>()
     let jobs = JobFeed()
     let watches = StateWatches()
     let clock: AgreedClock
