@@ -77,7 +77,8 @@ struct RepairFormatTests {
             guard let (other, time) = try? DurableCommand.decode(damaged(command.encoded, &random)[...]) else {
                 continue
             }
-            _ = try? table.apply(other, at: time, Ownership())
+            var output = DurableTable.Output()
+            _ = try? table.apply(other, at: time, Ownership(), &output)
         }
     }
 }

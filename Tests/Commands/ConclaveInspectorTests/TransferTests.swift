@@ -75,7 +75,8 @@ struct TransferTests {
     func unfinished() throws {
         var table = DurableTable()
         func apply(_ command: DurableCommand, at time: Microseconds = 1) throws -> ClusterAnswer {
-            try table.apply(DurableCommand.decode(command.encoded[...]).0, at: time, Ownership())
+            var output = DurableTable.Output()
+            return try table.apply(DurableCommand.decode(command.encoded[...]).0, at: time.count, Ownership(), &output)
         }
         func add(_ id: String, line: UInt64, isLast: Bool = false) throws -> RepairAnswer.Result? {
             var part = ImportPart(kind: try ClusterName("k"), lines: line..<line + 1)

@@ -232,12 +232,12 @@ private struct Lobby: DurableBehavior {
 
     @Test("a packet carries how long its asks have waited and will wait")
     func packetTimes() throws {
-        let second = UInt64(1_000_000_000)
+        let second = Nanoseconds(1_000_000_000)
         let sender = ServerProcess(server: Self.first, process: 1)
         let digest = MessageDigest(caseName: 7, arguments: 9)
         let call = try Call(
             for: ActorKey(kind: "k", key: "a"),
-            request: .init(id: ClusterName("x"), digest: digest, askedAt: Int64(8 * second)),
+            request: .init(id: ClusterName("x"), digest: digest, askedAt: (8 * second).signed),
             message: [1],
             expiresAt: 15 * second,
             from: sender,
@@ -249,7 +249,7 @@ private struct Lobby: DurableBehavior {
             let packet = try Packet.decode(bytes, for: 2, at: PacketTime(now: 100 * second, agreed: agreed))?.0
             guard case .calls(let calls)? = packet, let request = calls[0].call.request else { return [] }
             #expect(request.digest == digest)
-            return [request.askedAt, Int64(calls[0].call.expiresAt)].map { $0 / Int64(second) }
+            return [request.askedAt, calls[0].call.expiresAt.signed].map { $0 / second.signed }
         }
         #expect(try arrive(at: nil) == [98, 105])
         #expect(try arrive(at: 51_000_000) == [97, 105], "the clocks may differ by a second")

@@ -207,7 +207,7 @@ import Testing
             let id = GateID(actor: try ActorKey(kind: "k", key: key), epoch: 1)
             waits.add(.init(id, isItem: true, receivers: Array(repeating: receiver, count: count), retriesAt: 100))
         }
-        func ended(free: Int, at now: UInt64 = 0) -> [String] {
+        func ended(free: Int, at now: Nanoseconds = 0) -> [String] {
             waits.takeEnded([receiver: .init(free: free, isDraining: true)], at: now).map(\.id.actor.key.text)
         }
         #expect(

@@ -21,7 +21,7 @@ import Testing
 
         mutating func apply(_ command: [UInt8], at time: Microseconds) throws -> ClusterAnswer {
             var command = command
-            command.withUnsafeMutableBytes { DurableCommand.stamp($0) { time } }
+            command.withUnsafeMutableBytes { DurableCommand.stamp($0) { time.count } }
             commands.append(command)
             return try machine.apply(command[...], wantsResponse: true)
         }
@@ -37,7 +37,7 @@ import Testing
                 sequence: UInt64(commands.count),
                 commits: commits.bytes[...]
             )
-            batch.version = isUpgraded ? 1 : 0
+            batch.version = isUpgraded ? .v1 : .v0
             guard case .committed(let results) = try apply(DurableCommand.commit(batch).encoded, at: time) else {
                 return nil
             }
@@ -106,13 +106,13 @@ import Testing
         let first = try #require(log.inbox("a").mail.first?.id)
         try log.commit(
             "a",
-            at: 1 << 30,
+            at: Microseconds(count: 1 << 30),
             .setAside(first, reason: [33]),
             .remember(ClusterName("y"), answer: [1], digest: digest)
         )
         _ = try log.apply(ClusterCommand.suspend(epoch: 1).encoded, at: 0)
-        try log.commit("a", at: 1 << 30, .attempt(first + 1))
-        try log.commit("a", at: 1 << 30, .consume(first + 1), toB, .mayWait)
+        try log.commit("a", at: Microseconds(count: 1 << 30), .attempt(first + 1))
+        try log.commit("a", at: Microseconds(count: 1 << 30), .consume(first + 1), toB, .mayWait)
         return log
     }
 

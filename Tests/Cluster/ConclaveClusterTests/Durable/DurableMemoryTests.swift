@@ -92,7 +92,8 @@ private struct Forgetful: DurableBehavior {
         let actors = try (0..<1000).map { ActorKey(try ClusterName("\($0)"), in: shard) }
         for actor in actors {
             table.setState(StoredState(version: 0, bytes: []), of: actor)
-            table.send([1], to: actor, trace: [], at: 1)
+            var output = DurableTable.Output()
+            table.send([1], to: actor, trace: [], at: 1, &output)
         }
         for actor in actors.dropFirst(10) {
             table.setState(nil, of: actor)

@@ -116,7 +116,8 @@ import Testing
         }
         let sequence = (table.lanes[1]?[0].sequence ?? 0) + 1
         let batch = CommitBatch(memberEpoch: 1, lane: 0, sequence: sequence, commits: commits.bytes[...])
-        _ = try table.apply(.commit(batch), at: now, Ownership())
+        var output = DurableTable.Output()
+        _ = try table.apply(.commit(batch), at: now.count, Ownership(), &output)
     }
 
     private func call(_ message: [UInt8], from sender: ServerProcess) throws -> RoutedCall {
@@ -192,7 +193,7 @@ import Testing
     @Test("the latest ended memberships keep their lanes, also in a snapshot")
     func endedLanes() throws {
         var table = DurableTable()
-        table.map.hasJobRecords = true
+        table.map.version = .v2
         for epoch in (1...20 as ClosedRange<UInt64>).reversed() {
             table.lanes[epoch] = Array(repeating: DurableTable.Lane(), count: DurableLimit.lanes)
             table.follow(Ownership())
@@ -231,11 +232,11 @@ import Testing
         func name(_ id: Int) throws -> ClusterName { try ClusterName(String(repeating: "x", count: id % 30) + "\(id)") }
         func answer(_ id: Int) -> [UInt8] { [UInt8(id % 256)] }
         for id in 0..<2000 {
-            try log.remember(RequestLog.Entry(id: name(id), time: Microseconds(id)), answer: answer(id))
+            try log.remember(RequestLog.Entry(id: name(id), time: Microseconds(count: UInt64(id))), answer: answer(id))
             model.append(id)
             if random.below(100) == 0 {
                 let time = id - random.below(min(id + 1, 600))
-                log.removeSurplus(before: Microseconds(time))
+                log.removeSurplus(before: Microseconds(count: UInt64(time)))
                 while model.count > 64, model[model.startIndex] < time { model.removeFirst() }
             }
             let probe = max(0, id + 1 - random.below(300))
@@ -244,7 +245,7 @@ import Testing
             try #require(found == expected)
         }
         var times: [Int] = []
-        log.forEach { entry, _ in times.append(Int(entry.time)) }
+        log.forEach { entry, _ in times.append(Int(entry.time.count)) }
         #expect(times == Array(model))
     }
 
@@ -305,7 +306,7 @@ import Testing
         var earliest = [ActorKey: Microseconds]()
         for round in 0..<1000 {
             let actor = try ActorKey(kind: "k", key: "\(random.below(20))")
-            let time = Microseconds(1000 - round + random.below(100))
+            let time = Microseconds(count: UInt64(1000 - round + random.below(100)))
             dueQueue.add(actor, at: time)
             earliest[actor] = min(time, earliest[actor] ?? .max)
         }

@@ -46,14 +46,16 @@ struct JobMachine {
     @discardableResult
     mutating func apply(_ command: DurableCommand) throws -> ClusterAnswer {
         var bytes = command.encoded
-        bytes.withUnsafeMutableBytes { DurableCommand.stamp($0) { now } }
+        bytes.withUnsafeMutableBytes { DurableCommand.stamp($0) { now.count } }
         return try apply(bytes)
     }
 
     /// From a leader whose log time is `now`.
     mutating func upkeep(freesBytes: Int = 0, timeOfDay: Microseconds) throws {
         var bytes = DurableCommand.upkeep(freesBytes: freesBytes).encoded
-        bytes.withUnsafeMutableBytes { DurableCommand.stamp($0, timeOfDay: timeOfDay) { now | LogTime.steadyFlag } }
+        bytes.withUnsafeMutableBytes {
+            DurableCommand.stamp($0, timeOfDay: timeOfDay) { now.count | LogTime.steadyFlag }
+        }
         try apply(bytes)
     }
 
@@ -99,7 +101,7 @@ struct JobMachine {
         let starter = "s\(random.number(1...3))"
         let server = random.number(1...3)
         let records = log.jobs.records.values.flatMap(\.values).sorted { $0.job.number < $1.job.number }
-        log.now += UInt64(random.number(0...600_000))
+        log.now += Microseconds(count: UInt64(random.number(0...600_000)))
         switch random.number(1...20) {
         case 1...4:
             started += 1
@@ -276,10 +278,10 @@ struct JobMachine {
         for (now, result) in [(0, .failure(.outOfMemory)), (1, .success(.done)), (3_000_000_000, .success(.done))]
             as [(UInt64, Result<ClusterAnswer, RaftError>)]
         {
-            let next = outbox.next(slots: 1, at: now) { 0 }
+            let next = outbox.next(slots: 1, at: Nanoseconds(count: now)) { 0 }
             let batch = try #require(next)
             batches.append((batch.reports.map(\.token), ClusterMachine.freesSpace(DurableCommand.jobs(batch).encoded)))
-            outbox.proposed(batch.sequence, result, at: now)
+            outbox.proposed(batch.sequence, result, at: Nanoseconds(count: now))
         }
         #expect(batches.map(\.0) == [[1, 2, 3, 4], [2, 3], [1, 4]] && batches.map(\.1) == [false, true, false])
     }

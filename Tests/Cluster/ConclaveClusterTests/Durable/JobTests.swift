@@ -307,7 +307,7 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
             try table.grows(Commit(actor: ActorKey(kind: kind, key: "a"), epoch: 1, steps: steps))
         }
         #expect(try grows("conclave.job/errand"), "as in release 0.2.0")
-        table.map.isUpgraded = true
+        table.map.version = .v1
         #expect(try !grows("conclave.job/errand") && grows(Errands.kind))
         let starter = try ActorKey(kind: Errands.kind, key: "s")
         for (count, isRefused) in [(3000, false), (5000, true)] {

@@ -103,7 +103,7 @@ import Testing
     @Test("a call that keeps failing in the same way stores its error once a second")
     func repeatedErrors() throws {
         var errors = RepeatedErrors()
-        let calls: [(key: String, reason: UInt8, time: UInt64)] = [
+        let calls: [(key: String, reason: UInt8, time: Nanoseconds)] = [
             ("a", 1, 0), ("a", 1, 5), ("b", 1, 6), ("a", 2, 7), ("a", 2, 999_999_999), ("a", 2, 1_000_000_000),
         ]
         let stored = try calls.map { errors.isNew([$0.reason], of: try ActorKey(kind: "k", key: $0.key), at: $0.time) }

@@ -247,7 +247,7 @@ private struct AlarmClock: DurableBehavior {
     @Test("a sleep of the machine ends a lease, unless the server runs alone", arguments: [false, true])
     func machineSleeps(runsAlone: Bool) throws {
         let time = SharedValue<UInt64>(0)
-        let world = try CounterCluster(servers: 1) { $0.leaseClock = { time.value } }
+        let world = try CounterCluster(servers: 1) { $0.leaseClock = { Nanoseconds(count: time.value) } }
         try world.servers.crashFirst(andRunAlone: runsAlone)
         try world.register("a", on: n1)
         time.value = 60_000_000_000

@@ -114,9 +114,9 @@ import Testing
             var shift: Microseconds = 0
             let timer = try ClusterName("t")
             for round in 0..<400 {
-                log.now += Microseconds(random.below(60_000_000))
+                log.now += Microseconds(count: UInt64(random.below(60_000_000)))
                 let key = "\(random.below(6))"
-                if random.below(15) == 0 { shift = Microseconds(random.below(3)) * 1_000_000_000 }
+                if random.below(15) == 0 { shift = Microseconds(count: UInt64(random.below(3)) * 1_000_000_000) }
                 switch random.below(8) {
                 case 0: try log.commit(key, [.delete])
                 case 1: try log.commit(key, [Self.save] + (0..<40).map { try remember("\(round)/\($0)") })

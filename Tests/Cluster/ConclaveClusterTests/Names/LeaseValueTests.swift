@@ -7,7 +7,7 @@ import Testing
 @Suite struct LeaseValueTests {
     private let times = LeaseTimes(lease: 2_000_000_000)
 
-    private func ms(_ milliseconds: UInt64) -> UInt64 { milliseconds * 1_000_000 }
+    private func ms(_ milliseconds: UInt64) -> Nanoseconds { milliseconds * 1_000_000 }
 
     private func membership(_ server: UInt64, epoch: UInt64? = nil, _ phase: MembershipEntry.Phase = .active)
         -> MembershipEntry
