@@ -49,6 +49,7 @@ final class ClusterParts: Sendable {
     let counters = Guarded<(turns: [String: WorkCounter], attempts: [String: WorkCounter])>(([:], [:]))
     /// Counts the jobs that this process has started. Relaxed: the numbers need only be unique.
     let lastJob = Atomic<UInt64>(0)
+    let isolatedCalls = Isolation.Calls()
     let jobKinds = Mutex<[RunningJobKind]>([])
     /// Published when a shutdown reaches the first kind of job.
     let jobStops = Topic<Void>()

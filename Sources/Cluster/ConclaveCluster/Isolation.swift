@@ -2,13 +2,21 @@ import Conclave
 
 /// Runs the program's code where a trap does not end the process: in a second system, which has trap isolation.
 ///
-/// Each trap costs a thread. So each use has its own budget, and cannot spend that of another.
+/// Each trap costs a thread. So each use has its own budget, and cannot spend that of another. An actor that
+/// has workers keeps an `Isolation`. A task calls `ClusterParts.isolated`.
 struct Isolation {
     enum Use {
-        case turns, jobs, inspection
+        case turns, jobs, inspection, surveys, repairs
 
         /// How many traps the process survives in this use.
-        var budget: Int { 32 }
+        var budget: Int {
+            switch self {
+            case .turns, .jobs, .inspection: 32
+            // A survey ends at its first trap.
+            case .surveys: DurableLimit.kinds
+            case .repairs: 8
+            }
+        }
     }
 
     private let use: Use

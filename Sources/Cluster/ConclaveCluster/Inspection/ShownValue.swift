@@ -28,33 +28,35 @@ package struct ShownValue: Sendable {
     /// - Parameter stored: the bytes to show in place of the value, if the two differ.
     fileprivate init?(_ value: some Encodable, stored: [UInt8]?) {
         let found = FoundDates()
-        let encoder = JSONEncoder()
-        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-        encoder.nonConformingFloatEncodingStrategy = .convertToString(
-            positiveInfinity: "inf",
-            negativeInfinity: "-inf",
-            nan: "nan"
-        )
-        encoder.dateEncodingStrategy = .custom { date, encoder in
-            // An operator may edit this JSON and store it, so it must not round.
-            guard let text = date.exactText else { return try date.encode(to: encoder) }
-            // The key of a list's element has a number, and another text than that number.
-            let names = encoder.codingPath.filter { key in key.intValue.map { key.stringValue != "Index \($0)" } ?? true
-            }
-            let seconds = date.timeIntervalSinceReferenceDate
-            found.dates.withLock { $0[.init(path: names.map(\.stringValue), seconds: seconds)] = text }
-            try text.encode(to: encoder)
-        }
-        guard let data = try? encoder.encode(value) else { return nil }
+        let typed = try? TypedJSON.text(of: value) { date, text in found.dates.withLock { $0[text] = date } }
+        guard let typed else { return nil }
         let dates = found.dates.withLock { $0 }
-        json = stored.map { DurableDirectory.json($0, dates: dates) } ?? String(decoding: data, as: UTF8.self)
+        json = stored.map { DurableDirectory.json($0, dates: Self.places(of: dates, in: typed)) } ?? typed
         isTyped = stored == nil
         hasDates = !dates.isEmpty
+    }
+
+    /// Where the JSON has the texts of these dates. Empty if it exceeds the limits of `JSONTree`.
+    private static func places(of dates: [String: Date], in json: String) -> [WireFormat.DatePlace: String] {
+        var places: [WireFormat.DatePlace: String] = [:]
+        func visit(_ tree: JSONTree, at path: [String]) {
+            switch tree {
+            case .word: break
+            case .string(let text):
+                guard let date = dates[text] else { return }
+                places[.init(path: path, seconds: date.timeIntervalSinceReferenceDate)] = text
+            case .array(let elements): for element in elements { visit(element, at: path) }
+            case .object(let members): for member in members { visit(member.value, at: path + [member.name]) }
+            }
+        }
+        if !dates.isEmpty, let tree = try? JSONTree(parsing: Array(json.utf8)) { visit(tree, at: []) }
+        return places
     }
 }
 
 private final class FoundDates: Sendable {
-    let dates = Mutex<[WireFormat.DatePlace: String]>([:])
+    /// By their texts.
+    let dates = Mutex<[String: Date]>([:])
 }
 
 extension DurableBehavior {

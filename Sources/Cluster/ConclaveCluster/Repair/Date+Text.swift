@@ -22,8 +22,17 @@ extension Date {
     }
 
     /// Reads `2026-01-31T12:00:00Z`, with up to nine decimals, and with Z or an offset such as `+01:00`.
-    init?(exactText text: String) {
-        var rest = Array(text.utf8)[...]
+    init?(exactText text: String) { self.init(Array(text.utf8), isExact: true) }
+
+    /// Also reads `2026-01-31`, `2026-01-31T12:00`, and more decimals, which it ignores. The default zone is UTC.
+    init?(searchText text: String) {
+        let bytes = Array(text.utf8)
+        let isShort = bytes.count == 10 || bytes.count == 16
+        self.init(isShort ? bytes + "0000-00-00T00:00:00".utf8.dropFirst(bytes.count) : bytes, isExact: false)
+    }
+
+    private init?(_ bytes: [UInt8], isExact: Bool) {
+        var rest = bytes[...]
         func skip(_ characters: String) -> Bool {
             rest.first.map(characters.utf8.contains) == true && rest.popFirst() != nil
         }
@@ -42,7 +51,8 @@ extension Date {
         let digits = skip(".") ? rest.prefix(9).prefix { $0 &- UInt8(ascii: "0") < 10 }.count : 0
         let fraction =
             Double(number(digits, 0...999_999_999) ?? 0) / (0..<digits).reduce(1.0) { scale, _ in scale * 10 }
-        if !skip("Zz") {
+        if !isExact, digits == 9 { rest = rest.drop { $0 &- UInt8(ascii: "0") < 10 } }
+        if isExact || !rest.isEmpty, !skip("Zz") {
             let sign = rest.first == UInt8(ascii: "-") ? -1 : 1
             guard skip("+-"), let hours = number(2, 0...23) else { return nil }
             _ = skip(":")

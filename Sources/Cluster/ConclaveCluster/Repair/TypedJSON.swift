@@ -12,7 +12,12 @@ enum TypedJSON {
     /// How many missing fields one value may get.
     private static let additionLimit = 256
 
-    static func text(of value: some Encodable, replies: JSONReplies? = nil) throws -> String {
+    /// - Parameter onDate: is called with each date that is written as a text.
+    static func text(
+        of value: some Encodable,
+        replies: JSONReplies? = nil,
+        onDate: (@Sendable (Date, String) -> Void)? = nil
+    ) throws -> String {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
         encoder.nonConformingFloatEncodingStrategy = .convertToString(
@@ -21,7 +26,10 @@ enum TypedJSON {
             nan: "nan"
         )
         encoder.dateEncodingStrategy = .custom { date, encoder in
-            if let text = date.exactText { try text.encode(to: encoder) } else { try date.encode(to: encoder) }
+            // An operator may edit this JSON and store it, so it must not round.
+            guard let text = date.exactText else { return try date.encode(to: encoder) }
+            onDate?(date, text)
+            try text.encode(to: encoder)
         }
         encoder.userInfo[.repliesInJSON] = replies
         return String(decoding: try encoder.encode(value), as: UTF8.self)
@@ -109,19 +117,25 @@ enum TypedJSON {
         switch error {
         case .keyNotFound: problem = "is missing"
         case .valueNotFound: problem = "cannot be null"
-        case .typeMismatch(_, let context) where context.debugDescription.hasPrefix("Invalid number of keys"):
-            problem = #"names no case of its enum. Write one, as in {"pay":{"cents":5}} or {"close":{}}"#
         case .typeMismatch(let type, let context) where context.debugDescription.isEmpty: problem = "is no \(type)"
         case .typeMismatch(_, let context), .dataCorrupted(let context):
             let cause = context.underlyingError.map { "\($0)" } ?? context.debugDescription
             problem = "is invalid: " + String(cause.dropLast(cause.hasSuffix(".") ? 1 : 0)).printable(limitBytes: 500)
         @unknown default: problem = "is invalid"
         }
-        return ClusterError(.invalid, "\(place) \(problem)")
+        guard error.isMismatchOfOwnType else { return ClusterError(.invalid, "\(place) \(problem)") }
+        let advice = #"If it names no case of its enum, write one, as in {"pay":{"cents":5}} or {"close":{}}"#
+        return ClusterError(.invalid, "\(place) \(problem). \(advice)")
     }
 }
 
 extension DecodingError {
+    /// Whether a type has refused the shape of its value, as an enum does. A decoder names a scalar or a container.
+    fileprivate var isMismatchOfOwnType: Bool {
+        guard case .typeMismatch(let type, _) = self else { return false }
+        return type is any Decodable.Type && !(type is any Numeric.Type) && type != String.self && type != Bool.self
+    }
+
     /// Such as `items[2].price`.
     fileprivate var path: String {
         let keys: [any CodingKey] =

@@ -39,21 +39,6 @@ struct FieldSurvey<Actor: DurableBehavior>: Sendable {
     }
 }
 
-/// Runs the user's decoding for a survey. An actor, so that trap isolation applies.
-private struct Surveyor<Actor: DurableBehavior>: Behavior {
-    enum Message {
-        case add(ArraySlice<StoredState>, to: FieldSurvey<Actor>, Reply<FieldSurvey<Actor>>)
-    }
-
-    func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-        switch consume message {
-        case .add(let states, var survey, let reply):
-            for stored in states { survey.add(stored) }
-            reply(survey)
-        }
-    }
-}
-
 extension ActorCluster {
     /// The result of a survey of a kind. Empty if the cluster has one for this version, or if this server has stopped.
     ///
@@ -64,19 +49,18 @@ extension ActorCluster {
         else { return [] }
         let hasOlderStates = shards.contains { $0.values.contains { $0.version < Actor.version } }
         guard hasOlderStates else { return survey.paths }
-        let twin = system.forgoesTrapIsolation ? system.makeTwin(with: .upTo(1)) : nil
-        defer { if let twin { Task { await twin.shutdown() } } }
         do {
-            let surveyor = try (twin ?? system).spawn(options: SpawnOptions(restart: .temporary)) { Surveyor<Actor>() }
-            defer { surveyor.stop() }
-            let timeout = Duration.nanoseconds(parts.times.longWait)
             for shard in shards {
                 // Sorted, so that a simulation repeats.
                 var rest = shard.keys.sorted().compactMap { shard[$0] }[...]
                 while !rest.isEmpty, !parts.isStopped {
                     let states = rest.prefix(256)
                     rest.removeFirst(states.count)
-                    survey = try await surveyor.ask(timeout: timeout) { [survey] in .add(states, to: survey, $0) }
+                    survey = try await parts.isolated(for: .surveys) { [survey] in
+                        var survey = survey
+                        for stored in states { survey.add(stored) }
+                        return survey
+                    }
                 }
             }
         } catch {
