@@ -9,8 +9,10 @@ enum StoredVersion: UInt8, Sendable {
     case v1
     /// Release 0.4.0. The first command that `upgradesTable` raises the table to it.
     case v2
+    /// The first `upkeep` of this version raises the table to it.
+    case v3
 
-    static let latest = v2
+    static let latest = v3
 
     mutating func raise(to version: Self) { if !includes(version) { self = version } }
 

@@ -7,8 +7,13 @@ struct Upkeep {
     private var quietUntil: Nanoseconds? = 0
     /// The leader may not have noticed a step of the clocks yet. So a command only for that is not repeated at once.
     private var comparesClockAt: Nanoseconds = 0
-    /// The latest membership at the last command. Each new process needs one to anchor its `SteadyClock`.
+    /// The latest membership at the last applied command. Each new process needs one to anchor its `SteadyClock`.
     private var latestEpoch: UInt64 = 0
+    private var proposedEpoch: UInt64 = 0
+    /// When to try the latest stored version again. Until then, commands have the oldest version that has an upkeep.
+    private var upgradesAt: Nanoseconds = 0
+    /// The table's version, if the last command tries to raise it to the latest.
+    private var upgradesFrom: StoredVersion?
     /// Why the last command was not admitted.
     private(set) var gap: VersionGap?
 
@@ -25,16 +30,24 @@ struct Upkeep {
         let epoch = content.ownership.memberships.map(\.epoch).max() ?? 0
         let isDue = time >= min(content.reviewsJobsAt ?? .max, content.upkeepAt ?? .max)
         let isForClocks = epoch != latestEpoch || now >= comparesClockAt && !view.isClockSettled
-        guard isDue || isForClocks || freesBytes > 0 else { return }
+        let upgrades = content.shards.version != .latest && now >= upgradesAt
+        guard upgrades || isDue || isForClocks || freesBytes > 0 else { return }
         quietUntil = nil
         comparesClockAt = now + settings.times.recheck
-        latestEpoch = epoch
-        effects.append(.upkeep(.upkeep(freesBytes: freesBytes)))
+        proposedEpoch = epoch
+        upgradesFrom = upgrades ? content.shards.version : nil
+        effects.append(.upkeep(.upkeep(freesBytes: freesBytes, version: upgrades ? .latest : .v2)))
     }
 
     mutating func proposed(_ result: Result<ClusterAnswer, RaftError>, at now: Nanoseconds) {
         gap = if case .failure(.notAdmitted(let gap)) = result { gap } else { nil }
-        if case .failure = result { latestEpoch = 0 }
+        if case .success = result { latestEpoch = proposedEpoch }
+        // Older members must not stop the upkeep. Without their versions, a table cannot get its first upkeep either.
+        if let gap, let upgradesFrom, gap.found != nil || upgradesFrom.hasUpkeep {
+            upgradesAt = now + settings.times.patience
+            quietUntil = now
+            return
+        }
         quietUntil = now + (gap?.found == nil ? settings.times.tick / 2 : settings.times.patience)
     }
 

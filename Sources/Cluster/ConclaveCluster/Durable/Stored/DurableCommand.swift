@@ -97,7 +97,8 @@ enum DurableCommand: Equatable, Sendable {
     /// Does what needs no turn: removes what has expired, follows a step of the time of day, and reviews the jobs.
     ///
     /// A server that is short of memory sets `freesBytes`: see `removeOldestRequests`. The leader sets `timeOfDay`.
-    case upkeep(freesBytes: Int = 0, timeOfDay: Microseconds = 0)
+    /// The command needs `version`, and raises the table to it.
+    case upkeep(freesBytes: Int = 0, timeOfDay: Microseconds = 0, version: StoredVersion = .v2)
     case jobs(JobBatch)
     case intervene(JobIntervention, inJob: ActorKey)
     case repair(Repair)
@@ -172,8 +173,8 @@ extension DurableCommand {
             if case .retry = self { begin(.retry) } else { begin(.discard) }
             writer.put(actor)
             writer.put(short: item)
-        case .upkeep(let freesBytes, let timeOfDay):
-            begin(.upkeep)
+        case .upkeep(let freesBytes, let timeOfDay, let version):
+            begin(.upkeep, version: version)
             writer.put(timeOfDay.count)
             writer.put(count: freesBytes)
         case .jobs(let batch):
@@ -206,7 +207,7 @@ extension DurableCommand {
             case .commit, .commitWithoutGrowth: try .commit(from.batch(mustNotGrow: code != .commit, version))
             case .retry: try .retry(from.actor(), item: from.short())
             case .discard: try .discard(from.actor(), item: from.short())
-            case .upkeep: try from.upkeep()
+            case .upkeep: try from.upkeep(version)
             case .jobs, .jobsWithGrowth: try .jobs(from.jobBatch())
             case .retryJob, .cancelJob: try .intervene(code == .retryJob ? .retry : .cancel, inJob: from.jobID())
             case .repair, .repairWithGrowth: try .repair(from.repair(mayGrow: code == .repairWithGrowth))
@@ -352,12 +353,13 @@ extension FieldReader {
         return fields
     }
 
-    fileprivate mutating func upkeep() throws(UnreadableClusterData) -> DurableCommand {
+    fileprivate mutating func upkeep(_ version: StoredVersion) throws(UnreadableClusterData) -> DurableCommand {
         let timeOfDay = try number()
         try require(timeOfDay <= DurableLimit.number)
         return try .upkeep(
             freesBytes: count(atMost: DurableCommand.freesLimitBytes),
-            timeOfDay: Microseconds(count: timeOfDay)
+            timeOfDay: Microseconds(count: timeOfDay),
+            version: version
         )
     }
 

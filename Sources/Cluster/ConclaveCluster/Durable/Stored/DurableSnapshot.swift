@@ -1,11 +1,11 @@
 import RaftCore
 
-// A snapshot of format 2 to 4 has the durable actors in chunks, and then a snapshot of format 1. Each upgrade of the
+// A snapshot of format 2 to 5 has the durable actors in chunks, and then a snapshot of format 1. Each upgrade of the
 // table raises the format. See Internals/Formats.md.
 
 extension DurableTable {
     /// By `ShardMap.version`.
-    fileprivate static let formats: [UInt8] = [2, 3, 4]
+    fileprivate static let formats: [UInt8] = [2, 3, 4, 5]
     /// A chunk ends with the record that reaches this size.
     private static let chunkBytes = 1 << 16
 

@@ -137,7 +137,8 @@ struct DurableTable: Sendable {
         case .discard(let actor, let id):
             if jobs.hasOutcomes { jobs.startersWithOutcomes.append(actor) }
             return changeInbox(of: actor) { $0.removeSetAside(id) } == nil ? .absent : .done
-        case .upkeep(let freesBytes, let timeOfDay):
+        case .upkeep(let freesBytes, let timeOfDay, let version):
+            map.version.raise(to: version)
             follow(timeOfDay: timeOfDay, &output)
             removeOldestRequests(bytes: freesBytes)
             reviewJobs(at: now, ownership)
