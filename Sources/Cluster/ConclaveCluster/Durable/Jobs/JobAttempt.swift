@@ -46,7 +46,7 @@ public struct JobAttempt: Sendable {
 final class Checkpoints: Sendable {
     private struct State {
         var bytes: [UInt8]
-        var isNew = false
+        /// Nil once the runner has taken the bytes.
         var savedAt: Nanoseconds?
     }
 
@@ -60,14 +60,13 @@ final class Checkpoints: Sendable {
 
     var latest: [UInt8] { state.withLock { $0.bytes } }
 
-    /// In nanoseconds of the clock. Nil until this attempt saves one.
-    var savedAt: Nanoseconds? { state.withLock { $0.savedAt } }
-
     func replace(with bytes: [UInt8]) {
         let now = clock.map { Nanoseconds(count: $0.steadyNow) }
-        state.withLock { $0 = State(bytes: bytes, isNew: true, savedAt: now) }
+        state.withLock { $0 = State(bytes: bytes, savedAt: now) }
     }
 
-    /// Empty unless one was saved since the last call.
-    func takeNew() -> [UInt8] { state.withLock { exchange(&$0.isNew, with: false) ? $0.bytes : [] } }
+    /// Nil unless one was saved since the last call.
+    func takeNew() -> (bytes: [UInt8], savedAt: Nanoseconds)? {
+        state.withLock { state in state.savedAt.take().map { (state.bytes, $0) } }
+    }
 }

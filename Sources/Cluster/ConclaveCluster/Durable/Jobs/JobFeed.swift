@@ -9,7 +9,7 @@ struct JobUpdate: Sendable {
     /// See `JobTable.claimsAt`.
     let claimsAt: Microseconds?
     /// The record is nil unless the runner holds the job's claim.
-    let claims: [(key: ClusterName, record: JobRecord?)]
+    var claims: [(key: ClusterName, record: JobRecord?)]
     /// Whether the runner holds no other claims.
     let isComplete: Bool
 

@@ -1,5 +1,13 @@
 import Conclave
 
+/// What `JobRunnerCore` has to say to operators.
+enum JobEvent {
+    case reported(JobReport.Result, JobRecord)
+    case hung(StartedJob)
+    /// The message for an outcome without a value cannot be encoded.
+    case cannotEnd(StartedJob, any Error)
+}
+
 /// Counts and logs what a runner reports. Each line names the job's starter, because the job's key is a random number.
 struct JobLog {
     /// An outage makes all jobs fail. So of each trouble, only one line in 15 leases is a warning.
@@ -14,7 +22,17 @@ struct JobLog {
         parts.counters.withLock { [counter] in $0.attempts[KindName(kind).name] = counter }
     }
 
-    mutating func note(_ result: JobReport.Result, of record: JobRecord) {
+    mutating func note(_ event: JobEvent) {
+        switch event {
+        case .reported(let result, let record): note(result, of: record)
+        case .hung(let job):
+            let text = "ignores the cancellation of its task, and takes a slot until it returns. Let the work end early"
+            write(.warning, job, text)
+        case .cannotEnd(let job, let error): write(.error, job, "cannot end: " + String(forLog: "\(error)".shortened))
+        }
+    }
+
+    private mutating func note(_ result: JobReport.Result, of record: JobRecord) {
         let job = record.job
         switch result {
         case .running, .released, .returned: break
@@ -39,7 +57,7 @@ struct JobLog {
         }
     }
 
-    func write(_ level: LogLine.Level, _ job: StartedJob, _ text: String) {
+    private func write(_ level: LogLine.Level, _ job: StartedJob, _ text: String) {
         let fields = [
             "kind": job.id.kind.text, "key": job.id.key.text, "starterKind": job.starter.kind.text,
             "starterKey": job.starter.key.text,

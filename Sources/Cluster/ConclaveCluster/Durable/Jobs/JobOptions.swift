@@ -66,7 +66,10 @@ public struct JobOptions: Sendable {
         }
     }
 
-    var timeoutText: String { "the attempt has timed out after \(timeout)" }
+    var timeoutError: ClusterError {
+        let condition = checkpointRestartsTimeout ? " without a checkpoint" : ""
+        return ClusterError(.timeout, "the attempt has timed out after \(timeout)" + condition)
+    }
 
     /// The result of an attempt that has failed. The job's key decides the jitter.
     func result(of error: any Error, _ record: JobRecord) -> JobReport.Result {

@@ -1,70 +1,91 @@
 import Conclave
 
-// What an exploration may do to an attempt: see `Surprise`.
+// An exploration changes and delays the events and effects of the core: see `Surprise`.
 extension JobRunner {
+    /// What follows the delay of a surprise.
+    enum SurpriseStep: Sendable {
+        case requestCancellation
+        case report(RunningClaim, [UInt8])
+    }
+
     /// An exploration tries to use up a job's attempts if it has at most this many.
     private static let fewAttempts = 5
 
     /// How long the claim's worker waits before the work. The attempt may time out meanwhile.
     func lateness(of record: JobRecord) -> Duration? {
-        guard let surprises = parts.durable.surprises, record.needsSlot, let timeout = timeout(of: record)
+        guard let surprises = parts.durable.surprises, record.needsSlot, let backoff = backoff(of: record)
         else { return nil }
-        return surprises(Surprise(.lateAttempt, record.job, aftermath: timeout.backoff))
+        return surprises(Surprise(.lateAttempt, record.job, aftermath: backoff))
     }
 
     /// A late attempt times out during its delay, or gets all its time. Otherwise it could fail after the faults.
     func timeout(ofAttemptLateBy delay: Duration?) -> Duration {
-        guard let delay, delay < options.timeout else { return options.timeout }
-        return options.timeout + delay
+        let timeout = core.options.timeout
+        guard let delay, delay < timeout else { return timeout }
+        return timeout + delay
     }
 
-    mutating func followCancellation(_ token: UInt64, _ context: borrowing Context<Message>) {
-        if let surprises = parts.durable.surprises, let work = works[token], work.fallback == nil {
-            if work.isCancelledLate { return }
-            if let delay = surprises(Surprise(.lateCancellation, work.claim.record.job)) {
-                works[token]?.isCancelledLate = true
-                context.after(delay, send: .lateCancellation(token))
-                return
+    mutating func delayCancellations(in update: inout JobUpdate, _ context: borrowing Context<Message>) {
+        guard let surprises = parts.durable.surprises else { return }
+        for index in update.claims.indices {
+            guard let record = update.claims[index].record, record.isCancelled, record.end == nil,
+                let token = record.claim?.token, let worker = workers[token], core.works[token]?.cancellation == nil
+            else { continue }
+            if !worker.isCancelledLate {
+                guard let delay = surprises(Surprise(.lateCancellation, record.job)) else { continue }
+                workers[token]?.isCancelledLate = true
+                context.after(delay, send: .surprise(token, .requestCancellation))
+            }
+            update.claims[index].record?.isCancelled = false
+        }
+    }
+
+    /// Returns false if the caller must pass the exit to the core.
+    mutating func intercepts(_ exit: JobRunnerCore.Exit, of claim: RunningClaim, _ context: borrowing Context<Message>)
+        -> Bool
+    {
+        guard let surprises = parts.durable.surprises, case .returned(let value) = exit, claim.record.needsSlot,
+            core.works[claim.token]?.cancellation == nil
+        else { return false }
+        if let delay = surprises(Surprise(.lateResult, claim.record.job)) {
+            context.after(delay, send: .surprise(claim.token, .report(claim, value)))
+        } else {
+            reportUnlessLost(value, of: claim)
+        }
+        return true
+    }
+
+    mutating func take(_ step: SurpriseStep, _ token: UInt64, _ context: borrowing Context<Message>) {
+        switch step {
+        case .requestCancellation: core.cancel(token, for: .request)
+        case .report(let claim, let value): reportUnlessLost(value, of: claim)
+        }
+    }
+
+    private mutating func reportUnlessLost(_ value: [UInt8], of claim: RunningClaim) {
+        let record = claim.record
+        if let backoff = backoff(of: record) {
+            var surprise = Surprise(.timedOutAttempt, record.job, aftermath: backoff)
+            surprise.continuesSeries = record.failures > 0 && core.options.attempts ?? .max <= Self.fewAttempts
+            if parts.durable.surprises?(surprise) != nil {
+                core.cancel(claim.token, for: .timeout)
+                return end(claim, .stopped)
             }
         }
-        cancel(token, .released, context)
-    }
-
-    /// Reports the value or the trap of a work that has ended.
-    mutating func finish(_ work: Work, with result: JobReport.Result, _ context: borrowing Context<Message>) {
-        let claim = work.claim
-        guard let surprises = parts.durable.surprises, case .outcome = result, claim.record.needsSlot,
-            work.fallback == nil
-        else { return report(result, of: claim) }
-        guard let delay = surprises(Surprise(.lateResult, claim.record.job)) else {
-            return reportUnlessLost(result, of: claim)
-        }
-        context.after(delay, send: .lateResult(claim, result))
-    }
-
-    mutating func reportUnlessLost(_ value: JobReport.Result, of claim: RunningClaim) {
-        let record = claim.record
-        if let timeout = timeout(of: record) {
-            var surprise = Surprise(.timedOutAttempt, record.job, aftermath: timeout.backoff)
-            surprise.continuesSeries = record.failures > 0 && options.attempts ?? .max <= Self.fewAttempts
-            if parts.durable.surprises?(surprise) != nil { return report(timeout.result, of: claim) }
-        }
         guard parts.durable.surprises?(Surprise(.repeatedAttempt, record.job)) != nil else {
-            return report(value, of: claim)
+            return end(claim, .returned(value))
         }
         // The attempt counts. A crash would also lose its last checkpoint.
-        log.note(value, of: record)
-        _ = claim.checkpoints.takeNew()
-        report(.released, of: claim)
+        log.note(.reported(.outcome(value), record))
+        core.ended(claim.token, .stopped)
     }
 
-    /// What a timeout of this attempt leads to. Nil if the job would wait for an operator, because that never heals.
-    private func timeout(of record: JobRecord) -> (result: JobReport.Result, backoff: Duration)? {
-        let result = options.result(of: ClusterError(.timeout, options.timeoutText), record)
-        switch result {
-        case .failed(_, .retry(let delay)), .failed(_, .lastRetry(let delay)): return (result, .microseconds(delay))
-        case .failed(_, .end): return (result, .zero)
-        default: return nil
+    /// The delay after a timeout of this attempt. Nil if the job would wait for an operator, because that never heals.
+    private func backoff(of record: JobRecord) -> Duration? {
+        switch core.options.result(of: core.options.timeoutError, record) {
+        case .failed(_, .retry(let delay)), .failed(_, .lastRetry(let delay)): .microseconds(delay)
+        case .failed(_, .end): .zero
+        default: nil
         }
     }
 }

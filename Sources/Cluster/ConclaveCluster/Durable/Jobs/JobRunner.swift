@@ -1,14 +1,8 @@
 import Conclave
-import ConclaveFaultSites
 import ConclaveRaft
 
-/// Runs the jobs of one kind whose claims this server holds, and reports their results.
-///
-/// The table decides which jobs those are. The runner learns that only from its replica, so no work begins before its
-/// claim is committed, and a lost answer needs no special handling.
+/// Runs the jobs of one kind on this server: gives `JobRunnerCore` its events, and performs its effects.
 struct JobRunner: Behavior {
-    typealias Worker = ActorRef<JobWorker.Begin>
-
     enum Message: RoutineMessage, Sendable {
         case updated(JobUpdate)
         case proposed(UInt64, Result<ClusterAnswer, RaftError>)
@@ -17,57 +11,38 @@ struct JobRunner: Behavior {
         /// The work has not returned half a lease after its cancellation.
         case overdue(UInt64)
         case workerEnded(UInt64, ExitReason)
-        /// The delay of a `Surprise` is over.
-        case lateCancellation(UInt64), lateResult(RunningClaim, JobReport.Result)
+        case surprise(UInt64, SurpriseStep)
         /// The server stops, so the grace begins.
         case stop
         /// Like `stop`, and replies when the claims are released or that takes too long.
         case drain(Reply<Void>)
     }
 
-    /// A claim whose worker runs.
-    struct Work {
+    struct Worker {
         let claim: RunningClaim
-        let worker: Worker
-        /// For `timedOut`, and after a cancellation for `overdue`.
+        let actor: ActorRef<JobWorker.Begin>
         var timer: ActorTimer
-        /// Set with the cancellation: the result unless the work returns a value.
-        var fallback: JobReport.Result?
-        /// Whether the job continues without this worker, which still counts toward the limit.
-        var isAbandoned = false
-        var savesCheckpointAt: Nanoseconds = 0
-        /// Whether `lateCancellation` is on its way.
+        /// Whether a surprise delays its cancellation.
         var isCancelledLate = false
     }
 
-    private static let checkpointNanoseconds: Nanoseconds = 1_000_000_000
-
-    let options: JobOptions
-    let code: JobCode
     let parts: ClusterParts
-    private let kind: ClusterName
-    private var outbox: JobOutbox
-    private var ticker: Ticker<Message>
-    var log: JobLog
-    /// The token of each claim that the replica shows, also after its report.
-    private var held: [ClusterName: UInt64] = [:]
+    var core: JobRunnerCore
     /// By the claim's token.
-    var works: [UInt64: Work] = [:]
-    /// Of the works that take a slot: how many there are, and the jobs of those that are abandoned.
-    var slots = (taken: 0, abandoned: [ClusterName]())
-    var isolation = Isolation(for: .jobs)
-    /// When this server's lease ends or has ended, as a `ClusterParts.leaseTime`.
-    private var leaseEndsAt: Nanoseconds?
-    private var graceEndsAt: Nanoseconds?
+    var workers: [UInt64: Worker] = [:]
+    var log: JobLog
+    private let kind: ClusterName
+    private let code: JobCode
+    private var ticker: Ticker<Message>
+    private var isolation = Isolation(for: .jobs)
     private var drained: Reply<Void>?
 
     init(_ kind: ClusterName, _ options: JobOptions, _ code: JobCode, _ parts: ClusterParts) {
         self.kind = kind
-        self.options = options
         self.code = code
         self.parts = parts
+        core = JobRunnerCore(kind, options, parts.own, parts.times)
         ticker = Ticker(parts, sending: .tick)
-        outbox = JobOutbox(kind, parts.own, parts.times)
         log = JobLog(kind, parts)
     }
 
@@ -85,122 +60,142 @@ struct JobRunner: Behavior {
     }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        let parts = parts
         switch consume message {
-        case .updated(let update): follow(update, context)
-        case .proposed(let sequence, let result): outbox.proposed(sequence, result, at: parts.now)
+        case .updated(var update):
+            if !update.claims.isEmpty { readLease() }
+            delayCancellations(in: &update, context)
+            core.follow(update, members: parts.memberStatus(parts.replicaView.content.ownership))
+        case .proposed(let sequence, let result): core.proposed(sequence, result, at: parts.now)
         case .tick:
             ticker.ticked()
-            tick(context)
-        case .timedOut(let token): timeOut(token, context)
-        case .overdue(let token): abandon(token, kills: graceEndsAt != nil)
-        case .workerEnded(let token, let reason): ended(token, reason, context)
-        case .lateCancellation(let token): cancel(token, .released, context)
-        case .lateResult(let claim, let value): reportUnlessLost(value, of: claim)
-        case .stop: beginGrace(context)
+            readLease()
+            for worker in workers.values { readCheckpoint(of: worker.claim) }
+            core.tick(at: parts.now)
+        case .timedOut(let token):
+            readCheckpoint(of: workers[token]?.claim)
+            core.timedOut(token, at: parts.now)
+        case .overdue(let token):
+            readCheckpoint(of: workers[token]?.claim)
+            core.overdue(token)
+        case .workerEnded(let token, let reason):
+            guard let worker = workers.removeValue(forKey: token) else { break }
+            context.cancel(worker.timer)
+            let exit = worker.claim.exit(after: reason)
+            if !intercepts(exit, of: worker.claim, context) { end(worker.claim, exit) }
+        case .surprise(let token, let step): take(step, token, context)
+        case .stop: beginGrace()
         case .drain(let reply):
             drained = reply
-            beginGrace(context)
+            beginGrace()
         }
+        performEffects(context)
     }
 
     mutating func batchEnded(_ context: borrowing Context<Message>) {
+        let parts = parts
         let now = parts.now
-        let free = takesClaims() ? max(0, options.limit - slots.abandoned.count) : nil
-        if let batch = outbox.next(slots: free, at: now, logTime: { [parts] in parts.replicaView.logTime }) {
-            parts.server.propose(
-                DurableCommand.jobs(batch).encoded,
-                CommandCompletion<ClusterMachine> { [myself = context.myself, sequence = batch.sequence] in
-                    myself.send(.proposed(sequence, $0))
-                }
-            )
-        }
-        let sleeps = ticker.maySleep && works.isEmpty && free != nil && outbox.isSettled(slots: free)
-        ticker.batchEnded(idleTime: sleeps ? parts.idleTime(untilLogTime: outbox.claimsAt) : 0, context)
-        guard let graceEndsAt, drained != nil else { return }
-        let isIdle = works.values.allSatisfy(\.isAbandoned)
-        let isReleased = outbox.isClosed && held.isEmpty || !parts.hasMajority
-        if isIdle && isReleased || now >= graceEndsAt + parts.times.lease { drained.take()?() }
+        readLease()
+        core.flush(at: now, logTime: parts.replicaView.logTime)
+        performEffects(context)
+        let sleeps = ticker.maySleep && core.isIdle
+        ticker.batchEnded(idleTime: sleeps ? parts.idleTime(untilLogTime: core.outbox.claimsAt) : 0, context)
+        if drained != nil, core.isDrained(at: now, hasMajority: parts.hasMajority) { drained.take()?() }
     }
 
     func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
         ticker.stop(context)
         parts.replicaView.jobs.unsubscribe(from: kind)
-        for token in works.keys.sorted() { works[token]?.worker.kill() }
+        for token in workers.keys.sorted() { workers[token]?.actor.kill() }
     }
 
-    // MARK: Claims
+    // MARK: Events
 
-    private mutating func follow(_ update: JobUpdate, _ context: borrowing Context<Message>) {
-        outbox.follow(update)
-        if update.isComplete {
-            for key in Set(held.keys).subtracting(update.claims.map(\.key)).sorted() { revoke(key, context) }
-        }
-        // Claims that have ended come first, because they free slots.
-        for (key, record) in update.claims where held[key] != record?.claim?.token { revoke(key, context) }
-        let mayBegin = !update.claims.isEmpty && takesClaims()
-        for case (let key, let record?) in update.claims {
-            guard let token = record.claim?.token else { continue }
-            let isCancelled = record.isCancelled && record.end == nil
-            guard held.updateValue(token, forKey: key) == nil else {
-                if isCancelled { followCancellation(token, context) }
-                continue
-            }
-            let claim = RunningClaim(record, token: token, clock: parts.system.clock)
-            if mayBegin, !isCancelled { begin(claim, context) } else { report(.returned, of: claim) }
-        }
+    mutating func end(_ claim: RunningClaim, _ exit: JobRunnerCore.Exit) {
+        readCheckpoint(of: claim)
+        core.ended(claim.token, exit)
     }
 
-    /// Another server may have the job now.
-    private mutating func revoke(_ key: ClusterName, _ context: borrowing Context<Message>) {
-        guard let token = held.removeValue(forKey: key), works[token] != nil else { return }
-        cancel(token, .released, context)
-        markAbandoned(token)
+    mutating func readCheckpoint(of claim: RunningClaim?) {
+        guard let claim, let (bytes, time) = claim.checkpoints.takeNew() else { return }
+        core.saved(bytes, by: claim.token, at: time)
     }
 
-    mutating func report(_ result: JobReport.Result, of claim: RunningClaim, isAbandoned: Bool = false) {
-        log.note(result, of: claim.record)
-        var report = JobReport(key: claim.key, token: claim.token, result: result)
-        report.checkpoint = claim.checkpoints.takeNew()
-        report.isAbandoned = isAbandoned
-        outbox.add(report)
-    }
-
-    // MARK: Time
-
-    private mutating func takesClaims() -> Bool { graceEndsAt == nil && !isStalled() }
-
-    /// Whether the lease has been over for longer than the options allow, or has never begun.
-    private mutating func isStalled() -> Bool {
+    private mutating func readLease() {
         let now = parts.leaseTime
-        if let deadline = parts.shared.withLock({ $0.lease.epoch(at: now) == nil ? nil : $0.lease.deadline }) {
-            leaseEndsAt = deadline
-            return false
-        }
-        // A lease can also end before its deadline.
-        leaseEndsAt = leaseEndsAt.map { min($0, now) }
-        return leaseEndsAt.map { now >= $0 + Nanoseconds(options.stallGrace) } ?? true
+        let deadline = parts.shared.withLock { $0.lease.epoch(at: now) == nil ? nil : $0.lease.deadline }
+        core.followLease(until: deadline, at: now)
     }
 
-    private mutating func tick(_ context: borrowing Context<Message>) {
-        let now = parts.now
-        let mustEnd = isStalled() || now >= graceEndsAt ?? .max
-        for token in works.keys.sorted() {
-            if mustEnd { cancel(token, .released, context) }
-            guard let work = works[token], !work.isAbandoned, now >= work.savesCheckpointAt,
-                case let checkpoint = work.claim.checkpoints.takeNew(), !checkpoint.isEmpty,
-                !PlantedBug.lostCheckpoint.fires
-            else { continue }
-            works[token]?.savesCheckpointAt = now + Self.checkpointNanoseconds
-            outbox.add(JobReport(key: work.claim.key, token: token, result: .running, checkpoint: checkpoint))
-        }
-    }
-
-    private mutating func beginGrace(_ context: borrowing Context<Message>) {
-        guard graceEndsAt == nil else { return }
+    private mutating func beginGrace() {
         let now = parts.now
         let half = parts.system.shutdownPlan?.deadline.map { Nanoseconds(count: $0).since(now) / 2 } ?? .max
         // A server that has failed can commit no result.
-        graceEndsAt = now + (parts.isStopped ? 0 : min(Nanoseconds(options.stopGrace), half))
-        tick(context)
+        core.stop(within: parts.isStopped ? 0 : half, at: now)
+    }
+
+    // MARK: Effects
+
+    private mutating func performEffects(_ context: borrowing Context<Message>) {
+        // A worker that fails to start adds an effect.
+        var index = 0
+        while index < core.effects.count {
+            perform(core.effects[index], context)
+            index += 1
+        }
+        core.effects.removeAll(keepingCapacity: true)
+    }
+
+    private mutating func perform(_ effect: JobRunnerCore.Effect, _ context: borrowing Context<Message>) {
+        switch effect {
+        case .begin(let token, let record):
+            begin(RunningClaim(record, token: token, clock: parts.system.clock), context)
+        case .extend(let token, let time): replaceTimer(of: token, after: time, send: .timedOut(token), context)
+        case .cancel(let token): cancel(token, context)
+        case .kill(let token): workers[token]?.actor.kill()
+        case .propose(let batch):
+            let completion = CommandCompletion<ClusterMachine> { [myself = context.myself, sequence = batch.sequence] in
+                myself.send(.proposed(sequence, $0))
+            }
+            parts.server.propose(DurableCommand.jobs(batch).encoded, completion)
+        case .log(let event): log.note(event)
+        }
+    }
+
+    private mutating func begin(_ claim: RunningClaim, _ context: borrowing Context<Message>) {
+        let token = claim.token
+        let delay = lateness(of: claim.record)
+        let behavior = JobWorker(claim: claim, code: code, instrument: parts.durable.instrument, delay: delay)
+        guard let actor = try? spawn(behavior, context) else { return core.ended(token, .notSpawned) }
+        context.monitor(actor) { .workerEnded(token, $0) }
+        let timer = context.after(timeout(ofAttemptLateBy: delay), send: .timedOut(token))
+        workers[token] = Worker(claim: claim, actor: actor, timer: timer)
+        actor.send(.init())
+    }
+
+    /// While a server is missing, a second one must not fail: that could end the majority.
+    private mutating func spawn(_ worker: JobWorker, _ context: borrowing Context<Message>) throws
+        -> ActorRef<JobWorker.Begin>
+    {
+        guard context.system.forgoesTrapIsolation,
+            worker.claim.record.needsIsolation || parts.memberStatus(parts.replicaView.content.ownership).isAnyAbsent
+        else { return try context.spawn { worker } }
+        return try isolation.system(parts, context).spawn { worker }
+    }
+
+    mutating func cancel(_ token: UInt64, _ context: borrowing Context<Message>) {
+        replaceTimer(of: token, after: .nanoseconds(parts.times.patience), send: .overdue(token), context)
+        workers[token]?.actor.stop()
+    }
+
+    private mutating func replaceTimer(
+        of token: UInt64,
+        after time: Duration,
+        send message: Message,
+        _ context: borrowing Context<Message>
+    ) {
+        guard let timer = workers[token]?.timer else { return }
+        context.cancel(timer)
+        workers[token]?.timer = context.after(time, send: message)
     }
 }

@@ -39,17 +39,11 @@ struct JobCode: Sendable {
 
 /// One claim on this server. Its runner and its worker share it.
 final class RunningClaim: Sendable {
-    enum Result {
-        case message([UInt8])
-        case thrown(any Error)
-        case unreadable(any Error)
-    }
-
     /// As it was at the claim.
     let record: JobRecord
     let token: UInt64
     let checkpoints: Checkpoints
-    private let ended = Guarded<Result?>(nil)
+    private let ended = Guarded<JobRunnerCore.Exit?>(nil)
 
     init(_ record: JobRecord, token: UInt64, clock: ActorClock) {
         self.record = record
@@ -59,19 +53,12 @@ final class RunningClaim: Sendable {
 
     var key: ClusterName { record.job.id.key }
 
-    /// Nil unless the worker has finished.
-    var result: Result? { ended.withLock { $0 } }
-
-    /// The result of a value or a trap, which counts even after a cancellation. Nil for any other end.
-    func finalResult(after reason: ExitReason) -> JobReport.Result? {
-        switch (result, reason) {
-        case (.message(let message)?, _): .outcome(message)
-        case (nil, .failed(is ActorTrap)): .crashed
-        default: nil
-        }
+    func exit(after reason: ExitReason) -> JobRunnerCore.Exit {
+        if let exit = ended.withLock({ $0 }) { return exit }
+        return if case .failed(is ActorTrap) = reason { .trapped } else { .stopped }
     }
 
-    fileprivate func end(_ result: Result) { ended.withLock { $0 = result } }
+    fileprivate func end(_ exit: JobRunnerCore.Exit) { ended.withLock { $0 = exit } }
 }
 
 /// Runs the user's code for one claim, and stops. An actor, so that trap isolation applies, and a stop cancels it.
@@ -94,7 +81,7 @@ struct JobWorker: AsyncBehavior {
         }
         let job: JobCode.Job
         do { job = try code.decode(claim.record.job.stored.bytes) } catch { return claim.end(.unreadable(error)) }
-        do { claim.end(.message(try await run(job))) } catch { claim.end(.thrown(error)) }
+        do { claim.end(.returned(try await run(job))) } catch { claim.end(.threw(error)) }
     }
 
     private func run(_ job: JobCode.Job) async throws -> [UInt8] {
