@@ -109,9 +109,9 @@ struct PendingProposals<Completion> {
         return expired
     }
 
-    /// Ends all proposed commands, because their outcome can no longer be seen.
-    mutating func takeSubmitted() -> [Completion] {
-        sequences { $0.term != nil }.compactMap { complete($0) }
+    /// Ends proposed commands, because their outcome can no longer be seen.
+    mutating func takeSubmitted(where isTaken: (_ payload: [UInt8]) -> Bool = { _ in true }) -> [Completion] {
+        sequences { $0.term != nil && isTaken($0.payload) }.compactMap { complete($0) }
     }
 
     private func sequences(where isWanted: (Proposal) -> Bool) -> [UInt64] {

@@ -14,7 +14,8 @@ extension ActorCluster {
     /// The reference's `keys()` lists the stored keys, and fails, like `DurableDirectory.keys`.
     ///
     /// Messages through one reference reach a key in order, each at most once. A move loses none. While the owners
-    /// are not reachable, about 20,000 wait; beyond that the reference is a full mailbox with the rule `suspendSender`.
+    /// are not reachable, they wait, up to the limits below. Then 10,000 more fill the reference, which is a mailbox
+    /// with the rule `suspendSender`.
     /// One key takes at most 10,000 waiting asks and 20,000 waiting sends, and further ones fail with `limit`. A caller
     /// of `sendWhenRoom` waits for its key instead.
     ///
@@ -30,11 +31,13 @@ extension ActorCluster {
     ///
     /// | when | then |
     /// |---|---|
-    /// | a key has 2 MB or 500 calls in flight | its further calls wait: as above, with at most 128 MiB |
+    /// | a key has 2 MB or 500 calls in flight | its further calls wait, up to 128 MiB |
     /// | all keys have 40 MB or 10,000 calls in flight | each key gets an equal part of that, and at least one call |
-    /// | all calls take 384 MiB | a `send` or an ask fails with `limit` if its key has 2 MB or 500 calls |
-    /// | all calls take 512 MiB | messages wait in the reference of each kind that has 2.5 MB |
+    /// | all calls take 384 MiB | a `send` or an ask fails with `limit` if its key's calls take 2 MB |
+    /// | all calls take 512 MiB | messages wait in the reference of each kind whose calls take 2.5 MB |
     /// | 10,000 keys have calls | messages wait in the reference of each kind that has 625 of those keys |
+    ///
+    /// In the first two rows, a call counts as its size plus 4 KiB. In the others, as its size plus 300 bytes.
     ///
     /// An ask throws `RemoteError` if the handler threw, unless the error is among ``DurableBehavior/declaredErrors``.
     /// It throws `ClusterError` if the cluster refused the turn. After `AskError.timeout` or `outcomeUnknown`, the

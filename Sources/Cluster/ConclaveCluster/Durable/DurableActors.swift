@@ -58,7 +58,8 @@ struct DurableActors: Sendable {
         }
         context.link(owner)
         context.link(router)
-        parts.remote.serve(packetService, as: Packet.service)
+        parts.remote.serve(packetService.mapping([UInt8].self) { .packet($0) }, as: Packet.service)
+        parts.remoteEvents.subscribe(packetService) { .remote($0) }
         try Self.beforeStop("durable-farewell", parts, context) {
             try await owner.ask(timeout: $0) { .announceShutdown($0) }
         }

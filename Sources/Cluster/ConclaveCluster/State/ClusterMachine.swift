@@ -70,9 +70,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         }
         replicaView.publish(state, durable, isOnlyNames: isOnlyNames, hasReleases: hasReleases)
         hasReleases = false
-        if !isOnlyNames || !durable.jobs.changes.kinds.isEmpty || output.wakes.contains(where: { $0.due != .max }) {
-            replicaView.work.publish(())
-        }
+        if !isOnlyNames || hasGivenWork { replicaView.work.publish(()) }
         if !isOnlyNames { durable.jobs.changes.kinds.formUnion(replicaView.jobs.kinds) }
         if !durable.jobs.changes.kinds.isEmpty {
             replicaView.jobs.publish(exchange(&durable.jobs.changes, with: .init()), in: durable, state.ownership)
@@ -83,6 +81,13 @@ package struct ClusterMachine: StateMachine, CommandStamper {
             // An import may have changed a million keys.
             output.changed.removeAll(keepingCapacity: output.changed.count < 100_000)
         }
+    }
+
+    /// Whether this batch has changed a job, or has added an inbox item that may be due before the next heartbeat.
+    private var hasGivenWork: Bool {
+        let longestHeartbeat = LeaseTimes(lease: LeaseTimes.allowedNanoseconds.upperBound).tick
+        let soon = durable.time.now + longestHeartbeat.microseconds
+        return !durable.jobs.changes.kinds.isEmpty || output.wakes.contains { $0.due <= soon }
     }
 
     package func answer(_ query: ClusterQuery) -> ClusterAnswer {

@@ -156,9 +156,7 @@ struct Consensus: Behavior {
         case .linkDown(let peer, let hasMoved):
             // A leader that moved to another address still runs, so its followers have no reason for an election.
             if !hasMoved || core.role == .leader { core.peerDisconnected(peer) }
-            if options.timesOutWithLink, peer == core.leader {
-                for completion in proposals.takeSubmitted() { completion.fail(.timeout) }
-            }
+            if options.timesOutWithLink, peer == core.leader { timeOutForwarded() }
             guard links.remove(peer) else { break }
             membership.linkDown(peer, hasMoved: hasMoved, core)
             renewVersion(of: peer, isLinked: false)
@@ -223,7 +221,7 @@ struct Consensus: Behavior {
         if core.leader != nil, core.role != .leader || isHoldingBack { submitWaiting() }
         handOverForSpace()
         compareClocks()
-        expireRemoteRequests()
+        expireRemoteRequests(at: now)
         // Reads would hang on a leader that reaches a quorum but cannot commit its term's first entry.
         fail(reads.expire(at: now))
         if applierDeadline > 0 {
@@ -307,6 +305,13 @@ struct Consensus: Behavior {
         passToMembership(.linkUp(peer, incarnation: incarnation))
         if wasAwaited { leaderFound() }
         publishStatus()
+    }
+
+    /// Leaves out the commands of sessions, because their client repeats them and may need the first answer.
+    private mutating func timeOutForwarded() {
+        let lost = proposals.takeSubmitted { (try? ProposalHeader.decode($0))?.header.purpose == .command }
+        for completion in lost { completion.fail(.timeout) }
+        expireRemoteRequests(at: .max)
     }
 
     private mutating func leaderFound() {

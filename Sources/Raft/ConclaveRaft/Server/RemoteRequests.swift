@@ -208,7 +208,7 @@ extension Consensus {
         }
     }
 
-    mutating func expireRemoteRequests() {
+    mutating func expireRemoteRequests(at now: UInt64) {
         for request in remoteRequests.expire(at: now) { fail(request) }
     }
 

@@ -11,6 +11,8 @@ private struct UnusedReply: CallerReply {
     func fail(_ error: any Error) { Issue.record("the core has replied") }
 }
 
+private final class Ticket: Sendable {}
+
 /// A router and its budget, with three owners that answer when the test tells them to.
 private struct RouterWorld {
     static let servers = (1...3).map { ServerProcess(server: NodeID($0), process: $0) }
@@ -27,6 +29,7 @@ private struct RouterWorld {
     var applied: Set<UInt64> = []
     /// The calls whose callers were told that they had no effect.
     var withoutEffect: Set<UInt64> = []
+    var releasedCount = 0
     private var lastApplied: [ActorKey: UInt64] = [:]
     private var counter: UInt64 = 0
 
@@ -72,6 +75,7 @@ private struct RouterWorld {
         )
         var pending = PendingCall(call: call, replies: isAsk ? [UnusedReply()] : [], type: Int.self, share: share)
         pending.sender = sender
+        if sender == .sendWhenRoom { pending.ticket = Ticket() }
         if sender == .offer, !budget.reserve(bytes: call.sizeBytes, for: actor) { return false }
         guard budget.take(pending.charge) else {
             #expect(sender == .unconfirmed)
@@ -114,6 +118,7 @@ private struct RouterWorld {
                 atOwner[server, default: []] += calls
             case .connect(let server):
                 if !unreachable.contains(server), linked.insert(server).inserted { core.connected(to: server) }
+            case .release: releasedCount += 1
             default: break
             }
         }
@@ -202,6 +207,7 @@ private struct RouterWorld {
         var world = try RouterWorld()
         let message = [UInt8](repeating: 0, count: 1 << 20)
         for key in 0..<43 { for _ in 0..<140 { try world.call("\(key)", message: message) } }
+        #expect(try (0..<5000).allSatisfy { _ in try world.call("healthy", share: 1) })
         #expect(!world.budget.isFull(0))
         for key in 43..<60 { #expect(try world.call("\(key)", message: message)) }
         #expect(world.budget.isFull(0))
@@ -218,6 +224,15 @@ private struct RouterWorld {
         for _ in 0..<100 { try world.call("other") }
         world.endBatch()
         #expect(world.inFlightCount - hungCount == 11)
+    }
+
+    @Test("sendWhenRoom waits once large calls to different keys take 40 MB")
+    func largeCalls() throws {
+        var world = try RouterWorld()
+        let message = [UInt8](repeating: 0, count: 1 << 20)
+        for key in 0..<100 { try world.call("\(key)", message: message, by: .sendWhenRoom) }
+        world.endBatch()
+        #expect(world.releasedCount == 39)
     }
 
     @Test("a front pauses while too many keys have calls")

@@ -146,7 +146,6 @@ struct DurableOwner: Behavior {
         if !exchange(&isFollowing, with: true) {
             parts.replicaView.changes.subscribe(myself) { .check }
             parts.replicaView.wakes.subscribe(myself) { .wakes($0) }
-            parts.remoteEvents.subscribe(myself) { .remote($0) }
             ticker.start(context)
         }
         follow(myself)

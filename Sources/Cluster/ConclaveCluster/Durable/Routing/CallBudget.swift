@@ -10,7 +10,7 @@ struct CallBudget {
 
     /// Each limit may be exceeded by one call.
     struct Limits {
-        /// The asks of one key, in addition to its window. It may have twice as many sends, and as many offers again.
+        /// The asks of one key, in addition to its window. Its limits for sends and for offers are twice this.
         var asks: Int
         /// The keys that have calls.
         var keys: Int
@@ -93,7 +93,9 @@ struct CallBudget {
     }
 
     mutating func free(_ charge: Charge) {
-        guard let index = keys.index(forKey: charge.call.actor) else { preconditionFailure("the call has no room") }
+        guard let index = keys.index(forKey: charge.call.actor) else {
+            preconditionFailure("the call was never counted")
+        }
         let usage = adding(-1, charge, to: keys.values[index])
         precondition(usage.asks >= 0 && usage.sends >= 0 && usage.offers >= 0, "a call has freed its room twice")
         guard usage.isEmpty else { return keys.values[index] = usage }
@@ -106,7 +108,7 @@ struct CallBudget {
         let window = limits.windowWeight / Call.baseWeight + 1
         guard isAsk ? usage.asks - window < limits.asks : usage.sends - window < 2 * limits.asks else { return false }
         guard usage.bytes - limits.windowWeight < limits.keyBytes else { return false }
-        return bytes < limits.sharedBytes || usage.asks + usage.sends < window && usage.bytes < limits.windowWeight
+        return bytes < limits.sharedBytes || usage.bytes < limits.windowWeight
     }
 
     /// Also changes the totals.
@@ -142,7 +144,7 @@ struct CallBudget {
     }
 
     mutating func release(bytes: Int, for actor: ActorKey) {
-        guard let old = offers[actor] else { preconditionFailure("the offer has no room") }
+        guard let old = offers[actor] else { preconditionFailure("the offer was never counted") }
         offers[actor] = old.count == 1 ? nil : (old.count - 1, old.bytes - bytes)
         offeredBytes -= bytes
     }

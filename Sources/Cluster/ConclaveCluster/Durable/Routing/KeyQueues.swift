@@ -41,7 +41,8 @@ struct KeyQueues {
 
     var isEmpty: Bool { queues.isEmpty && dispatchedWeight == 0 && waitingCount == 0 }
 
-    private var window: Int {
+    /// The weight that a key may have in flight now. Its last call may exceed it.
+    var window: Int {
         dispatchedWeight < weightLimit ? windowWeight : min(windowWeight, 1 + weightLimit / (queues.count + 1))
     }
 
@@ -89,6 +90,7 @@ struct KeyQueues {
         guard waitingCount > 0 else { return [] }
         var removed: [PendingCall] = []
         for actor in queues.compactMap({ $1.askCount > 0 || !onlyAsks && !$1.waiting.isEmpty ? $0 : nil }) {
+            guard queues[actor]?.waiting.contains(where: isRemoved) == true else { continue }
             guard var queue = queues.removeValue(forKey: actor) else { continue }
             let waiting = queue.waiting
             queue = Queue(dispatchedWeight: queue.dispatchedWeight)

@@ -4,14 +4,27 @@ import RaftCore
 
 /// Passes the packets of the other servers to this server's owner and router.
 struct PacketService: Behavior {
+    enum Message: Sendable {
+        case packet([UInt8])
+        /// It shares the mailbox with the packets, so that the owner gets it after the connection's last calls.
+        case remote(RemoteEvent)
+    }
+
     let parts: ClusterParts
     let owner: ActorRef<DurableOwner.Message>
     let router: ActorRef<DurableRouter.Message>
 
-    func receive(_ message: consuming [UInt8], _ context: borrowing Context<[UInt8]>) {
+    func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        switch consume message {
+        case .packet(let bytes): pass(bytes)
+        case .remote(let event): owner.send(.remote(event))
+        }
+    }
+
+    private func pass(_ bytes: [UInt8]) {
         do {
             let time = parts.packetTime(isWriting: false)
-            guard let (packet, sender) = try Packet.decode(message, for: parts.process, at: time) else { return }
+            guard let (packet, sender) = try Packet.decode(bytes, for: parts.process, at: time) else { return }
             switch packet {
             case .calls(let calls): owner.send(.calls(calls))
             case .outcomes(let outcomes): router.send(.outcomes(outcomes, from: sender))

@@ -217,7 +217,8 @@ struct RouterCore {
     }
 
     private mutating func route(_ pending: consuming PendingCall, _ isAbandoned: IsAbandoned) {
-        if pending.sender == .sendWhenRoom, let ticket = pending.ticket.take() {
+        // The sender of a call that exceeds a whole window waits for the outcome. That limits large calls to many keys.
+        if pending.sender == .sendWhenRoom, pending.call.weight <= keys.window, let ticket = pending.ticket.take() {
             output.effects.append(.release(ticket: ticket))
         }
         guard !isAbandoned(pending) else { return finish(pending, .timedOut) }
