@@ -54,6 +54,28 @@ struct RepairFormatTests {
         }
     }
 
+    @Test("a search reads each date that a repair reads, and shorter forms")
+    func searchDates() throws {
+        for text in ["1970-01-01T01:00:00+0100", "1970-01-01 00:00:00z", try #require(Date.distantPast.exactText)] {
+            let exact = try #require(Date(exactText: text))
+            #expect(Date(searchText: text) == exact)
+        }
+        for text in ["1970-01-02", "1970-01-02T00:00", "1970-01-02T00:00:00", "1970-01-02T00:00:00.000000000001Z"] {
+            #expect(Date(searchText: text) == Date(timeIntervalSince1970: 86_400))
+        }
+        for text in ["", "1970-02-31", "1970-01-02T00", "1970-01-02T00:00:00+"] {
+            #expect(Date(searchText: text) == nil)
+        }
+    }
+
+    @Test("a stored form shows the dates in lists, and under keys with numbers")
+    func placesOfDates() throws {
+        struct Known: Codable { let days: [[Int: Date]] }
+        struct Stored: Codable { var days = [[0: Date(timeIntervalSinceReferenceDate: 0)]], other = 0.0 }
+        let shown = try #require(ShownValue(encodeDurable(Stored()), as: Known.self))
+        #expect(shown.json == #"{"days":[{"0":"2001-01-01T00:00:00.000Z"}],"other":0.0}"#)
+    }
+
     @Test("damaged lines and damaged commands are refused, or applied without a crash")
     func garbage() throws {
         var random = TestRandom.seeded()

@@ -62,7 +62,7 @@ struct StateFilterTests {
         }
         let kind = KindName("k", isJob: false)
         let times = try ["90", "1.5h", "2d", "15 min"].map { try KeyFilter(kind: kind, idle: $0).idle }
-        #expect(times == [90, 5400, 172_800, 900].map { $0 * 1_000_000 })
+        #expect(times == [90, 5400, 172_800, 900].map { Microseconds(count: $0 * 1_000_000) })
         for idle in ["", "-1h", "1w", "999999999999999d"] {
             #expect(throws: ClusterError.self) { try KeyFilter(kind: kind, idle: idle) }
         }
