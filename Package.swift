@@ -339,6 +339,7 @@ let package = Package(
             swiftSettings: [.define("HAS_INSPECTOR")]
         ),
         .executableTarget(name: "CrowdLoad", dependencies: ["ConclaveInspector"], path: "Tests/Programs/CrowdLoad"),
+        .executableTarget(name: "OrderLoad", dependencies: ["ConclaveCluster"], path: "Tests/Programs/OrderLoad"),
         .executableTarget(name: "ReadmeBank", dependencies: ["ConclaveCluster"], path: "Tests/Programs/ReadmeBank"),
         .executableTarget(
             name: "Trapping",

@@ -1,12 +1,13 @@
 // The service, as the article "Durable actors and the outside world" builds it.
 
 import ConclaveCluster
+import Foundation
 
 struct Order: DurableBehavior {
     static let kind = "order"
     enum Step: String, Codable { case new, reserving, charging, shipping, refunding, shipped, soldOut, failed, stuck }
     enum Message: Codable {
-        case place(item: String, cents: Int, Reply<Done>)
+        case place(item: String, cents: Int, customer: String? = nil, Reply<Done>)
         case reserved(Bool)
         case charged(JobOutcome<Done>)
         case shipped(JobOutcome<Done>)
@@ -15,16 +16,20 @@ struct Order: DurableBehavior {
     var step = Step.new
     var item = ""
     var cents = 0
+    var customer: String?
+    var placed: Date?
     var chargeKey = ""
     var isFinished: Bool { [.shipped, .soldOut, .failed, .stuck].contains(step) }
 
     mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
         switch message {
-        case .place(let item, let cents, let reply):
+        case .place(let item, let cents, let customer, let reply):
             guard step == .new else { return reply() }
             step = .reserving
             self.item = item
             self.cents = cents
+            self.customer = customer
+            placed = turn.now
             try turn.send(.reserve(order: turn.key), to: Stock.self, key: item)
             reply()
         case .reserved(false): step = .soldOut

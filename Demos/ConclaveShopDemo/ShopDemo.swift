@@ -113,6 +113,9 @@ struct ShopDemo {
         func count(_ step: Order.Step) -> Int { audit.steps.count { $0 == step } }
         print("   \(count(.shipped)) orders were shipped, \(count(.failed)) failed, \(count(.soldOut)) were sold out")
         print("   \(books.chargeCalls) calls made \(books.chargeCount) charges; \(books.refundCount) were refunded")
+        print("   \(Plan.customers[0])'s latest orders: \(audit.latestOrders.joined(separator: ", "))")
+        let own = (1...orders.count).filter { $0.isMultiple(of: Plan.customers.count) }
+        demo.expect(audit.latestOrders == own.suffix(20).reversed().map(String.init), "the list lacks no order")
         demo.expect(orders.allSatisfy { $0.record.charged <= 1 }, "each order was charged once or not at all")
         demo.expect(
             orders.allSatisfy { ($0.record.paid, $0.record.shipped) == ($0.step == .shipped ? (1, 1) : (0, 0)) },

@@ -8,6 +8,7 @@ import Foundation
 /// What the demo tells a server first.
 struct Plan: Codable {
     static let items = ["kettle", "lamp", "radio"]
+    static let customers = ["ann", "bob"]
 
     let ports: [UInt64: UInt16]
     let inspectorPorts: [UInt64: UInt16]
@@ -38,12 +39,15 @@ enum Event: Codable {
 struct Audit: Codable {
     var steps: [Order.Step] = []
     var stock = 0
+    /// Of the first customer.
+    var latestOrders: [String] = []
 }
 
 actor ShopServer: Partners {
     private struct Unavailable: Error {}
 
     private let cluster: ActorCluster
+    private let lists: OrderLists
     private var lastCall = 0
     private var calls: [Int: AsyncStream<PartnerAnswer>.Continuation] = [:]
     private var watcher: Task<Void, any Error>?
@@ -56,7 +60,7 @@ actor ShopServer: Partners {
         var options = ActorClusterOptions(id: id, peers: peers, directory: plan.directory.appending(path: "\(id)").path)
         options.lease = .seconds(1)
         let cluster = try await ActorCluster(options, in: ActorSystem("\(id)", workers: 2, failureOutput: .none))
-        let server = ShopServer(cluster)
+        let server = try ShopServer(cluster)
         try openShop(on: cluster, server)
         try serveCustomers(on: cluster)
         let address = SocketAddress.loopback(port: plan.inspectorPorts[id.rawValue] ?? 0)
@@ -72,7 +76,10 @@ actor ShopServer: Partners {
         }
     }
 
-    private init(_ cluster: ActorCluster) { self.cluster = cluster }
+    private init(_ cluster: ActorCluster) throws {
+        self.cluster = cluster
+        lists = try OrderLists(on: cluster)
+    }
 
     private func tell(_ event: Event) { try? FileHandle.standardOutput.writeLine(event) }
 
@@ -80,6 +87,9 @@ actor ShopServer: Partners {
         switch command {
         case .place(let numbers):
             for number in numbers { try await place(number) }
+            let overdue = try await answered { [lists] in try await lists.overdue(placedBefore: Date() - 0.1) }
+            let line = "   not paid after 0.1 s: \(overdue.isEmpty ? "none" : overdue.joined(separator: ", "))\n"
+            FileHandle.standardError.write(Data(line.utf8))
             tell(.answer(nil))
         case .watch(let number): watcher = Task { try await watch(number) }
         case .audit(let numbers): tell(.answer(try await audit(numbers)))
@@ -101,10 +111,11 @@ actor ShopServer: Partners {
     private func place(_ number: Int) async throws {
         let orders = try cluster.host(Order.self)
         let item = Plan.items[number % Plan.items.count]
+        let customer = Plan.customers[number % Plan.customers.count]
         while true {
-            do { return _ = try await orders.ask("\(number)") { .place(item: item, cents: 500, $0) } } catch AskError
-                .timeout
-            {
+            do {
+                return _ = try await orders.ask("\(number)") { .place(item: item, cents: 500, customer: customer, $0) }
+            } catch AskError.timeout {
                 continue
             } catch let error as ClusterError where error.reason == .outcomeUnknown { continue }
         }
@@ -134,14 +145,24 @@ actor ShopServer: Partners {
             audit.steps.append(order.step)
         }
         try await watcher?.value
-        // No event says that all inboxes are empty, so this polls.
-        while (try? await cluster.durableActors.kinds().allSatisfy { $0.waitingMessages == 0 }) != true {
-            try await Task.sleep(for: .milliseconds(50))
-        }
-        for item in Plan.items {
-            audit.stock += try await cluster.wait(for: Stock.self, key: item, timeout: patience) { _ in true }.count
+        // This read comes after the sends that put stock back.
+        let stocks = try await cluster.state(of: Stock.self, keys: Plan.items, timeout: patience)
+        audit.stock = stocks.reduce(0) { $0 + $1.count }
+        audit.latestOrders = try await answered { [lists] in
+            try await lists.latest(of: Plan.customers[0]).entries.map(\.key)
         }
         return audit
+    }
+
+    /// Repeats a query while the cluster has no leader.
+    private func answered(_ query: @Sendable () async throws -> [String]) async throws -> [String] {
+        while true {
+            do {
+                return try await query()
+            } catch let error as ClusterError where error.reason == .noMajority || error.reason == .timeout {
+                continue
+            }
+        }
     }
 
     // MARK: Partners

@@ -47,7 +47,7 @@ struct TroubledShop: Partners {
         try openShop(on: cluster, Self())
         _ = try cluster.host(Customer.self)
         try cluster.run(Greeting.self) { _, _ in Done() }
-        _ = try await cluster.wait(for: Order.self, key: "17", timeout: patience) { _ in true }
+        _ = try await OrderLists(on: cluster).byStep.count(timeout: patience)
         guard let port = UInt16(demo.texts["port"] ?? "7080") else { throw Failure(description: "--port is no port") }
         let inspector = try Inspector.start(
             on: .loopback(port: port),

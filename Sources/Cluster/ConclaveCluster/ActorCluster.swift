@@ -81,6 +81,7 @@ public final class ActorCluster: Sendable {
             system?.serverFailed(ClusterError(.stopped, "this server of the cluster has stopped: \(reason)"))
         }
         ActorHandle(actors.supervisor).watch { [watches = replicaView.watches] _ in watches.close() }
+        ActorHandle(actors.supervisor).watch { [reads = replicaView.reads] _ in reads.close() }
         system.describeInSnapshots { [weak parts] in parts?.status }
     }
 

@@ -31,6 +31,13 @@ final class ClusterParts: Sendable {
     let errors: DeclaredErrors
     /// Each includes `errors`.
     let errorsOfKinds = Guarded<[ClusterName: DeclaredErrors]>([:])
+    /// The type that this server uses for each kind.
+    let stateTypes = Guarded<[ClusterName: any DurableBehavior.Type]>([:])
+    /// The states whose conversion has trapped, by kind. The budgets of `Isolation` limit their number.
+    let trappedStates = Guarded<[ClusterName: [StoredState]]>([:])
+    let decodedStates = DecodedStates()
+    /// Counts the lookups that did not suspend. Relaxed: it only spaces their yields.
+    let directReads = Atomic(0)
     let system: ActorSystem
     let root: ActorHandle
     let server: RaftServer<ClusterMachine>

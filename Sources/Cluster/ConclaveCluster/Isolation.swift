@@ -6,7 +6,7 @@ import Conclave
 /// has workers keeps an `Isolation`. A task calls `ClusterParts.isolated`.
 struct Isolation {
     enum Use {
-        case turns, jobs, inspection, surveys, repairs
+        case turns, jobs, inspection, surveys, repairs, indexes
 
         /// How many traps the process survives in this use.
         var budget: Int {
@@ -15,6 +15,8 @@ struct Isolation {
             // A survey ends at its first trap.
             case .surveys: DurableLimit.kinds
             case .repairs: 8
+            // All builders may run at once.
+            case .indexes: ReadLimit.indexes
             }
         }
     }

@@ -29,7 +29,7 @@ private struct Sample: Codable {
 struct StateFilterTests {
     private func matches(_ text: String) throws -> Bool? {
         let condition = try StateCondition(text)
-        return WireValue.read(try encodeDurable(Sample())) { condition.matches($0) }
+        return WireValue.read(try encodeDurable(Sample())) { condition.test($0).isMet }
     }
 
     @Test("a condition compares each sort of value as its owner would")
@@ -104,11 +104,12 @@ struct StateFilterTests {
             _ = try? KeyFilter(kind: KindName("k", isJob: false), idle: text)
             _ = DurableDirectory.json(bytes)
             _ = StoredCheckpoint([0xFF] + bytes).json
-            guard let filter = try? KeyFilter(kind: KindName("k", isJob: false), conditions: [text]) else { continue }
-            var check = FieldCheck(filter, countedBy: filter.conditions[0].path, at: SearchCursor())
+            guard var filter = try? KeyFilter(kind: KindName("k", isJob: false), conditions: [text]) else { continue }
+            filter.count(by: filter.conditions[0].path)
+            var check = FieldCheck(filter, at: SearchCursor())
             WireValue.read(bytes) { value -> Void in
                 check.look(at: value)
-                _ = filter.conditions[0].matches(value)
+                _ = filter.conditions[0].test(value)
             }
         }
     }

@@ -120,6 +120,7 @@ extension ActorCluster {
             if kinds[kind] == nil, kinds.count < DurableLimit.kinds {
                 kinds[kind] = (Actor.self, ActorHandle(new), isHosted: false)
                 parts.errorsOfKinds.withLock { $0[kind] = errors }
+                parts.stateTypes.withLock { $0[kind] = Actor.self }
             }
             return kinds[kind]
         }

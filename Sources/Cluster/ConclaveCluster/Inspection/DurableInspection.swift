@@ -59,6 +59,10 @@ package struct DurableInspection: Sendable {
         for (id, records) in jobs {
             scan(records, among: servers[id.kind]?.runners ?? [], into: &reports[id.kind, default: KindReport(id.kind)])
         }
+        for name in reports.keys {
+            let indexes = cluster.parts.replicaView.reads.reports(of: name)
+            if !indexes.isEmpty { reports[name]?.indexes = indexes }
+        }
         kinds = reports.sorted { $0.key < $1.key }.map(\.value)
         setAside.sort { $0.item.id < $1.item.id }
         failingJobs.sort { $0.record.job.id.key < $1.record.job.id.key }

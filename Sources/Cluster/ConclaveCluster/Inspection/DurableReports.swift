@@ -33,6 +33,23 @@ package struct KindReport: Codable, Equatable, Sendable {
     package var setAside = 0
     package var failingJobs = 0
     package var shares: [Share] = []
+    /// Those of the server that answers. Nil if it has none.
+    package var indexes: [IndexReport]?
+}
+
+package struct IndexReport: Codable, Equatable, Sendable {
+    package let fields: [String]
+    package let entries: Int
+    package let bytes: Int
+    /// Why its queries wait or fail.
+    package let problem: String?
+
+    init(_ index: StateIndex) {
+        fields = index.definition.paths.map(\.text)
+        entries = index.entries.count
+        bytes = index.memoryBytes
+        problem = index.failure?.description ?? (index.isReady ? nil : "it is being built")
+    }
 }
 
 /// A send or a timer in an inbox.

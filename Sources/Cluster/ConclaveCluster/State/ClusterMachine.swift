@@ -37,6 +37,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     }
 
     package mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> ClusterAnswer {
+        output.indexedKinds = replicaView.reads.recall()
         if DurableCommand.isOne(command) {
             let (command, time) = try DurableCommand.decode(command)
             switch command {
@@ -81,6 +82,8 @@ package struct ClusterMachine: StateMachine, CommandStamper {
             // An import may have changed a million keys.
             output.changed.removeAll(keepingCapacity: output.changed.count < 100_000)
         }
+        replicaView.reads.lend(durable, after: output.replacements)
+        output.replacements = []
     }
 
     /// Whether this batch has changed a job, or has added an inbox item that may be due before the next heartbeat.
@@ -107,6 +110,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     }
 
     package mutating func restoreSnapshot(_ read: ((UnsafeRawBufferPointer) throws -> Void) throws -> Void) throws {
+        replicaView.reads.reset()
         var splitter = SnapshotSplitter(durable.settings)
         try read { try splitter.take($0) }
         (state, durable) = try splitter.finish()
@@ -115,6 +119,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         replicaView.publish(state, durable, isOnlyNames: false, isRestored: true)
         replicaView.jobs.publishAll(in: durable, state.ownership)
         replicaView.watches.publishAll(in: durable)
+        replicaView.reads.lend(durable, after: [])
     }
 
     /// Of the snapshot's bytes, which are equal for equal states.

@@ -31,6 +31,7 @@ package final class ReplicaView: Sendable {
     let work = Topic<Void>()
     let jobs = JobFeed()
     let watches = StateWatches()
+    let reads = ReplicaReads()
     let clock: AgreedClock
     let steadyClock: SteadyClock
     private let latest = Guarded(Content())

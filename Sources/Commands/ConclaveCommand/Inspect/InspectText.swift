@@ -48,7 +48,17 @@ enum InspectText {
                 + [kind.isJob ? "\(kind.failingJobs)" : "", shares.isEmpty ? "NO server hosts it" : shares]
         }
         return AdminTable(["kind", "keys", "waiting", "timers", "set aside", "failing", "keys by server"], rows).text
-            + age(page)
+            + indexes(page.rows) + age(page)
+    }
+
+    private static func indexes(_ kinds: [KindReport]) -> String {
+        let rows = kinds.flatMap { kind in
+            (kind.indexes ?? []).map { index -> [String] in
+                let name = "\(kind.name) by \(index.fields.joined(separator: ", "))"
+                return [name.printable, "\(index.entries)", "\(index.bytes)", index.problem?.printable ?? "ready"]
+            }
+        }
+        return rows.isEmpty ? "" : "\n" + AdminTable(["index", "entries", "bytes", "state"], rows).text
     }
 
     // MARK: Durable actors

@@ -118,6 +118,8 @@ export function kindsView(cluster, kinds, ageSeconds, choose) {
     const facts = [
       kind.waiting > 0 && `${number(kind.waiting)} waiting`,
       kind.timers > 0 && count(kind.timers, "timer"),
+      ...(kind.indexes ?? []).map(index =>
+        `index by ${index.fields.join(", ")}: ${index.problem ?? `${number(Math.ceil(index.bytes / 1024))} KiB`}`),
     ];
     return element("li", {},
       element("p", { class: "row" },

@@ -11,7 +11,7 @@ private struct Order: DurableBehavior {
     static let kind = "order"
     enum Step: String, Codable { case new, reserving, charging, shipping, refunding, shipped, soldOut, failed, stuck }
     enum Message: Codable {
-        case place(item: String, cents: Int, Reply<Done>)
+        case place(item: String, cents: Int, customer: String? = nil, Reply<Done>)
         case reserved(Bool)
         case charged(JobOutcome<Done>)
         case shipped(JobOutcome<Done>)
@@ -20,16 +20,20 @@ private struct Order: DurableBehavior {
     var step = Step.new
     var item = ""
     var cents = 0
+    var customer: String?
+    var placed: Date?
     var chargeKey = ""
     var isFinished: Bool { [.shipped, .soldOut, .failed, .stuck].contains(step) }
 
     mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
         switch message {
-        case .place(let item, let cents, let reply):
+        case .place(let item, let cents, let customer, let reply):
             guard step == .new else { return reply() }
             step = .reserving
             self.item = item
             self.cents = cents
+            self.customer = customer
+            placed = turn.now
             try turn.send(.reserve(order: turn.key), to: Stock.self, key: item)
             reply()
         case .reserved(false): step = .soldOut
@@ -122,7 +126,7 @@ private struct HistoryPage: DurableBehavior {
 }
 
 private func latestPage(of customer: String, in cluster: ActorCluster) async throws -> [String] {
-    let count = try await cluster.wait(for: History.self, key: customer) { _ in true }.count
+    let count = try await cluster.state(of: History.self, key: customer).count
     let page = max(count - 1, 0) / 100
     let key = "\(customer)/\(page)"
     return try await cluster.wait(for: HistoryPage.self, key: key) { $0.orders.count >= count - page * 100 }.orders
@@ -175,6 +179,52 @@ private final class CarelessShop: Partners {
         let order = partners.charges.withLock { $0[key] } ?? ""
         let isSkipped = mistake == .noRefundAfterFailedCharge && !shippedOrders.withLock { $0.contains(order) }
         return isSkipped ? Done() : partners.refund(key: key)
+    }
+}
+
+// The code of the article "Reads and indexes".
+
+private struct OrderLists {
+    let byCustomer: DurableIndex<Order>
+    let byStep: DurableIndex<Order>
+
+    init(on cluster: ActorCluster) throws {
+        byCustomer = try cluster.index(Order.self, by: "customer", "placed")
+        byStep = try cluster.index(Order.self, by: "step", "placed")
+    }
+
+    func latest(of customer: String, after end: String? = nil) async throws -> DurableIndex<Order>.Page {
+        try await byCustomer.find(customer, descending: true, limit: 20, after: end)
+    }
+
+    /// The oldest 100 orders that are still not paid.
+    func overdue(placedBefore date: Date) async throws -> [String] {
+        try await byStep.find(Order.Step.charging, below: date).entries.map(\.key)
+    }
+}
+
+private struct Address: DurableBehavior {
+    static let kind = "address"
+    enum Message: Codable { case claim(member: String, Reply<Bool>) }
+    var member: String?
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+        guard case .claim(let claimant, let reply) = message else { return }
+        if member == nil {
+            member = claimant
+            try turn.send(.add(address: turn.key), to: Member.self, key: claimant)
+        }
+        reply(member == claimant)
+    }
+}
+
+private struct Member: DurableBehavior {
+    static let kind = "member"
+    enum Message: Codable { case add(address: String) }
+    var addresses: [String] = []
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) {
+        if case .add(let address) = message { addresses.append(address) }
     }
 }
 
@@ -272,6 +322,51 @@ private final class CarelessShop: Partners {
         }
     }
 
+    @Test("the shop lists a customer's orders and the overdue ones")
+    func orderLists() throws {
+        let simulation = Simulation(seed: 7)
+        let servers = try SimulatedActorCluster(simulation, servers: 1) { try $0.host(Stock.self) }
+        let cluster = try #require(servers.cluster(on: NodeID(1)))
+        try simulation.run {
+            let lists = try OrderLists(on: cluster)
+            let orders = try cluster.host(Order.self)
+            for key in 1...22 {
+                await simulation.sleep(for: .milliseconds(10))
+                _ = try await orders.ask("\(key)") {
+                    .place(item: "lamp", cents: 5, customer: key == 2 ? nil : "ann", $0)
+                }
+            }
+            let order = try await cluster.state(of: Order.self, key: "17")
+            let stocks = try await cluster.state(of: Stock.self, keys: ["lamp", "radio"])
+            #expect(stocks.map(\.count) == [28, 50])
+            let overdue = try await lists.overdue(placedBefore: #require(order.placed))
+            #expect(overdue == (1...16).map(String.init))
+            var items: [String: String] = [:]
+            var end: String?
+            repeat {
+                let page = try await lists.latest(of: "ann", after: end)
+                for entry in page.entries { items[entry.key] = entry.state.item }
+                end = page.end
+            } while end != nil
+            #expect(items.count == 21 && items["2"] == nil)
+        }
+    }
+
+    @Test("an address has one member, whom the next query finds")
+    func uniqueAddress() throws {
+        let simulation = Simulation(seed: 7)
+        let servers = try SimulatedActorCluster(simulation, servers: 3) { try $0.host(Member.self) }
+        let cluster = try #require(servers.cluster(on: NodeID(1)))
+        try simulation.run {
+            let addresses = try cluster.host(Address.self)
+            let byAddress = try cluster.index(Member.self, by: "addresses")
+            let isHers = try await addresses.ask("ann@example.com") { .claim(member: "ann", $0) }
+            let members = try await byAddress.find("ann@example.com", awaitingSends: true)
+            #expect(isHers && members.entries.map(\.key) == ["ann"])
+            #expect(try await addresses.ask("ann@example.com") { .claim(member: "bob", $0) } == false)
+        }
+    }
+
     @Test("a list is split into pages")
     func pages() throws {
         let simulation = Simulation(seed: 7)
@@ -288,6 +383,7 @@ private final class CarelessShop: Partners {
     @Test("the article's shop is the demo's, in fewer than 100 lines, and is compiled")
     func codeIsCompiled() throws {
         try expectExamples(of: "OutsideWorld", in: #filePath)
+        try expectExamples(of: "ReadsAndIndexes", in: #filePath)
         func text(_ path: String) throws -> String {
             try String(contentsOf: repositoryRoot.appending(path: path), encoding: .utf8)
         }

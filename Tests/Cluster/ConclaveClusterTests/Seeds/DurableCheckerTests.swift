@@ -61,6 +61,18 @@ import Testing
         #expect(fire(after: .fire(Self.timer)) == "timers")
     }
 
+    @Test("a read must show one moment within its call")
+    func moments() {
+        func check(_ answer: [Int]) -> String? {
+            var model = TicketModel()
+            model.confirm(6)
+            _ = model.beginStep()
+            return checker { try model.observe(answer, of: "a read", since: 5) { $0 } }
+        }
+        #expect([[5, 1, 2, 3, 4], [5, 6, 7, 3, 4]].allSatisfy { check($0) == nil })
+        #expect([[0, 1, 2, 3, 4], [5, 1, 7, 3, 4], [5, 6, 7, 8, 4]].allSatisfy { check($0) == "queries" })
+    }
+
     @Test("state must not survive a deletion")
     func deletion() {
         #expect(replay([(.delete, 0, 0), (.payment(1), 1, 0)]) == nil)

@@ -18,7 +18,7 @@ final class OpenedState<Actor: DurableBehavior> {
     /// - Parameter fieldsOfVersion: The fields that all builds of this version have recorded. State of a lower version
     ///   loses only others. It is empty while servers of release 0.2.0 are members.
     /// - Throws: `ClusterError`, with `incompatible` if this build must not use the state at all.
-    init(_ stored: StoredState?, of actor: ActorKey, fieldsOfVersion: Set<UInt64> = []) throws {
+    init(_ stored: StoredState?, of actor: ActorKey, fieldsOfVersion: Set<UInt64> = [], willSave: Bool = true) throws {
         self.actor = actor
         areFieldsDeclared = !fieldsOfVersion.isEmpty
         guard let stored else {
@@ -50,7 +50,7 @@ final class OpenedState<Actor: DurableBehavior> {
         }
         self.form = form
         self.defaults = defaults
-        baseline = try Self.encode(value, limit: .max)
+        baseline = willSave ? try Self.encode(value, limit: .max) : []
         self.value = consume value
     }
 

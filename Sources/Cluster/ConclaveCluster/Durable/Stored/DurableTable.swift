@@ -43,6 +43,20 @@ struct DurableTable: Sendable {
         var changed: [ActorKey] = []
         /// Whether commits must fill `changed`.
         var isWatched = true
+        /// The changes of the states of `indexedKinds`, in their order.
+        var replacements: [Replacement] = []
+        var indexedKinds: [ClusterName] = []
+
+        mutating func note(_ change: Replacement) {
+            if isWatched { changed.append(change.actor) }
+            if indexedKinds.contains(change.actor.kind) { replacements.append(change) }
+        }
+    }
+
+    struct Replacement: Sendable {
+        let actor: ActorKey
+        let old: StoredState?
+        let new: StoredState?
     }
 
     /// The last shard epoch or item id.
@@ -227,11 +241,9 @@ struct DurableTable: Sendable {
         let version = map.version
         switch step {
         case .save(let state):
-            setState(state, of: actor)
-            if output.isWatched { output.changed.append(actor) }
+            output.note(setState(state, of: actor))
         case .delete:
-            setState(nil, of: actor)
-            if output.isWatched { output.changed.append(actor) }
+            output.note(setState(nil, of: actor))
             changeInbox(of: actor) {
                 $0.removeTimers()
                 if version.cancelsSetAsideTimers { $0.removeSetAsideTimers(named: nil) }
@@ -379,15 +391,17 @@ struct DurableTable: Sendable {
     }
 
     /// The change counts as the actor's last turn.
-    mutating func setState(_ state: StoredState?, of actor: ActorKey) {
+    @discardableResult
+    mutating func setState(_ state: StoredState?, of actor: ActorKey) -> Replacement {
         var state = state
         if map.version.keepsKeyHistory { state?.turnAt = time.now }
         if state == nil { forgetError(of: actor) }
-        store(state, of: actor)
+        return Replacement(actor: actor, old: store(state, of: actor), new: state)
     }
 
-    /// Keeps the state's own time.
-    mutating func store(_ state: StoredState?, of actor: ActorKey) {
+    /// Keeps the state's own time. Returns the old state.
+    @discardableResult
+    mutating func store(_ state: StoredState?, of actor: ActorKey) -> StoredState? {
         func memoryBytes(_ state: StoredState?) -> Int {
             guard let state else { return 0 }
             // A write during a snapshot copies its shard's table, which is most of the memory of small states.
@@ -397,6 +411,7 @@ struct DurableTable: Sendable {
         let old = exchange(&shards[actor.shard, default: Content()].states[actor.key], with: state)
         sizeBytes += memoryBytes(state) - memoryBytes(old)
         if state == nil { shards[actor.shard]?.states.shrinkIfSparse() }
+        return old
     }
 
     /// Takes the inbox out of its dictionary, so that the change does not copy it.

@@ -55,12 +55,15 @@ struct SortedSet<Element: Comparable & Sendable>: Sendable {
     /// Where the first element stands that is not before. Without one, the place after the last element.
     private func place(_ isBefore: (Element) -> Bool) -> (leaf: Int, index: Int) {
         guard !leaves.isEmpty else { return (0, 0) }
-        let leaf = Self.firstIndex(below: leaves.count - 1) { isBefore(leaves[$0][leaves[$0].count - 1]) }
-        return (leaf, Self.firstIndex(below: leaves[leaf].count) { isBefore(leaves[leaf][$0]) })
+        let leaf = (0..<leaves.count - 1).partitionPoint { isBefore(leaves[$0][leaves[$0].count - 1]) }
+        return (leaf, leaves[leaf].indices.partitionPoint { isBefore(leaves[leaf][$0]) })
     }
+}
 
-    private static func firstIndex(below end: Int, after isBefore: (Int) -> Bool) -> Int {
-        var range = 0..<end
+extension Range<Int> {
+    /// The first number for which `isBefore` is false, or `upperBound`. A binary search.
+    func partitionPoint(_ isBefore: (Int) -> Bool) -> Int {
+        var range = self
         while !range.isEmpty {
             let middle = range.lowerBound + range.count / 2
             range = isBefore(middle) ? middle + 1..<range.upperBound : range.lowerBound..<middle

@@ -133,8 +133,7 @@ public struct DurableStates<Actor: DurableBehavior & Sendable>: AsyncSequence, S
 
     private func decode(_ stored: StoredState?, of actor: ActorKey) throws -> Actor {
         guard let stored else { return Actor() }
-        let version = UInt64(clamping: Actor.version)
-        let fields = cluster.parts.replicaView.content.shards.kinds[actor.kind]?.fields[version]
-        return try OpenedState<Actor>(stored, of: actor, fieldsOfVersion: fields ?? []).value
+        let recorded = cluster.parts.recordedFields(of: actor.kind, version: UInt64(clamping: Actor.version))
+        return try Actor.read(stored, of: actor, recorded: recorded)
     }
 }

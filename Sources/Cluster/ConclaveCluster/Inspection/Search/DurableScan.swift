@@ -13,6 +13,13 @@ extension DurableDirectory {
         public let state: State
         /// See ``DurableDirectory/Actor/lastTurn``.
         public let lastTurn: Date?
+
+        init(_ stored: StoredState?, of actor: ActorKey, recorded: Set<UInt64>, time: LogTime) throws {
+            key = actor.key.text
+            state = try stored.map { try State.read($0, of: actor, recorded: recorded) } ?? State()
+            let turnAt = stored?.turnAt ?? 0
+            lastTurn = turnAt == 0 ? nil : Date(microseconds: time.date(of: turnAt))
+        }
     }
 
     /// All stored states of a kind whose keys start with `prefix`. Works on every server, and runs no actor.
@@ -34,10 +41,7 @@ extension DurableDirectory {
             stored,
             facts in
             let fields = facts.fields[UInt64(clamping: State.version)] ?? []
-            let state = try OpenedState<State>(stored, of: actor, fieldsOfVersion: fields).value
-            let turnAt = stored?.turnAt ?? 0
-            let lastTurn = turnAt == 0 ? nil : Date(microseconds: facts.time.date(of: turnAt))
-            return Entry(key: actor.key.text, state: state, lastTurn: lastTurn)
+            return try Entry(stored, of: actor, recorded: fields, time: facts.time)
         }
     }
 

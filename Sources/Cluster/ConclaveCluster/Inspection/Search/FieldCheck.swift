@@ -1,16 +1,24 @@
 import ConclaveCoding
 import ConclaveText
 
-/// Finds out whether the fields of a search exist, so that a misspelled one is an error and not an empty result.
+/// Finds out whether the fields and cases of a search exist, so that a misspelled one is an error and not a result.
 ///
-/// A state confirms a field if it has a value there that the search can use. Usually the first state confirms all.
+/// This server's type confirms what it knows. Anything else may be of another build, so a state must have it.
 struct FieldCheck {
     private struct Field {
-        let path: StatePath
+        var field: StateField
         /// Nil for the field of a count.
-        let literal: Literal?
+        var condition: StateCondition?
         /// For the error: other fields, or the value that does not fit.
         var hint = ""
+
+        var path: StatePath { field.path }
+
+        func isConfirmed(by content: WireValue.Content) -> Bool {
+            guard let condition else { return Literal.text(of: content) != nil }
+            let isCase = if case .enumCase = content { true } else { field.hasCase != nil }
+            return isCase && !condition.value.isNull ? condition.admits(content) : condition.isComparable(with: content)
+        }
     }
 
     private var fields: [Field]
@@ -18,11 +26,24 @@ struct FieldCheck {
     private(set) var unconfirmed: UInt16
     private(set) var unfit: UInt16
 
-    init(_ filter: KeyFilter, countedBy path: StatePath?, at cursor: SearchCursor) {
-        fields = filter.conditions.map { Field(path: $0.path, literal: $0.value) }
-        if let path { fields.append(Field(path: path, literal: nil)) }
+    init(_ filter: KeyFilter, at cursor: SearchCursor) {
+        fields = filter.conditions.map { Field(field: $0.field, condition: $0) }
+        if let counted = filter.counted { fields.append(Field(field: counted)) }
         unconfirmed = cursor.unconfirmed & ((1 << fields.count) - 1)
         unfit = cursor.unfit
+    }
+
+    /// Takes the types that the filter knows by now. Runs the program's code.
+    mutating func confirm(byTypesOf filter: KeyFilter) {
+        for (index, field) in filter.fields.enumerated() where field.type.isKnown {
+            let condition = filter.conditions.dropFirst(index).first
+            fields[index].field = field
+            fields[index].condition = condition
+            let isConfirmed = condition.map {
+                $0.value.isNull || $0.relation != .equal || field.hasCase?($0.value.text) != false
+            }
+            if isConfirmed ?? (field.type != .composite) { unconfirmed &= ~(1 << index) }
+        }
     }
 
     mutating func look(at state: WireValue) {
@@ -31,15 +52,13 @@ struct FieldCheck {
             var hasValue = false
             var fits = false
             var example: String?
-            let isFound = field.path.forEachValue(in: state) { value in
-                let content = value.content
-                if case .null = content { return }
+            field.field.forEachValue(in: state) { content in
                 hasValue = true
                 example = example ?? Literal.text(of: content)
-                let isUsable = field.literal.map { $0.isNull || $0.order(of: content) != nil } ?? (example != nil)
-                if isUsable { fits = true }
+                if field.isConfirmed(by: content) { fits = true }
             }
-            if fits || isFound && !hasValue && field.literal?.isNull != false {
+            let isFound = field.path.exists(in: state)
+            if fits || isFound && !hasValue && field.condition?.value.isNull != false {
                 unconfirmed &= ~(1 << index)
             } else if hasValue, unfit & 1 << index == 0 {
                 unfit |= 1 << index
@@ -53,10 +72,13 @@ struct FieldCheck {
     /// Call this after the last state. A field that the type declares may be nil or empty in all states.
     func finish(kind: String, declared: [UInt64: Set<UInt64>]) throws(ClusterError) {
         for (index, field) in fields.enumerated() where unconfirmed & 1 << index != 0 {
+            if field.field.hasCase != nil, let value = field.condition?.value.text {
+                throw ClusterError(.invalid, field.field.unknownCase(value).description + field.hint)
+            }
             let name = "'\(field.path.text.excerpt)'"
             var problem = "no state of \(kind.jsonQuoted) has the field \(name)"
             if unfit & 1 << index != 0 {
-                let use = field.literal == nil ? "counted" : "compared with that value"
+                let use = field.condition == nil ? "counted" : "compared with that value"
                 problem = "the field \(name) of \(kind.jsonQuoted) cannot be \(use)"
             } else if declared.values.contains(where: { $0.contains(field.path.digest) }) {
                 continue

@@ -3,18 +3,21 @@ import ConclaveText
 
 /// Which keys of a kind an operator asks for.
 package struct KeyFilter: Equatable, Sendable {
-    enum Verdict { case no, yes, unknownAge }
+    enum Verdict { case no, yes, unknownAge, needsDecoding }
 
     package static let conditionLimit = 8
-    /// A hundred years.
-    private static let idleLimitMilliseconds = 100 * 366 * 86_400_000
 
     let kind: KindName
     let prefix: [UInt8]
     /// A state must meet all of them.
-    let conditions: [StateCondition]
+    private(set) var conditions: [StateCondition]
     /// The least time since the last turn.
     let idle: Microseconds?
+    /// The field by which a search counts.
+    private(set) var counted: StateField?
+    /// That of this server's type, if the type has one of the fields.
+    private var version: UInt64?
+    private var topNames: [[UInt8]] = []
 
     /// - Parameter idle: a time such as `90s`, `1.5h` or `7d`. A bare number means seconds.
     /// - Throws: with `invalid` for text that is no condition or no time.
@@ -31,6 +34,27 @@ package struct KeyFilter: Equatable, Sendable {
         self.prefix = Array(prefix.utf8)
         self.conditions = try conditions.map { text throws(ClusterError) in try StateCondition(text) }
         self.idle = try idle.map { text throws(ClusterError) in try Self.time(text) }
+        topNames = self.conditions.map(\.path.topName)
+    }
+
+    /// Those of the conditions, and then `counted`.
+    var fields: [StateField] { conditions.map(\.field) + (counted.map { [$0] } ?? []) }
+
+    mutating func count(by path: StatePath) {
+        counted = StateField(path)
+        topNames.append(path.topName)
+    }
+
+    /// Takes the types of `fields`. Throws with `invalid` for a value that does not fit its type.
+    mutating func bind(to converter: StateConverter) throws(ClusterError) {
+        let typed = converter.fields
+        for index in conditions.indices { try conditions[index].bind(to: typed[index]) }
+        if counted != nil { counted = typed.last }
+        version = typed.contains { $0.type != .untyped } ? converter.version : nil
+    }
+
+    package static func == (a: Self, b: Self) -> Bool {
+        (a.kind, a.prefix, a.conditions, a.idle) == (b.kind, b.prefix, b.conditions, b.idle)
     }
 
     /// Whether it needs nothing but the keys.
@@ -40,28 +64,47 @@ package struct KeyFilter: Equatable, Sendable {
         prefix.isEmpty || key.bytes.starts(with: prefix)
     }
 
-    func verdict(_ key: ClusterName, _ state: StoredState, _ facts: ShardReader.Facts) -> Verdict {
+    /// - Parameter converted: the state as this build would write it. Pass it after `needsDecoding`.
+    func verdict(_ key: ClusterName, _ state: StoredState, _ facts: ShardReader.Facts, converted: [UInt8]? = nil)
+        -> Verdict
+    {
         // A state without a time is at least as old as the history.
         let latest = state.turnAt == 0 ? facts.historyBeganAt : state.turnAt
         let isIdle = idle.map { latest + $0 <= facts.now } ?? true
         guard isIdle || state.turnAt == 0, hasPrefix(key) else { return .no }
-        let matches =
-            conditions.isEmpty
-            || WireValue.read(state.bytes) { value in conditions.allSatisfy { $0.matches(value) } } == true
-        return !matches ? .no : isIdle ? .yes : .unknownAge
+        guard let isMet = converted.map({ matches(state, converted: $0) }) ?? matches(state) else {
+            return .needsDecoding
+        }
+        return !isMet ? .no : isIdle ? .yes : .unknownAge
+    }
+
+    /// Nil if the state must be decoded.
+    private func matches(_ state: StoredState) -> Bool? {
+        guard !topNames.isEmpty else { return true }
+        guard version ?? state.version == state.version else { return nil }
+        let result = WireValue.read(state.bytes, fields: topNames) { value -> Bool? in
+            for index in conditions.indices {
+                let (isMet, isPlain) = conditions[index].test(value)
+                guard isPlain, isMet else { return isPlain ? false : nil }
+            }
+            return counted?.forEachValue(in: value) { _ in } == false ? nil : true
+        }
+        return result ?? false
+    }
+
+    private func matches(_ state: StoredState, converted: [UInt8]) -> Bool {
+        conditions.allSatisfy { condition in
+            let bytes = condition.field.type == .untyped ? state.bytes : converted
+            return WireValue.read(bytes, fields: topNames) { condition.test($0).isMet } == true
+        }
     }
 
     private static func time(_ text: String) throws(ClusterError) -> Microseconds {
-        var milliseconds = Quantity(text)?.milliseconds(defaultUnit: "s")
-        if let unit = Quantity(text)?.unit, ["d", "day", "days"].contains(unit) {
-            let asHours = Quantity(text.trimmed.dropLast(unit.count) + "h")?.milliseconds(defaultUnit: "")
-            milliseconds = asHours.map { min($0, idleLimitMilliseconds) * 24 }
-        }
-        guard let milliseconds, milliseconds <= idleLimitMilliseconds else {
+        guard let time = Duration(text: text) else {
             let advice = "Write one like 90s, 15min, 1h or 7d, of at most 100 years"
             throw ClusterError(.invalid, "'\(text.excerpt)' is no idle time. \(advice)")
         }
-        return Microseconds(count: UInt64(milliseconds) * 1000)
+        return time.microseconds
     }
 }
 

@@ -15,7 +15,9 @@ package struct KeySearch {
     private static let longestRest = Duration.milliseconds(20)
     private static let countedValueBytes = 1000
 
-    private let filter: KeyFilter
+    private var filter: KeyFilter
+    /// Nil if this server has no type for the kind.
+    private var converter: StateConverter?
     private let directory: DurableDirectory
     private let timeout: Duration
     private let clock: ActorClock
@@ -51,8 +53,9 @@ package struct KeySearch {
     package mutating func keys(limit: Int) async throws -> FoundKeysReport {
         var report = FoundKeysReport()
         var found = [ClusterName]()
-        var isOver = !(try await confirmFields(countedBy: nil))
+        var isOver = !(try await confirmFields())
         var reader = try makeReader(onlyStates: !filter.isOnlyPrefix)
+        reader.filter = filter
         while !isOver, let shard = try await next(&reader) {
             // One more than fits, to learn whether the shard has more.
             var page = Lowest<ClusterName>(limit: limit - found.count + 1, by: <)
@@ -63,15 +66,7 @@ package struct KeySearch {
                 for key in shard.keys where isWanted(key) && filter.hasPrefix(key) { page.add(key) }
                 bytesOfSlice += shard.count * Self.keyBytes
             } else {
-                let facts = reader.facts
-                for (key, state) in shard.states {
-                    switch isWanted(key) ? filter.verdict(key, state, facts) : .no {
-                    case .no: break
-                    case .yes: page.add(key)
-                    case .unknownAge: unknown.append(key)
-                    }
-                    if endsSlice(state) { try await rest(reader) }
-                }
+                unknown = try await search(shard, reader, where: isWanted) { key, _, _ in page.add(key) }
             }
             found += page.sorted
             isOver = found.count > limit
@@ -93,20 +88,16 @@ package struct KeySearch {
         guard !filter.kind.isJob else { throw ClusterError(.invalid, "only durable actors can be counted") }
         var report = CountReport()
         var counts = [[UInt8]: Int]()
-        var isOver = !(try await confirmFields(countedBy: path))
+        if let path { filter.count(by: path) }
+        var isOver = !(try await confirmFields())
         var reader = try makeReader(onlyStates: true)
+        reader.filter = filter
         while !isOver, let shard = try await next(&reader) {
-            let facts = reader.facts
-            for (key, state) in shard.states {
-                switch filter.verdict(key, state, facts) {
-                case .no: break
-                case .unknownAge: report.unknownAge += 1
-                case .yes:
-                    report.keys += 1
-                    if let path { try Self.add(state, at: path, to: &counts) }
-                }
-                if endsSlice(state) { try await rest(reader) }
+            let unknown = try await search(shard, reader) { _, bytes, counted in
+                report.keys += 1
+                if let counted { try Self.add(bytes, at: counted, to: &counts) }
             }
+            report.unknownAge += unknown.count
             isOver = try await endsPart(after: shard, reader)
         }
         try report.setRows(counts)
@@ -114,12 +105,50 @@ package struct KeySearch {
         return report
     }
 
-    // MARK: One state
+    // MARK: States
 
-    private static func add(_ state: StoredState, at path: StatePath, to counts: inout [[UInt8]: Int]) throws {
+    /// Calls `match` with each matching key, and the bytes with its counted field. Returns the keys of unknown age.
+    private mutating func search(
+        _ shard: KeyedParts,
+        _ reader: ShardReader,
+        where isWanted: (ClusterName) -> Bool = { _ in true },
+        match: (ClusterName, [UInt8], _ counted: StateField?) throws -> Void
+    ) async throws -> [ClusterName] {
+        let facts = reader.facts
+        var unknown = [ClusterName]()
+        var others = [KeyedState]()
+        for (key, state) in shard.states {
+            switch isWanted(key) ? filter.verdict(key, state, facts) : .no {
+            case .no: break
+            case .yes: try match(key, state.bytes, filter.counted)
+            case .unknownAge: unknown.append(key)
+            case .needsDecoding: others.append((key, state))
+            }
+            if endsSlice(state) { try await rest(reader) }
+        }
+        for ((key, state), bytes) in zip(others, try await convert(others)) {
+            switch filter.verdict(key, state, facts, converted: bytes) {
+            case .no, .needsDecoding: break
+            case .yes: try match(key, filter.counted?.type == .untyped ? state.bytes : bytes, filter.counted)
+            case .unknownAge: unknown.append(key)
+            }
+            if endsSlice(state) { try await rest(reader) }
+        }
+        return unknown
+    }
+
+    /// A state that this build cannot decode keeps its stored form, so that an operator can find it.
+    private mutating func convert(_ states: [KeyedState]) async throws -> [[UInt8]] {
+        guard let converter, !states.isEmpty else { return [] }
+        let outcomes = try await converter.convert(states, for: .inspection, directory.parts)
+        try filter.bind(to: converter)
+        return zip(states, outcomes).map { (try? $1.get()) ?? $0.state.bytes }
+    }
+
+    private static func add(_ state: [UInt8], at field: StateField, to counts: inout [[UInt8]: Int]) throws {
         var values = [[UInt8]]()
-        WireValue.read(state.bytes) { state -> Void in
-            path.forEachValue(in: state) { values.append(Array((Literal.text(of: $0.content) ?? "{…}").utf8)) }
+        WireValue.read(state, fields: [field.path.topName]) { state -> Void in
+            field.forEachValue(in: state) { values.append(Array(field.text(of: $0).utf8)) }
         }
         if values.count != 1 { values = values.isEmpty ? [Array("null".utf8)] : Array(Set(values)) }
         for value in values {
@@ -134,14 +163,22 @@ package struct KeySearch {
     // MARK: Shards
 
     /// Returns false if the time is over first.
-    private mutating func confirmFields(countedBy path: StatePath?) async throws -> Bool {
-        var check = FieldCheck(filter, countedBy: path, at: cursor)
+    private mutating func confirmFields() async throws -> Bool {
+        try await findTypes()
+        var check = FieldCheck(filter, at: cursor)
         cursor.unconfirmed = check.unconfirmed
         guard check.unconfirmed != 0 else { return true }
+        try await confirmByTypes(&check)
         var reader = try makeReader(onlyStates: true)
         // A later part has seen a state.
         var hasStates = cursor.shard > 0
         while check.unconfirmed != 0, let shard = try await next(&reader) {
+            let unseen = filter.fields.filter { $0.type == .unseen }
+            let samples = shard.states.filter { _, state in unseen.contains { $0.hasValue(in: state) } }
+            if !samples.isEmpty {
+                _ = try await convert(samples.map { ($0.key, $0.value) })
+                try await confirmByTypes(&check)
+            }
             for state in shard.states.values {
                 hasStates = true
                 WireValue.read(state.bytes) { check.look(at: $0) }
@@ -156,6 +193,30 @@ package struct KeySearch {
         cursor = SearchCursor()
         cursor.unconfirmed = 0
         return true
+    }
+
+    private mutating func findTypes() async throws {
+        let kind = try ClusterName(filter.kind.stored(), as: "a kind")
+        let paths = filter.fields.map(\.path)
+        guard !paths.isEmpty, let type = directory.parts.stateTypes.withLock({ $0[kind] }) else { return }
+        let converter = try await isolated { try StateConverter(type, paths: paths) }
+        try filter.bind(to: converter)
+        self.converter = converter
+    }
+
+    private func confirmByTypes(_ check: inout FieldCheck) async throws {
+        guard converter != nil else { return }
+        check = try await isolated { [filter, check] in
+            var check = check
+            check.confirm(byTypesOf: filter)
+            return check
+        }
+    }
+
+    private func isolated<Value: Sendable>(_ body: @escaping @Sendable () throws -> Value) async throws -> Value {
+        do { return try await directory.parts.isolated(for: .inspection, body) } catch is CoderTrap {
+            throw ClusterError(.invalid, "the program's Codable code has trapped for a field or a value of this filter")
+        }
     }
 
     private func makeReader(onlyStates: Bool) throws -> ShardReader {

@@ -2,7 +2,7 @@ import ConclaveCluster
 import ConclaveSimulation
 import Synchronization
 
-/// Runs four loads on durable actors: `BankLoad`, `SessionLoad`, `ProfileLoad` and `JobLoad`.
+/// Runs five loads on durable actors: `BankLoad`, `SessionLoad`, `ProfileLoad`, `TicketLoad` and `JobLoad`.
 ///
 /// Limits are small and request ids expire soon, so that a light load reaches them.
 final class DurableWorkload: ActorWorkload {
@@ -20,6 +20,7 @@ final class DurableWorkload: ActorWorkload {
     private let bank: BankLoad
     private let sessions: SessionLoad
     private let profiles: ProfileLoad
+    private let tickets: TicketLoad
     private let jobs: JobLoad
     /// Whether a message has lost its place in an inbox since everything last worked.
     private let hasRetriedMail = Mutex(false)
@@ -34,6 +35,7 @@ final class DurableWorkload: ActorWorkload {
         bank = BankLoad(runState, callers, hangs, limits)
         sessions = SessionLoad(runState, callers, hangs, handlerLog)
         profiles = ProfileLoad(runState, callers)
+        tickets = TicketLoad(runState, callers)
         jobs = JobLoad(runState, callers)
     }
 
@@ -65,6 +67,7 @@ final class DurableWorkload: ActorWorkload {
             return bank.startRead(on: program, &random)
         }
         jobs.work(on: program)
+        if random.oneIn(4) { tickets.work(on: program, &random) }
         switch random.number(1...10) {
         case 1...7: bank.work(on: program, &random)
         case 8, 9: sessions.work(on: program, &random)
@@ -82,6 +85,7 @@ final class DurableWorkload: ActorWorkload {
         try await bank.verify(programs, inOrder: inOrder)
         try await sessions.verify(first, inOrder: inOrder)
         try await profiles.verify(programs)
+        try await tickets.verify(programs)
         try await jobs.verify(programs)
         hasRetriedMail.withLock { $0 = false }
         let program = programs[runState.operationCount % programs.count]
@@ -132,6 +136,11 @@ struct DurableProgram: Sendable {
         case new(Keyed<NewProfile>)
     }
 
+    enum Tickets {
+        case old(Keyed<OldTicket>)
+        case new(Keyed<NewTicket>, DurableIndex<NewTicket>)
+    }
+
     let cluster: ActorCluster
     let process: SimulatedProcess
     let build: Build
@@ -140,6 +149,7 @@ struct DurableProgram: Sendable {
     let services: Keyed<Service>
     let customers: Keyed<Customer>
     let profiles: Profiles
+    let tickets: Tickets
 
     init(_ cluster: ActorCluster, _ process: SimulatedProcess, _ build: Build) throws {
         self.cluster = cluster
@@ -150,5 +160,9 @@ struct DurableProgram: Sendable {
         services = try cluster.host(Service.self)
         customers = try cluster.host(Customer.self)
         profiles = try build == .old ? .old(cluster.host(OldProfile.self)) : .new(cluster.host(NewProfile.self))
+        tickets =
+            try build == .old
+            ? .old(cluster.host(OldTicket.self))
+            : .new(cluster.host(NewTicket.self), cluster.index(NewTicket.self, by: "tags", "size"))
     }
 }

@@ -11,17 +11,20 @@ import ConclaveText
 ///
 /// A list without an index stands for each of its elements.
 package struct StatePath: Equatable, Sendable {
-    private struct Step: Equatable {
+    struct Step: Equatable {
         let name: [UInt8]
         /// If the name is a number. It then also chooses an element of a list.
         let index: Int?
+
+        var text: String { String(decoding: name, as: UTF8.self) }
     }
 
     static let limitBytes = 1000
 
     /// As the user wrote it.
     let text: String
-    private var steps: [Step] = []
+    /// Invariant: not empty.
+    private(set) var steps: [Step] = []
 
     package init(_ text: String) throws(ClusterError) {
         var rest = Array(text.utf8)[...]
@@ -56,9 +59,18 @@ package struct StatePath: Equatable, Sendable {
     /// See `KindFields`.
     var digest: UInt64 { FieldPath.digest(of: steps.map(\.name)) }
 
-    /// Calls `body` with each value at the path, and returns whether the state has the path. An empty list has it.
-    @discardableResult
-    func forEachValue(in state: WireValue, _ body: (WireValue) -> Void) -> Bool { visit(state, from: 0, body) }
+    var topName: [UInt8] { steps[0].name }
+
+    /// Whether a state has the path, if only with a nil or an empty list.
+    func exists(in value: WireValue, from depth: Int = 0) -> Bool {
+        guard depth < steps.count else { return true }
+        if let inner = value.field(steps[depth].name) { return exists(in: inner, from: depth + 1) }
+        var isFound = false
+        value.forEachElement {
+            isFound = isFound || exists(in: $0, from: steps[depth].index == nil ? depth : depth + 1)
+        }
+        return isFound
+    }
 
     /// The fields beside the first step that a state lacks, or inside the value at the path.
     func neighbours(in state: WireValue) -> [String] {
@@ -79,26 +91,6 @@ package struct StatePath: Equatable, Sendable {
         }
         enterLists()
         return value.fieldNames
-    }
-
-    private func visit(_ value: WireValue, from depth: Int, _ body: (WireValue) -> Void) -> Bool {
-        guard value.isList else {
-            guard depth == steps.count else {
-                return value.field(steps[depth].name).map { visit($0, from: depth + 1, body) } ?? false
-            }
-            body(value)
-            return true
-        }
-        let index = depth < steps.count ? steps[depth].index : nil
-        var isFound = depth == steps.count
-        var position = 0
-        value.forEachElement { element in
-            if index == nil || index == position, visit(element, from: index == nil ? depth : depth + 1, body) {
-                isFound = true
-            }
-            position += 1
-        }
-        return isFound
     }
 
     private static func malformed(_ text: some Collection<UInt8>) -> ClusterError {

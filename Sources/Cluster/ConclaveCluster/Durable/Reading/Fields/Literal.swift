@@ -1,0 +1,146 @@
+import ConclaveCoding
+import ConclaveText
+
+#if canImport(FoundationEssentials)
+    import FoundationEssentials
+#else
+    import Foundation
+#endif
+
+/// The text after a comparison. The field's type decides what it stands for.
+struct Literal: Equatable, Sendable {
+    /// Dates are shown in milliseconds, and one that is copied from there must equal the stored one.
+    private static let dateTolerance = 0.001
+
+    let text: String
+    /// Quoted text is no number, Boolean or null.
+    private let isQuoted: Bool
+
+    /// Text in double quotes is a JSON string.
+    init(_ text: String) throws(ClusterError) {
+        var rest = Array(text.utf8)[...]
+        isQuoted = rest.first == UInt8(ascii: "\"")
+        guard let content = isQuoted ? rest.takeQuoted() : Array(rest), !isQuoted || rest.isEmpty else {
+            throw ClusterError(.invalid, "'\(text.excerpt)' begins with a quote, but is no string of JSON")
+        }
+        self.text = String(decoding: content, as: UTF8.self)
+    }
+
+    init(plain text: String) {
+        self.text = text
+        isQuoted = false
+    }
+
+    var isNull: Bool { !isQuoted && text == "null" }
+
+    /// The text that stands for a stored value. Nil for a list, a record and bytes.
+    static func text(of content: WireValue.Content) -> String? {
+        switch content {
+        case .null: return "null"
+        case .bool(let value): return "\(value)"
+        case .exact(let value): return value.description
+        case .float(let value): return "\(value)"
+        case .double(let value): return "\(value)"
+        case .text(let bytes), .enumCase(let bytes):
+            let text = String(decoding: bytes, as: UTF8.self)
+            let isPlain = bytes.first.map { $0 > 0x22 } == true && bytes[bytes.count - 1] > 0x20 && text != "null"
+            return isPlain && text.printable.utf8.count == bytes.count ? text : text.jsonQuoted
+        case .list, .record, .other: return nil
+        }
+    }
+
+    /// The stored values that count as equal. Nil if the text is no value of the type.
+    func keys(as type: FieldType) -> ClosedRange<SortKey>? {
+        guard type == .date else { return key(as: type).map { $0...$0 } }
+        guard let seconds = Self.date(text)?.timeIntervalSinceReferenceDate else { return nil }
+        // The margin keeps rounding from reaching the next millisecond.
+        let reach = Self.dateTolerance - 5e-7
+        return SortKey(.double(seconds - reach))...SortKey(.double(seconds + reach))
+    }
+
+    private func key(as type: FieldType) -> SortKey? {
+        switch type {
+        case .text: SortKey(.text, text: text.utf8)
+        case .enumCase: SortKey(.enumCase, text: text.utf8)
+        case .uuid: UUID(uuidString: text).map { SortKey(.text, text: $0.uuidString.utf8) }
+        case .duration: (ExactNumber(text) ?? Duration(text: text).map(ExactNumber.init)).map { SortKey(.exact($0)) }
+        case _ where isQuoted: nil
+        case .bool: Bool(text).map { SortKey(.bool($0)) }
+        case .integer, .decimal: ExactNumber(text).map { SortKey(.exact($0)) }
+        case .float: Float(text).flatMap { $0.isNaN ? nil : SortKey(.float($0)) }
+        case .double: Double(text).flatMap { $0.isNaN ? nil : SortKey(.double($0)) }
+        case .date, .composite, .unseen, .untyped: nil
+        }
+    }
+
+    /// Reads `2026-01-31`, `2026-01-31T12:00`, or these with seconds, their fraction and a zone. The default is UTC.
+    private static func date(_ text: String) -> Date? {
+        let shape = String(decoding: text.utf8.map { (0x30...0x39).contains($0) ? 0x30 : $0 }, as: UTF8.self)
+        let head = "0000-00-00T00:00:00"
+        guard shape.utf8.count <= 40,
+            [10, 16].contains(shape.utf8.count) ? head.hasPrefix(shape) : shape.hasPrefix(head)
+        else { return nil }
+        var rest = Substring(text + head.dropFirst(text.utf8.count)).dropFirst(head.utf8.count)
+        let start = (text + head.dropFirst(text.utf8.count)).prefix(head.utf8.count) + "Z"
+        let fraction = rest.first == "." ? rest.prefix { $0 == "." || $0.isASCII && $0.isNumber } : ""
+        rest.removeFirst(fraction.count)
+        guard let date = try? Date.ISO8601FormatStyle().parse(String(start)),
+            Date.ISO8601FormatStyle().format(date) == start, let seconds = Double("0" + fraction)
+        else { return nil }
+        if rest.isEmpty || rest == "Z" { return date + seconds }
+        guard shape.hasSuffix("+00:00") || shape.hasSuffix("-00:00"), rest.count == 6,
+            let hours = Double(rest.dropFirst().prefix(2)), let minutes = Double(rest.suffix(2))
+        else { return nil }
+        return date + seconds + (rest.first == "+" ? -60 : 60) * (60 * hours + minutes)
+    }
+}
+
+extension Duration {
+    /// Reads a time of at most 100 years, such as `90s`, `1.5h` or `7d`. A bare number means seconds.
+    init?(text: String) {
+        let limitMilliseconds = 100 * 366 * 86_400_000
+        var milliseconds = Quantity(text)?.milliseconds(defaultUnit: "s")
+        if let unit = Quantity(text)?.unit, ["d", "day", "days"].contains(unit) {
+            let asHours = Quantity(text.trimmed.dropLast(unit.count) + "h")?.milliseconds(defaultUnit: "")
+            milliseconds = asHours.map { min($0, limitMilliseconds) * 24 }
+        }
+        guard let milliseconds, milliseconds <= limitMilliseconds else { return nil }
+        self = .milliseconds(milliseconds)
+    }
+}
+
+extension StateField {
+    /// A stored value as a condition names it.
+    func text(of content: WireValue.Content) -> String {
+        if type == .date, case .double(let seconds) = content,
+            let text = Date(timeIntervalSinceReferenceDate: seconds).exactText
+        {
+            return text
+        }
+        return Literal.text(of: content) ?? "{…}"
+    }
+
+    /// The key of a program's value. A number fits each numeric field, and a string may name a UUID or a case.
+    ///
+    /// - Throws: with `invalid` if the field cannot hold the value.
+    func key<Value: Encodable>(of value: Value, needsOrder: Bool) throws(ClusterError) -> SortKey {
+        let given = FieldType(Value.self)
+        let key: SortKey?
+        if given == .text, let text = value as? String, [.text, .uuid, .enumCase].contains(type) {
+            key = Literal(plain: text).keys(as: type)?.lowerBound
+        } else if given?.isNumber == true, type.isNumber {
+            key = Literal(plain: "\(value)").keys(as: type)?.lowerBound
+        } else {
+            let read = WireValue.read(try encodeDurable(value, as: "a value")) { encoded -> SortKey? in
+                let content = type.content(of: encoded)
+                if case .null = content { return needsOrder ? nil : .null }
+                let fits = type == .unseen || (given ?? type) == type && type.writes(content, as: encoded)
+                return fits ? SortKey(content) : nil
+            }
+            key = read.flatMap { $0 }
+        }
+        guard let key, !needsOrder || type != .enumCase else { throw refusal(of: "\(value)") }
+        if given != nil, !needsOrder, hasCase?("\(value)") == false { throw unknownCase("\(value)") }
+        return key
+    }
+}

@@ -1,0 +1,113 @@
+import ConclaveCoding
+
+/// Values as bytes whose order is that of the values. Filters and indexes compare nothing else.
+///
+/// The key of one value never begins with that of another, so joined keys have the order of their tuples.
+struct SortKey: Hashable, Comparable, Sendable {
+    /// The first byte. Values of different families are never equal, and no range has both.
+    enum Family: UInt8 { case null, bool, exact, float, double, text, enumCase, other }
+
+    static let null = SortKey(Family.null)
+
+    var bytes: [UInt8] = []
+
+    init(bytes: [UInt8] = []) { self.bytes = bytes }
+
+    init(_ family: Family, capacity: Int = 16) {
+        bytes.reserveCapacity(capacity)
+        bytes.append(family.rawValue)
+    }
+
+    init(_ content: WireValue.Content) {
+        switch content {
+        case .null: self.init(Family.null)
+        case .bool(let value): self.init(bytes: [Family.bool.rawValue, value ? 1 : 0])
+        case .exact(let number):
+            self.init(Family.exact)
+            number.appendOrderedBytes(to: &bytes)
+        case .float(let number): self.init(.float, number: Double(number))
+        case .double(let number): self.init(.double, number: number)
+        case .text(let text): self.init(.text, text: text)
+        case .enumCase(let name): self.init(.enumCase, text: name)
+        case .list, .record, .other: self.init(Family.other)
+        }
+    }
+
+    /// UTF-8 has no byte 255, so adding 1 to each byte frees 0 for the end.
+    init(_ family: Family, text: some Collection<UInt8>) {
+        self.init(family, capacity: text.count + 2)
+        bytes.append(contentsOf: text.lazy.map { min($0, 254) + 1 })
+        bytes.append(0)
+    }
+
+    private init(_ family: Family, number: Double) {
+        self.init(number.isNaN ? Family.other : family)
+        guard !number.isNaN else { return }
+        let bits = number < 0 ? ~number.bitPattern : number.bitPattern | 1 << 63
+        withUnsafeBytes(of: bits.bigEndian) { bytes.append(contentsOf: $0) }
+    }
+
+    /// Above this key, whatever values follow it, and below all higher ones.
+    var end: SortKey { SortKey(bytes: bytes + CollectionOfOne(0xFF)) }
+
+    static func + (a: Self, b: Self) -> Self { a.bytes.isEmpty ? b : SortKey(bytes: a.bytes + b.bytes) }
+
+    static func < (a: Self, b: Self) -> Bool { a.bytes.withUnsafeBytes { b.isAbove($0) } }
+
+    func isAbove(_ other: UnsafeRawBufferPointer) -> Bool {
+        bytes.withUnsafeBytes { own in
+            let common = min(own.count, other.count)
+            var offset = 0
+            // SAFETY: both buffers have `common` bytes.
+            while offset + 8 <= common,
+                own.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
+                    == other.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
+            {
+                offset += 8
+            }
+            while offset < common, own[offset] == other[offset] { offset += 1 }
+            return offset < common ? own[offset] > other[offset] : own.count > other.count
+        }
+    }
+}
+
+/// The keys from `lower` up to, but without, `upper`. It is empty unless `lower` is the lower one.
+struct SortRange: Equatable, Sendable {
+    enum Relation { case equal, below, atMost, above, atLeast }
+
+    var lower = SortKey()
+    var upper = SortKey().end
+
+    /// All values.
+    init() {}
+
+    /// - Parameter value: the keys that count as equal.
+    init(_ relation: Relation, _ value: ClosedRange<SortKey>) {
+        let family = value.lowerBound.bytes[0]
+        switch relation {
+        case .equal, .atLeast: lower = value.lowerBound
+        case .above: lower = value.upperBound.end
+        case .below, .atMost: lower = SortKey(bytes: [family])
+        }
+        switch relation {
+        case .equal, .atMost: upper = value.upperBound.end
+        case .below: upper = value.lowerBound
+        case .above, .atLeast: upper = SortKey(bytes: [family + 1])
+        }
+    }
+
+    func contains(_ key: SortKey) -> Bool { lower <= key && key < upper }
+
+    mutating func narrow(to other: SortRange) {
+        lower = max(lower, other.lower)
+        upper = min(upper, other.upper)
+    }
+
+    /// The tuples that begin with `prefix`, and whose next value is in this range.
+    func following(_ prefix: SortKey) -> SortRange {
+        var range = self
+        range.lower = prefix + lower
+        range.upper = prefix + upper
+        return range
+    }
+}

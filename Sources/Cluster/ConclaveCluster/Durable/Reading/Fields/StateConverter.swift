@@ -1,0 +1,86 @@
+import Conclave
+
+/// A stored state with its key.
+typealias KeyedState = (key: ClusterName, state: StoredState)
+
+/// Decodes states whose fields are not plain, and encodes them as this build would. Any thread may use it.
+///
+/// That supplies the defaults and runs the conversions of `init(from:)`. It also reveals the `unseen` types.
+final class StateConverter: Sendable {
+    typealias Outcome = Result<[UInt8], ClusterError>
+
+    let kind: ClusterName
+    let version: UInt64
+    let type: any DurableBehavior.Type
+    /// Invariant: a field changes only while its type is `unseen`.
+    private let known: Guarded<[StateField]>
+
+    /// Runs the program's code.
+    init<Actor: DurableBehavior>(_ type: Actor.Type, paths: [StatePath]) throws(ClusterError) {
+        kind = try ClusterName(Actor.kind, as: "a kind")
+        version = UInt64(clamping: Actor.version)
+        self.type = type
+        known = Guarded(paths.map { StateField($0, in: Actor()) })
+    }
+
+    var fields: [StateField] { known.withLock { $0 } }
+
+    /// Runs the program's code on the calling thread.
+    func convert(_ found: KeyedState, recorded: Set<UInt64>) -> Outcome {
+        do {
+            let value = try type.read(found.state, of: ActorKey(kind: kind, key: found.key), recorded: recorded)
+            for (position, field) in fields.enumerated() where field.type == .unseen {
+                let seen = StateField(field.path, in: value)
+                known.withLock { if $0[position].type == .unseen, seen.type != .unseen { $0[position] = seen } }
+            }
+            return .success(try encodeDurable(value, as: "a durable actor's state", limit: .max))
+        } catch {
+            return .failure(error as? ClusterError ?? ClusterError(.incompatible, "\(error)"))
+        }
+    }
+
+    /// Runs the program's code in isolation. A trap fails only its own state, which is not decoded again.
+    func convert(_ states: [KeyedState], for use: Isolation.Use, _ parts: ClusterParts) async throws -> [Outcome] {
+        let recorded = parts.recordedFields(of: kind, version: version)
+        let done = Outcomes()
+        while case let rest = states.dropFirst(done.all.count), !rest.isEmpty {
+            let trapped = parts.trappedStates.withLock { $0[kind] ?? [] }
+            do {
+                try await parts.isolated(for: use) { [self] in
+                    for found in rest {
+                        let outcome = trapped.contains(found.state) ? trap(found) : convert(found, recorded: recorded)
+                        done.values.withLock { $0.append(outcome) }
+                    }
+                }
+            } catch is CoderTrap {
+                let culprit = states.dropFirst(done.all.count).prefix(1).map(\.state)
+                parts.trappedStates.withLock { $0[kind, default: []] += culprit }
+            }
+        }
+        return done.all
+    }
+
+    private func trap(_ found: KeyedState) -> Outcome {
+        .failure(ClusterError(.incompatible, "decoding the state of \(kind) \(found.key) has trapped. Repair it"))
+    }
+
+    private final class Outcomes: Sendable {
+        let values = Guarded<[Outcome]>([])
+
+        var all: [Outcome] { values.withLock { $0 } }
+    }
+}
+
+extension DurableBehavior {
+    /// The value that a turn would see. Throws like `OpenedState`.
+    static func read(_ stored: StoredState, of actor: ActorKey, recorded: Set<UInt64>) throws -> Self {
+        try OpenedState<Self>(stored, of: actor, fieldsOfVersion: recorded, willSave: false).value
+    }
+}
+
+extension ClusterParts {
+    /// The fields that the builds of a version have recorded.
+    func recordedFields(of kind: ClusterName, version: UInt64) -> Set<UInt64> {
+        replicaView.content.shards.kinds[kind]?.fields[version] ?? []
+    }
+}

@@ -1,0 +1,127 @@
+import ConclaveCoding
+import ConclaveText
+
+extension StateField {
+    /// Finds the field's type in a state. Runs the program's `Codable` code.
+    init(_ path: StatePath, in state: some Encodable) {
+        var search = TypeSearch(field: StateField(path))
+        search.field.type = search.type(in: ValueShape(state))
+        self = search.field
+    }
+}
+
+/// Follows a path through the types of a value.
+private struct TypeSearch {
+    var field: StateField
+    /// The way so far, as a writer's note has it.
+    var trail: [[UInt8]?] = []
+    /// The names of the fields beside the last step.
+    var neighbours: [String] = []
+    /// A type may wrap itself.
+    var remainingLevels = 4 * WireFormat.maximumDepth
+
+    private var step: StatePath.Step? { field.path.steps.dropFirst(field.absences.count).first }
+
+    mutating func type(in shape: ValueShape) -> FieldType {
+        remainingLevels -= 1
+        guard remainingLevels > 0 else { return .untyped }
+        if let simple = shape.type.flatMap(FieldType.init) { return step == nil ? simple : missing(in: shape) }
+        shape.expand()
+        if let optional = shape.type as? any AnyOptional.Type {
+            return type(in: shape.wrapped ?? ValueShape(type: optional.wrappedType))
+        }
+        if shape.elements != nil || shape.type is any AnyList.Type { return type(inList: shape) }
+        if let dictionary = shape.type as? any AnyDictionary.Type {
+            guard let step else { return .composite }
+            field.absences.append(.always)
+            trail.append(nil)
+            return type(in: shape.fields[step.text] ?? ValueShape(type: dictionary.valueType))
+        }
+        if step == nil, let raw = shape.type as? any RawRepresentable.Type {
+            field.hasCase = { [type = raw as Any.Type] in (type as? any RawRepresentable.Type)?.takes($0) != false }
+        }
+        if let wrapped = shape.wrapped { return type(in: wrapped) }
+        return type(inRecord: shape)
+    }
+
+    private mutating func type(inList shape: ValueShape) -> FieldType {
+        var elements = shape.elements ?? []
+        let index = step?.index
+        if let list = shape.type as? any AnyList.Type {
+            elements.append(ValueShape(type: list.elementType))
+        } else if let index, elements.indices.contains(index) {
+            elements = [elements[index]]
+        } else {
+            return .untyped
+        }
+        if index != nil { field.absences.append(.never) }
+        field.listDepth += 1
+        trail.append(nil)
+        let start = self
+        for element in elements {
+            self = start
+            if case let found = type(in: element), found != .unseen { return found }
+        }
+        return .unseen
+    }
+
+    private mutating func type(inRecord shape: ValueShape) -> FieldType {
+        // A case of an enum is written as one nested container.
+        let mayBeEnum = shape.fields.count == 1 && shape.fields.values.allSatisfy { $0.type == nil }
+        let opening = TypeOpening(shape.keys == nil || mayBeEnum ? shape.type : nil)
+        guard let keys = shape.keys ?? opening.keys else {
+            // Any other type may read an old form first.
+            guard shape.type is any RawRepresentable.Type, opening.wrapped.count == 1 else { return .unseen }
+            return type(in: ValueShape(type: opening.wrapped[0]))
+        }
+        guard let step else {
+            guard opening.listsKeys else {
+                field.hint = Self.list(Array(shape.fields.keys), as: "Its fields are")
+                return opening.wrapped.isEmpty ? .composite : .unseen
+            }
+            field.hasCase = { keys.init(stringValue: $0) != nil }
+            return .enumCase
+        }
+        let child = shape.fields[step.text]
+        guard child != nil || keys.init(stringValue: step.text) != nil else { return missing(in: shape) }
+        trail.append(step.name)
+        let isRequired = child?.type.map { !($0 is any AnyOptional.Type) } ?? false
+        field.absences.append(opening.listsKeys ? .always : isRequired ? .never : .ifNoted(trail))
+        neighbours = Array(shape.fields.keys)
+        return child.map { type(in: $0) } ?? .unseen
+    }
+
+    private mutating func missing(in shape: ValueShape) -> FieldType {
+        let owner = shape.type.map { "\($0)" } ?? "The case"
+        field.hint = ". \(owner) has no field '\(step?.text.excerpt ?? "")'"
+        field.hint +=
+            shape.fields.isEmpty
+            ? Self.list(neighbours, as: "The fields one level up are")
+            : Self.list(Array(shape.fields.keys), as: "Its fields are")
+        return .untyped
+    }
+
+    private static func list(_ names: [String], as title: String) -> String {
+        names.isEmpty ? "" : ". \(title): " + names.sorted().prefix(100).map(\.excerpt).joined(separator: ", ")
+    }
+}
+
+private protocol AnyOptional { static var wrappedType: Any.Type { get } }
+private protocol AnyList { static var elementType: Any.Type { get } }
+private protocol AnyDictionary { static var valueType: Any.Type { get } }
+
+extension Optional: AnyOptional { fileprivate static var wrappedType: Any.Type { Wrapped.self } }
+extension Array: AnyList { fileprivate static var elementType: Any.Type { Element.self } }
+extension ContiguousArray: AnyList { fileprivate static var elementType: Any.Type { Element.self } }
+extension Set: AnyList { fileprivate static var elementType: Any.Type { Element.self } }
+extension Dictionary: AnyDictionary { fileprivate static var valueType: Any.Type { Value.self } }
+
+extension RawRepresentable {
+    /// False only if the text is a raw value, and the type refuses that.
+    fileprivate static func takes(_ text: String) -> Bool {
+        guard let parsed = (RawValue.self as? any LosslessStringConvertible.Type)?.init(text),
+            let raw = parsed as? RawValue
+        else { return true }
+        return Self(rawValue: raw) != nil
+    }
+}

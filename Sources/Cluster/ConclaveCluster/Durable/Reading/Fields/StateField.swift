@@ -1,0 +1,93 @@
+import ConclaveCoding
+import ConclaveText
+
+/// A path, and what this server's type holds there. Reading a state with it runs no code of the program.
+struct StateField: Sendable {
+    /// When a state of this build may lack a step of the path.
+    enum Absence {
+        case never
+        /// A case of an enum, or a key of a dictionary.
+        case always
+        /// An optional, if the state's writer has noted this path.
+        case ifNoted([[UInt8]?])
+    }
+
+    let path: StatePath
+    var type = FieldType.untyped
+    /// How many lists lie on the way to a value.
+    var listDepth = 0
+    /// One for each step, as far as the type is known.
+    var absences: [Absence] = []
+    /// Whether an enum has a case with this name or raw value. Runs the program's code.
+    var hasCase: (@Sendable (String) -> Bool)?
+    /// Names the fields that exist, if the type lacks this one, or if it is `composite`.
+    var hint = ""
+
+    init(_ path: StatePath) { self.path = path }
+
+    /// Calls `body` with each value that is not nil.
+    ///
+    /// - Returns: whether the field is *plain*: stored as this build writes it. If not, the state must be decoded.
+    @discardableResult
+    func forEachValue(in state: WireValue, _ body: (WireValue.Content) -> Void) -> Bool {
+        visit(state, depth: 0, lists: 0, of: state, body) || type == .untyped
+    }
+
+    /// Compares the whole field of the state in which the path begins.
+    func isPlainAndEqual(in a: WireValue, _ b: WireValue) -> Bool {
+        let none = UnsafeRawBufferPointer(start: nil, count: 0)
+        return a.isRecord && (a.field(path.topName)?.bytes ?? none).elementsEqual(b.field(path.topName)?.bytes ?? none)
+            && forEachValue(in: a) { _ in } && forEachValue(in: b) { _ in }
+    }
+
+    func hasValue(in state: StoredState) -> Bool {
+        var isFound = false
+        WireValue.read(state.bytes, fields: [path.topName]) { _ = forEachValue(in: $0) { _ in isFound = true } }
+        return isFound
+    }
+
+    func refusal(of value: String) -> ClusterError {
+        let problem = "cannot be compared with '\(value.excerpt)'. It holds \(type.phrase)"
+        return ClusterError(.invalid, "the field '\(path.text.excerpt)' \(problem)\(hint)")
+    }
+
+    func unknownCase(_ name: String) -> ClusterError {
+        ClusterError(.invalid, "the field '\(path.text.excerpt)' has no case '\(name.excerpt)'. Check the spelling")
+    }
+
+    private func visit(
+        _ value: WireValue,
+        depth: Int,
+        lists: Int,
+        of state: WireValue,
+        _ body: (WireValue.Content) -> Void
+    ) -> Bool {
+        let isAtEnd = depth == path.steps.count
+        if value.isList, !(isAtEnd && type == .duration && lists == listDepth) {
+            let index = isAtEnd ? nil : path.steps[depth].index
+            let next = index == nil ? depth : depth + 1
+            var isPlain = lists < listDepth
+            var position = 0
+            value.forEachElement { element in
+                defer { position += 1 }
+                guard index == nil || index == position else { return }
+                if !visit(element, depth: next, lists: lists + 1, of: state, body) { isPlain = false }
+            }
+            return isPlain
+        }
+        guard !isAtEnd, value.isRecord else {
+            let content = type.content(of: value)
+            if case .null = content { return true }
+            if isAtEnd { body(content) }
+            return isAtEnd && lists == listDepth && type.writes(content, as: value)
+        }
+        if let inner = value.field(path.steps[depth].name) {
+            return visit(inner, depth: depth + 1, lists: lists, of: state, body)
+        }
+        switch depth < absences.count ? absences[depth] : .never {
+        case .never: return false
+        case .always: return true
+        case .ifNoted(let trail): return state.writerLeftOut(trail)
+        }
+    }
+}

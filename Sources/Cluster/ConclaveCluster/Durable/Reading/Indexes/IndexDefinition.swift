@@ -1,0 +1,106 @@
+import ConclaveCoding
+import ConclaveText
+
+/// The fields of an index. It turns states into entries.
+final class IndexDefinition: Sendable, CustomStringConvertible {
+    /// The entries of a state, or why it has none.
+    typealias Entries = Result<[SortKey], ClusterError>
+
+    struct Listing: Sendable {
+        let entries: Entries
+        /// Whether `storedEntries` gives the same, so that the index need not remember them for their removal.
+        var isDerivable = true
+    }
+
+    let converter: StateConverter
+    let kind: ClusterName
+    let paths: [StatePath]
+    private let topNames: [[UInt8]]
+    /// Of each field, in the value of `init()`.
+    private let defaults: [[SortKey]]
+
+    /// Runs the program's code.
+    init<Actor: DurableBehavior>(_ type: Actor.Type, fields names: [String]) throws {
+        guard (1...ReadLimit.fields).contains(names.count) else {
+            throw ClusterError(.invalid, "an index has 1 to \(ReadLimit.fields) fields, not \(names.count)")
+        }
+        paths = try names.map { try StatePath($0) }
+        topNames = paths.map(\.topName)
+        converter = try StateConverter(type, paths: paths)
+        kind = converter.kind
+        let initial = try encodeDurable(Actor(), as: "a durable actor's state", limit: .max)
+        defaults = Self.values(of: converter.fields, in: initial, topNames).values
+        _ = try checkedFields()
+    }
+
+    var description: String { "the index of \(kind) by \(paths.map(\.text.excerpt).joined(separator: ", "))" }
+
+    /// Throws for a field that no index can have. That of an `unseen` type shows only with the first value.
+    func checkedFields() throws(ClusterError) -> [StateField] {
+        let fields = converter.fields
+        guard let wrong = fields.first(where: { $0.type == .untyped || $0.type == .composite }) else { return fields }
+        let problem = "'\(wrong.path.text.excerpt)' is no field with text, numbers, dates, UUIDs, Booleans or cases"
+        throw ClusterError(.invalid, "\(kind) cannot be indexed: \(problem)\(wrong.hint)")
+    }
+
+    /// Whether both states are plain, and have the same bytes in all indexed fields. That is the usual change.
+    func haveEqualFields(_ a: StoredState, _ b: StoredState) -> Bool {
+        guard a.version == converter.version, b.version == a.version else { return false }
+        let areEqual = WireValue.read(a.bytes, fields: topNames) { first in
+            WireValue.read(b.bytes, fields: topNames) { second in
+                converter.fields.allSatisfy { $0.isPlainAndEqual(in: first, second) }
+            } == true
+        }
+        return areEqual == true
+    }
+
+    /// Nil if the state must be decoded.
+    func plainListing(of found: KeyedState) -> Listing? {
+        guard found.state.version == converter.version else { return nil }
+        let (values, isPlain) = Self.values(of: converter.fields, in: found.state.bytes, topNames)
+        return isPlain ? Listing(entries: entries(for: found.key, values)) : nil
+    }
+
+    /// A state that this build cannot decode is listed under its stored values, if those have the right types.
+    func listing(of found: KeyedState, converted: StateConverter.Outcome) -> Listing {
+        switch converted {
+        case .success(let bytes):
+            let entries = entries(for: found.key, Self.values(of: converter.fields, in: bytes, topNames).values)
+            return Listing(entries: entries, isDerivable: entries == storedEntries(of: found))
+        case .failure(let error):
+            let (values, isPlain) = Self.values(of: converter.fields, in: found.state.bytes, topNames)
+            let refusal = ClusterError(error.reason, "\(self) is incomplete, because \(error)")
+            return Listing(entries: isPlain ? entries(for: found.key, values) : .failure(refusal))
+        }
+    }
+
+    /// The entries by the stored fields, with the defaults of those that are missing.
+    func storedEntries(of found: KeyedState) -> Entries {
+        entries(for: found.key, Self.values(of: converter.fields, in: found.state.bytes, topNames, defaults).values)
+    }
+
+    private func entries(for key: ClusterName, _ values: [[SortKey]]) -> Entries {
+        if let entries = IndexEntry.all(for: key, values: values) { return .success(entries) }
+        let problem = "the key \(key) has more than \(ReadLimit.entries) entries. Split its data"
+        return .failure(ClusterError(.limit, "\(self) is incomplete, because \(problem)"))
+    }
+
+    private static func values(
+        of fields: [StateField],
+        in bytes: [UInt8],
+        _ topNames: [[UInt8]],
+        _ defaults: [[SortKey]]? = nil
+    ) -> (values: [[SortKey]], isPlain: Bool) {
+        var values = [[SortKey]](repeating: [], count: fields.count)
+        let isPlain = WireValue.read(bytes, fields: topNames) { state in
+            var isPlain = true
+            for index in fields.indices {
+                if fields[index].forEachValue(in: state, { values[index].append(SortKey($0)) }) { continue }
+                isPlain = false
+                if let defaults, values[index].isEmpty { values[index] = defaults[index] }
+            }
+            return isPlain
+        }
+        return (values, isPlain == true)
+    }
+}

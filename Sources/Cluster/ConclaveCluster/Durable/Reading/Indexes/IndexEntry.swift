@@ -1,0 +1,69 @@
+/// The limits of reads and indexes. No command's result depends on them.
+enum ReadLimit {
+    /// Of one server.
+    static let indexes = 64
+    static let fields = 4
+    /// Of text in a query. An entry keeps one byte more, so longer text still compares correctly with that.
+    static let textBytes = 255
+    /// Of one key in one index.
+    static let entries = 10_000
+    /// Of one page, and of one read.
+    static let keys = 1000
+    /// The reads that wait on one server.
+    static let waiting = 10_000
+    static let decodedBytes = 16 << 20
+}
+
+/// Reads one entry of an index: the values, the actor's key as text, the values of that key's previous entry, and the
+/// length of the values in two bytes.
+///
+/// SAFETY: it must not outlive `bytes`.
+struct IndexEntry {
+    let bytes: UnsafeRawBufferPointer
+
+    /// One entry for each combination of the fields' values, ascending. Nil if these are too many.
+    static func all(for key: ClusterName, values: [[SortKey]]) -> [SortKey]? {
+        var tuples = [SortKey()]
+        for field in values {
+            guard field.count > 1 else {
+                for index in tuples.indices { tuples[index].bytes += shortened(field.first ?? .null).bytes }
+                continue
+            }
+            let distinct = Set(field.map(shortened)).sorted()
+            guard tuples.count * distinct.count <= ReadLimit.entries else { return nil }
+            tuples = tuples.flatMap { tuple in distinct.map { tuple + $0 } }
+        }
+        let name = SortKey(.text, text: key.bytes)
+        for index in tuples.indices.reversed() {
+            let length = UInt16(tuples[index].bytes.count)
+            let previous = index > 0 ? tuples[index - 1].bytes : []
+            tuples[index].bytes += name.bytes
+            tuples[index].bytes += previous
+            withUnsafeBytes(of: length.bigEndian) { tuples[index].bytes += $0 }
+        }
+        return tuples
+    }
+
+    /// Whether a query may have this value.
+    static func admits(_ value: SortKey) -> Bool { value.bytes.count <= ReadLimit.textBytes + 2 }
+
+    private static func shortened(_ value: SortKey) -> SortKey {
+        admits(value) ? value : SortKey(bytes: value.bytes.prefix(ReadLimit.textBytes + 2) + [0])
+    }
+
+    var key: ClusterName {
+        guard let key = ClusterName(bytes: name.lazy.map { $0 - 1 }) else { preconditionFailure("an entry has no key") }
+        return key
+    }
+
+    /// Whether its key has no lower entry in a range that has this one. So a query finds each key once.
+    func isFirst(in range: SortRange) -> Bool {
+        let previous = UnsafeRawBufferPointer(rebasing: bytes[name.endIndex + 1..<bytes.count - 2])
+        return previous.isEmpty || range.lower.isAbove(previous)
+    }
+
+    private var name: Slice<UnsafeRawBufferPointer> {
+        let length = Int(bytes[bytes.count - 2]) << 8 | Int(bytes[bytes.count - 1])
+        return bytes[(length + 1)...].prefix { $0 != 0 }
+    }
+}

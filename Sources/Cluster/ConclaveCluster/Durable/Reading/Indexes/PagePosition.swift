@@ -1,0 +1,38 @@
+import ConclaveBytes
+
+// The end of a page as text, in hexadecimal digits: the format, the last entry, and four bytes of a digest.
+//
+// The digest includes the kind and the fields. So a damaged position, or one of another index, is refused.
+extension IndexDefinition {
+    private static let positionFormat: UInt8 = 1
+    private static let positionLimitBytes = 8192
+
+    func text(ofPosition entry: SortKey) -> String {
+        var hash = FNV1a()
+        kind.forEachPiece { hash.add($0) }
+        for path in paths { withUnsafeBytes(of: path.digest.bigEndian) { hash.add($0) } }
+        var bytes = [Self.positionFormat] + entry.bytes
+        hash.add(bytes)
+        withUnsafeBytes(of: hash.value.mixed.bigEndian) { bytes += $0.prefix(4) }
+        let digits = (0..<2 * bytes.count).map { place -> UInt8 in
+            let value = place.isMultiple(of: 2) ? bytes[place / 2] >> 4 : bytes[place / 2] & 15
+            return value < 10 ? UInt8(ascii: "0") + value : UInt8(ascii: "a") + value - 10
+        }
+        return String(decoding: digits, as: UTF8.self)
+    }
+
+    /// The result is only compared with entries, so a forged one cannot leave the range of its query.
+    func position(_ text: String) throws(ClusterError) -> SortKey {
+        let values: [UInt8] = text.utf8.prefix(Self.positionLimitBytes).map { digit in
+            digit >= UInt8(ascii: "a") ? digit - UInt8(ascii: "a") + 10 : digit & 15
+        }
+        let bytes = stride(from: 1, to: values.count, by: 2).map { (place: Int) -> UInt8 in
+            values[place - 1] << 4 | values[place]
+        }
+        let entry = SortKey(bytes: Array(bytes.dropFirst().dropLast(4)))
+        guard self.text(ofPosition: entry).utf8.elementsEqual(text.utf8) else {
+            throw ClusterError(.invalid, "the position is no end of a page of \(self). Begin with the first page")
+        }
+        return entry
+    }
+}

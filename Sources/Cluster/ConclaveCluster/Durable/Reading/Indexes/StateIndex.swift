@@ -1,0 +1,172 @@
+import ConclaveFaultSites
+
+/// One index of one server. A value that runs no code of the program.
+///
+/// Invariant, while it is building or built: each state of the kind is pending, or unlisted, or has its entries.
+struct StateIndex: Sendable {
+    enum Phase: Equatable {
+        /// It has not seen the table yet.
+        case declared
+        case building
+        /// Only states that have arrived since then are pending.
+        case built
+        /// It has discarded its entries, when the kind had this many keys.
+        case tooLarge(keyCount: Int)
+    }
+
+    let definition: IndexDefinition
+    private(set) var phase = Phase.declared
+    private(set) var entries = PackedSet()
+    /// The states that wait for the builder, by shard. At first these are the table's own dictionaries.
+    private(set) var pending: [Int: [ClusterName: StoredState]] = [:]
+    /// The states that cannot have entries. All queries fail while there is one.
+    private(set) var unlisted: [ClusterName: ClusterError] = [:]
+    /// Whether a key has had several entries.
+    private(set) var hasRepeatedKeys = false
+    /// The entries that do not follow from the stored fields.
+    private var converted: [ClusterName: [SortKey]] = [:]
+    /// Of `converted` and `unlisted`.
+    private var otherBytes = 0
+    private var keyCount = 0
+    private var nextShard = 0
+
+    init(_ definition: IndexDefinition) { self.definition = definition }
+
+    var memoryBytes: Int { entries.memoryBytes + otherBytes }
+
+    var pendingCount: Int { pending.values.reduce(0) { $0 + $1.count } }
+
+    var pendingStates: [KeyedState] { pending.values.flatMap { $0.map { ($0.key, $0.value) } } }
+
+    /// Starts the build if that is due. An index that was too large tries again once a tenth of the keys have gone.
+    mutating func start(with table: DurableTable) {
+        switch phase {
+        case .building, .built: return
+        case .tooLarge(let count) where 10 * keyCount >= 9 * count: return
+        case .declared, .tooLarge: self = StateIndex(definition)
+        }
+        for index in 0..<ShardID.count {
+            let states = table.shards[ShardID(kind: definition.kind, index: index)]?.states ?? [:]
+            if !states.isEmpty { pending[index] = states }
+        }
+        keyCount = pendingCount
+        phase = pending.isEmpty ? .built : .building
+    }
+
+    mutating func apply(_ change: DurableTable.Replacement) {
+        keyCount += (change.new == nil ? 0 : 1) - (change.old == nil ? 0 : 1)
+        guard phase == .building || phase == .built else { return }
+        let key = change.actor.key
+        let shard = change.actor.shard.index
+        if let old = change.old, !removePending(key, in: shard), !removeRemembered(key) {
+            if let new = change.new, definition.haveEqualFields(old, new) || PlantedBug.staleIndex.fires { return }
+            for entry in (try? definition.storedEntries(of: (key, old)).get()) ?? [] { entries.remove(entry) }
+        }
+        if let new = change.new {
+            if let listing = definition.plainListing(of: (key, new)) {
+                add(listing, for: key)
+            } else {
+                pending[shard, default: [:]][key] = new
+            }
+        }
+    }
+
+    /// Takes the builder's result, unless the state has changed meanwhile.
+    mutating func enter(_ listing: IndexDefinition.Listing, of found: KeyedState, in shard: Int) {
+        guard pending[shard]?[found.key] == found.state, removePending(found.key, in: shard) else { return }
+        add(listing, for: found.key)
+    }
+
+    /// The builder takes the shards in turn. After its first pass, the index is built.
+    mutating func nextPendingShard() -> (shard: Int, states: [ClusterName: StoredState])? {
+        let later = pending.keys.filter { $0 >= nextShard }.min()
+        if later == nil, phase == .building { phase = .built }
+        guard let shard = later ?? pending.keys.min() else { return nil }
+        nextShard = shard + 1
+        return (shard, pending[shard] ?? [:])
+    }
+
+    /// The builder has not finished its shard.
+    mutating func restartPass() { nextShard = 0 }
+
+    mutating func discardAsTooLarge() {
+        let count = keyCount
+        self = StateIndex(definition)
+        keyCount = count
+        phase = .tooLarge(keyCount: count)
+    }
+
+    private mutating func add(_ listing: IndexDefinition.Listing, for key: ClusterName) {
+        switch listing.entries {
+        case .success(let new):
+            for entry in new { entries.insert(entry) }
+            if new.count > 1 { hasRepeatedKeys = true }
+            guard !listing.isDerivable else { return }
+            converted[key] = new
+            otherBytes += Self.memoryBytes(of: new, for: key)
+        case .failure(let error):
+            unlisted[key] = error
+            otherBytes += Self.memoryBytes(of: error, for: key)
+        }
+    }
+
+    private mutating func removePending(_ key: ClusterName, in shard: Int) -> Bool {
+        guard !pending.isEmpty, pending[shard]?.removeValue(forKey: key) != nil else { return false }
+        if pending[shard]?.isEmpty == true { pending[shard] = nil }
+        return true
+    }
+
+    private mutating func removeRemembered(_ key: ClusterName) -> Bool {
+        guard otherBytes > 0 else { return false }
+        if let error = unlisted.removeValue(forKey: key) {
+            otherBytes -= Self.memoryBytes(of: error, for: key)
+            unlisted.shrinkIfSparse()
+            return true
+        }
+        guard let old = converted.removeValue(forKey: key) else { return false }
+        for entry in old { entries.remove(entry) }
+        otherBytes -= Self.memoryBytes(of: old, for: key)
+        converted.shrinkIfSparse()
+        return true
+    }
+
+    private static func memoryBytes(of entries: [SortKey], for key: ClusterName) -> Int {
+        let list = MemoryCost.slot([SortKey].self, for: key) + MemoryCost.array(8 * entries.count)
+        return entries.reduce(list) { $0 + MemoryCost.array($1.bytes.count) }
+    }
+
+    private static func memoryBytes(of error: ClusterError, for key: ClusterName) -> Int {
+        MemoryCost.slot(ClusterError.self, for: key) + MemoryCost.array(error.description.utf8.count)
+    }
+}
+
+extension PackedSet {
+    /// The entries of the first `limit` keys of a range that come after `position`.
+    func page(of range: SortRange, descending: Bool, after position: SortKey?, limit: Int) -> [SortKey] {
+        var rest = range
+        if let position {
+            if descending { rest.upper = min(rest.upper, position) } else { rest.lower = max(rest.lower, position.end) }
+        }
+        var page: [SortKey] = []
+        forEach(in: rest, descending: descending) { bytes in
+            if IndexEntry(bytes: bytes).isFirst(in: range) { page.append(SortKey(bytes: Array(bytes))) }
+            return page.count < limit
+        }
+        return page
+    }
+
+    /// The number of keys that have an entry in a range. It reads each entry.
+    func keyCount(in range: SortRange) -> Int {
+        var count = 0
+        forEach(in: range) { bytes in
+            if IndexEntry(bytes: bytes).isFirst(in: range) { count += 1 }
+            return true
+        }
+        return count
+    }
+}
+
+extension SortKey {
+    /// The actor's key in an entry of an index.
+    var listedKey: ClusterName { bytes.withUnsafeBytes { IndexEntry(bytes: $0).key } }
+}

@@ -1,0 +1,282 @@
+import ConclaveSimulation
+import ConclaveTestSupport
+import Foundation
+import Testing
+
+@testable import ConclaveCluster
+
+private struct OldBill: DurableBehavior {
+    static let kind = "bill"
+    enum Message: Codable { case set(OldBill, Reply<Done>) }
+    struct Line: Codable { let weight: Double }
+    var name = "", total = 0, lines = [Line]()
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) {
+        guard case .set(let new, let reply) = message else { return }
+        self = new
+        reply()
+    }
+}
+
+/// It renames `name`, converts `total` from cents, and adds `rank`.
+private struct NewBill: DurableBehavior {
+    static let kind = "bill"
+    private enum OldKeys: CodingKey { case name, total }
+    var customer = "", total = Decimal(0), rank = 3, lines = [OldBill.Line]()
+
+    init() {}
+
+    init(from decoder: any Decoder) throws {
+        let old = try decoder.container(keyedBy: OldKeys.self)
+        let new = try decoder.container(keyedBy: CodingKeys.self)
+        customer = try old.decode(String.self, forKey: .name)
+        total = Decimal(try old.decode(UInt.self, forKey: .total)) / 100
+        rank = try new.decode(Int.self, forKey: .rank)
+        lines = try new.decode([OldBill.Line].self, forKey: .lines)
+    }
+
+    func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
+}
+
+/// It changes the meaning of `name`.
+private struct LoudBill: DurableBehavior {
+    static let kind = "bill"
+    static let version = 1
+    var name = ""
+
+    init() {}
+
+    init(from decoder: any Decoder) throws {
+        name = try decoder.container(keyedBy: CodingKeys.self).decode(String.self, forKey: .name).uppercased()
+        precondition(name != "TRAP", "the test's decoder traps")
+    }
+
+    func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
+}
+
+extension DurableIndex.Page {
+    fileprivate var keys: [String] { entries.map(\.key) }
+}
+
+private func refusal(_ call: () async throws -> Any) async -> ClusterError? {
+    do { _ = try await call() } catch { return error as? ClusterError }
+    return nil
+}
+
+@Suite struct IndexTests {
+    @Test("each server reads and finds what a turn has just committed", .proves("read-1", "read-2"), arguments: [1, 3])
+    func freshness(servers: Int) throws {
+        let world = try DurableWorld(servers: servers)
+        for number in 1...6 {
+            let cluster = try world.cluster(world.running[number % servers])
+            try world.ask("a", .append(number))
+            try world.ask("b", number.isMultiple(of: 2) ? .append(number) : .delete)
+            let other = number.isMultiple(of: 2) ? [number] : []
+            try world.simulation.run {
+                #expect(try await cluster.index(Journal.self, by: "entries").count(from: 1) == 1 + other.count)
+                let states = try await cluster.state(of: Journal.self, keys: ["b", "a"])
+                #expect(states.map(\.entries) == [other, Array(1...number)])
+            }
+        }
+    }
+
+    @Test("reads wait for earlier sends, and queries only if asked to", .proves("read-1", "read-2"), arguments: [1, 3])
+    func sends(servers: Int) throws {
+        let world = try DurableWorld(servers: servers) { $0.durable.delayTurns { $1 == "slow" ? .seconds(1) : nil } }
+        let cluster = try world.cluster(world.running[servers - 1])
+        let index = try cluster.index(Journal.self, by: "entries")
+        try world.ask("a", .send([.append(1)], to: "slow"))
+        try world.simulation.run { () async throws in
+            #expect(try await index.count(1) == 0)
+            let early = await refusal {
+                try await cluster.state(of: Journal.self, key: "slow", timeout: .milliseconds(200))
+            }
+            #expect(early?.reason == .timeout)
+            #expect(try await cluster.state(of: Journal.self, key: "slow").entries == [1])
+        }
+        try world.ask("a", .send([.append(2)], to: "slow"), .send([.failUnlessItHas(9)], to: "failing"))
+        try world.simulation.run { () async throws in
+            #expect(try await index.find(2, awaitingSends: true, timeout: .seconds(3)).keys == ["slow"])
+            #expect(
+                try await cluster.state(of: Journal.self, key: "failing", timeout: .milliseconds(200)).entries == []
+            )
+        }
+    }
+
+    @Test("pages from changing servers have each unchanged key once", .proves("read-3"), arguments: [false, true])
+    func pages(descending: Bool) throws {
+        let world = try DurableWorld()
+        for number in 0..<10 { try world.ask("\(number)", .append(number / 2), .append(number / 2 + 1)) }
+        var keys: [String] = []
+        var end: String?
+        repeat {
+            let index = try world.cluster(world.running[keys.count % 3]).index(Journal.self, by: "entries")
+            let page = try world.simulation.run { [end] in
+                try await index.find(above: 1, through: 4, descending: descending, limit: 2, after: end)
+            }
+            keys += page.keys
+            end = page.end
+            try world.ask(try #require(keys.last), .delete)
+        } while end != nil
+        #expect((descending ? keys.reversed() : keys) == (2..<10).map(String.init))
+    }
+
+    @Test("a server without a majority refuses, and rebuilds its index from a snapshot", .proves("read-2"))
+    func snapshot() throws {
+        let world = try DurableWorld { $0.lease = .seconds(20) }
+        let leader = try #require(try world.cluster(NodeID(1)).status.leader)
+        let lagging = try world.cluster(world.others(than: leader)[0])
+        let index = try lagging.index(Journal.self, by: "entries")
+        let old = try world.key(on: leader)
+        let new = try world.key(on: leader, prefix: "new")
+        try world.ask(old, .append(1))
+        #expect(try world.simulation.run { try await index.find(1).keys } == [old])
+        world.servers.partition([lagging.id])
+        try world.ask(old, .delete, through: leader)
+        try world.ask(new, .append(1), through: leader)
+        for number in 0..<300 { try world.ask(new, .pad(bytes: number), through: leader) }
+        #expect(throws: ClusterError.self) { try world.simulation.run { try await index.count(timeout: .seconds(1)) } }
+        world.servers.heal()
+        #expect(try world.simulation.run { try await (index.find(1).keys, index.count()) } == ([new], 1))
+        #expect(lagging.parts.replicaView.content.restores > 0)
+    }
+
+    @Test("an index follows corrections, imports and deletions", .proves("read-2"), arguments: [1, 3])
+    func repairs(servers: Int) throws {
+        let world = try DurableWorld(servers: servers)
+        let index = try world.cluster(world.running[servers - 1]).index(Journal.self, by: "entries")
+        let repairs = try world.cluster(NodeID(1)).durableRepairs
+        try world.ask("a", .append(1))
+        try world.simulation.run {
+            #expect(try await index.count(1) == 1)
+            let revision = try await repairs.state("a", of: "journal").revision
+            _ = try await repairs.replaceState(
+                "a",
+                of: "journal",
+                with: #"{"entries":[]}"#,
+                revision: revision,
+                requestID: "1"
+            )
+            #expect(try await index.find(nil).keys == ["a"])
+            _ = try await repairs.importStates([#"{"key":"b","state":{"entries":[1]}}"#], of: "journal", requestID: "2")
+            #expect(try await index.find(1).keys == ["b"])
+            _ = try await repairs.delete("a", of: "journal", requestID: "3")
+            #expect(try await index.count() == 1)
+        }
+    }
+
+    @Test("states of another build are found by their decoded values, or fail the query", .proves("read-4"))
+    func otherBuilds() throws {
+        let world = try DurableWorld()
+        let bills = try world.cluster(NodeID(1)).host(OldBill.self)
+        let new = try world.cluster(NodeID(2))
+        let loud = try world.cluster(NodeID(3))
+        try world.simulation.run {
+            _ = try await bills.ask("1") { .set(OldBill(name: "ann", total: 1999), $0) }
+            let index = try new.index(NewBill.self, by: "customer", "rank", "total")
+            let byWeight = try new.index(NewBill.self, by: "lines.weight")
+            #expect(try await index.find("ann", 3, 19.99).keys == ["1"])
+            #expect(try await loud.index(LoudBill.self, by: "name").find("ANN").keys == ["1"])
+            #expect(try await byWeight.count(2) == 0)
+            _ = try await bills.ask("2") { .set(OldBill(name: "ann", total: 5, lines: [.init(weight: 2)]), $0) }
+            #expect(try await byWeight.find(2).keys == ["2"])
+            #expect(try await index.find("ann", 3, below: 20).keys == ["2", "1"])
+            _ = try await bills.ask("1") { .set(OldBill(name: "ann", total: -1), $0) }
+            let error = await refusal { try await index.count("bob") }
+            #expect(error?.reason == .incompatible && error?.description.contains(#""bill" "1""#) == true)
+            #expect(try await byWeight.find(2).keys == ["2"])
+            let refused = await refusal { try await byWeight.find(nil) }
+            #expect(refused?.reason == .incompatible)
+            _ = try await bills.ask("1") { .set(OldBill(name: "bob"), $0) }
+            #expect(try await [index.count("ann"), index.count("bob"), index.count()] == [1, 1, 2])
+        }
+    }
+
+    @Test("wrong fields and arguments are refused, and long text is listed", .proves("read-4"))
+    func mistakes() throws {
+        let world = try DurableWorld(servers: 1)
+        let cluster = try world.cluster(NodeID(1))
+        try world.simulation.run {
+            for (field, hint) in [
+                ("nmae", "lines, name, total"), ("lines.wait", "no field 'wait'"), ("lines", "'lines'"),
+            ] {
+                let refused = await refusal { try cluster.index(OldBill.self, by: field) }
+                #expect(
+                    refused?.description.contains(hint) == true
+                )
+            }
+            let index = try cluster.index(OldBill.self, by: "name")
+            let long = String(repeating: "a", count: 255)
+            let errors = await [
+                refusal { try cluster.index(OldBill.self, by: "name", "name", "name", "name", "name") },
+                refusal { try await index.find(1) }, refusal { try await index.find("a", from: "b") },
+                refusal { try await index.find(after: "") }, refusal { try await index.find(limit: 1001) },
+                refusal { try await index.count(long + "a") },
+                refusal { try await cluster.state(of: OldBill.self, keys: (0...1000).map(String.init)) },
+                refusal { try cluster.index(NewBill.self, by: "rank") },
+            ]
+            #expect(
+                errors.map { $0?.reason } == [
+                    .invalid, .invalid, .invalid, .invalid, .limit, .limit, .limit, .nameTaken,
+                ]
+            )
+            _ = try await cluster.host(OldBill.self).ask(long) { .set(OldBill(name: long + long), $0) }
+            #expect(try await (index.count(long), index.find(above: long).keys) == (0, [long]))
+        }
+    }
+
+    @Test("a server that runs alone is never stale, also after a restart and a restore", .proves("read-1", "read-2"))
+    func alone() async throws {
+        let folder = NSTemporaryDirectory() + "index-\(UUID())"
+        defer { try? FileManager.default.removeItem(atPath: folder) }
+        let patience = Duration.seconds(300)
+        for (name, start) in [("first", 0), ("first", 10), ("restored", 10)] {
+            var options = ActorClusterOptions(directory: folder + "/" + name)
+            options.name = name
+            if name == "restored" { options.restoreFrom = folder + "/backup" }
+            let system = ActorSystem("index", workers: 2, failureOutput: .none)
+            let cluster = try await ActorCluster(options, in: system)
+            let bills = try cluster.host(OldBill.self)
+            let index = try cluster.index(OldBill.self, by: "name", "lines.weight")
+            try await withThrowingDiscardingTaskGroup { group in
+                for key in ["a", "b", "c", "d"] {
+                    group.addTask {
+                        #expect(try await index.count(key, start, timeout: patience) == min(start, 1))
+                        for total in start + 1...start + 10 {
+                            let bill = OldBill(name: key, total: total, lines: [.init(weight: Double(total))])
+                            _ = try await bills.ask(key, timeout: patience) { .set(bill, $0) }
+                            #expect(
+                                try await cluster.state(of: OldBill.self, key: key, timeout: patience).total == total
+                            )
+                            #expect(try await index.find(key, total, timeout: patience).keys == [key])
+                        }
+                    }
+                }
+            }
+            if start == 0 { try await cluster.saveBackup(to: folder + "/backup", timeout: patience) }
+            await system.shutdown()
+            let refused = await refusal { try await index.count() }
+            #expect(refused?.reason == .stopped)
+        }
+    }
+
+    #if os(Linux)
+        @Test("a decoder that traps during the build ends neither the process nor the index")
+        func trap() async {
+            await #expect(processExitsWith: .success) {
+                let folder = NSTemporaryDirectory() + "index-\(UUID())"
+                let options = ActorClusterOptions(directory: folder)
+                defer { try? FileManager.default.removeItem(atPath: folder) }
+                let patience = Duration.seconds(300)
+                let old = try await ActorCluster(options, in: ActorSystem("old", workers: 2))
+                for name in ["ann", "trap"] {
+                    _ = try await old.host(OldBill.self).ask(name, timeout: patience) { .set(OldBill(name: name), $0) }
+                }
+                await old.system.shutdown()
+                let new = try await ActorCluster(options, in: ActorSystem("new", workers: 2))
+                let keys = try await new.index(LoudBill.self, by: "name").find("ANN", timeout: patience).keys
+                precondition(keys == ["ann"])
+            }
+        }
+    #endif
+}

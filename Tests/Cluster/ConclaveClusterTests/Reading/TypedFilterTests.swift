@@ -1,0 +1,100 @@
+import ConclaveSimulation
+import ConclaveTestSupport
+import Foundation
+import Testing
+
+@testable import ConclaveCluster
+
+private struct Order: DurableBehavior {
+    static let kind = "order"
+    enum Step: Codable { case new, charging, shipped }
+    enum Size: String, Codable { case small, large }
+    enum Message: Codable { case fill(Int, Reply<Done>) }
+    struct Line: Codable { let wait: Duration, step: Step }
+    var step = Step.new, size = Size.small, total = 0, patience = Duration.zero, lines = [Line](), placed: Date?
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) {
+        guard case .fill(let number, let reply) = message else { return }
+        step = number.isMultiple(of: 2) ? .charging : .shipped
+        total = 10 * number
+        patience = .seconds(90)
+        lines = [1, 100 * number].map { Line(wait: .seconds($0), step: .new) }
+        placed = Date(timeIntervalSince1970: 1_767_268_800 + 86_400 * Double(number))
+        reply()
+    }
+}
+
+private struct RankedOrder: DurableBehavior {
+    static let kind = "order"
+    static let version = 1
+    var rank = 3
+
+    func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
+}
+
+@Suite struct TypedFilterTests {
+    private let world: DurableWorld
+
+    init() throws {
+        world = try DurableWorld()
+        let orders = try world.cluster(NodeID(1)).host(Order.self)
+        _ = try world.cluster(NodeID(2)).reference(to: RankedOrder.self)
+        try world.simulation.run { for key in 0..<6 { _ = try await orders.ask("\(key)") { .fill(key, $0) } } }
+    }
+
+    private func filter(_ text: String) throws -> KeyFilter {
+        try KeyFilter(kind: KindName("order", isJob: false), conditions: text.split(separator: " ").map(String.init))
+    }
+
+    private func find(_ text: String, on server: UInt64 = 1) throws -> String {
+        let filter = try filter(text)
+        let directory = try world.cluster(NodeID(server)).durableActors
+        return try world.simulation.run {
+            var search = KeySearch(filter, from: .init(), in: directory, budget: .seconds(9), timeout: .seconds(9))
+            return try await search.keys(limit: 9).rows.joined()
+        }
+    }
+
+    @Test("a value that its field cannot hold is an error", .proves("durable-26"))
+    func wrongValues() {
+        let texts = [
+            "step!=shiped", "step=.charging", "step='charging'", "step>new", "size!=smal", "placed<2027", "total=many",
+            "patience>soon", "lines.step!=nwe", "lines=1",
+        ]
+        for text in texts { #expect(throws: ClusterError.self, "\(text)") { try find(text) } }
+        #expect(throws: ClusterError.self) { try find("step!=shiped", on: 3) }
+    }
+
+    @Test("a filter sees the default of a new field, and the fields of another build")
+    func otherBuild() throws {
+        #expect(try find("rank=3 total>30", on: 2) == "45")
+        #expect(try find("rank=null", on: 2) == "")
+    }
+
+    @Test("a filter finds the same keys with and without an index", arguments: [false, true])
+    func keys(hasIndexes: Bool) throws {
+        let cluster = try world.cluster(NodeID(1))
+        if hasIndexes {
+            let indexes = try [
+                cluster.index(Order.self, by: "step", "placed"), cluster.index(Order.self, by: "lines.wait"),
+            ]
+            try world.simulation.run { for index in indexes { _ = try await index.count() } }
+        }
+        let expected = [
+            "step=new": "", "size=large": "", "patience>3600": "", "patience<10": "", "patience=1.5min": "012345",
+            "step=charging total>10": "24", "step=shipped placed<2026-01-05": "13", "step!=shipped": "024",
+            "step=shipped placed=2026-01-02T12:00": "1", "lines.wait>5min lines.wait<2": "45", "lines.step=shipped": "",
+        ]
+        for (text, keys) in expected { #expect(try find(text) == keys, "\(text)") }
+        var narrow = try filter("step=shipped placed<2026-01-05")
+        try narrow.bind(to: StateConverter(Order.self, paths: narrow.fields.map(\.path)))
+        let readStates = try world.directory { [narrow] directory in
+            var reader = ShardReader(try ClusterName("order"), onlyStates: true, in: directory, timeout: .seconds(9))
+            reader.filter = narrow
+            var count = 0
+            while let shard = try await reader.next() { count += shard.count }
+            return count
+        }
+        #expect(readStates == (hasIndexes ? 2 : 6))
+    }
+}
