@@ -1,11 +1,11 @@
-"""Scripts/links finds broken links, and converts the others for DocC."""
+"""Scripts/rules/links finds broken links, and converts the others for DocC."""
 
 import subprocess
 import tempfile
 import unittest
 from pathlib import Path
 
-SCRIPT = Path(__file__).resolve().parents[2] / "Scripts" / "links"
+SCRIPT = Path(__file__).resolve().parents[2] / "Scripts" / "rules" / "links"
 PAGE = "Sources/Actors/One/One.docc/Page.md"
 OTHER = "../../../Raft/Two/Two.docc"
 FILES = {

@@ -2,7 +2,7 @@ import ConclaveTestSupport
 import Foundation
 import Testing
 
-/// Checks that readers can find each page of the manual. `Scripts/links` checks where links lead.
+/// Checks that readers can find each page of the manual. `Scripts/rules/links` checks where links lead.
 @Suite struct RepositoryTextTests {
     /// The paths of the articles in all catalogues, from the root.
     private static func articles() throws -> [String] {
