@@ -199,6 +199,7 @@ extension PlantedBug {
         case .sendOutsideCommit: "in all, not"
         case .lateCall: "late calls"
         case .ownClock: "fired early"
+        case .askFirst: "has not received the send"
         case .timerFirst: "overtook"
         case .sharedRoom: "while another key hangs"
         case .earlyJob: "before its commit"

@@ -14,6 +14,7 @@ extension PlantedBug {
         case .revivesExpiredKeys, .expiresByOwnClock, .tearsTransactions, .losesWatches, .skipsMessages: .store
         case .twiceAfterReconnect, .lostMonitor, .earlyEviction, .ignoredGap: .actors
         case .noEpochCheck, .earlyReply, .uncheckedRead, .sendOutsideCommit, .lateCall, .ownClock, .timerFirst,
+            .askFirst,
             .sharedRoom, .earlyJob, .secondOutcome, .staleWatch, .unfairJobs, .stickyRetry, .lostCheckpoint,
             .staleIndex:
             .durable
@@ -62,6 +63,7 @@ extension PlantedBug {
         case .sendOutsideCommit: "Sends are committed after the state."
         case .lateCall: "A call that has timed out is still sent and started, however old it is."
         case .ownClock: "Timers fire by the owner's own clock."
+        case .askFirst: "An ask overtakes a committed send that its owner has not seen yet."
         case .timerFirst: "A due timer overtakes earlier sends."
         case .sharedRoom: "One key can take all of a router's room."
         case .earlyJob: "A job's work begins before its turn is committed."

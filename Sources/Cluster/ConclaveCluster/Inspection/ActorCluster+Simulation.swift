@@ -65,3 +65,12 @@ extension ActorCluster {
         return try OpenedState<Actor>(table.state(of: actor), of: actor, fieldsOfVersion: fields ?? []).value
     }
 }
+
+extension DurableDirectory {
+    /// A number that changes whenever an owner of this key fails. Nil while the log does not order calls after sends.
+    package func lastFailure(of key: String, kind: String) async throws -> UInt64? {
+        let shard = try ActorKey(kind: kind, key: key).shard
+        let map = try await read(.seconds(10)) { $0.map }
+        return map.version.ordersCallsAfterSends ? map[shard].suspectThrough : nil
+    }
+}

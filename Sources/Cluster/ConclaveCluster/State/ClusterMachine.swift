@@ -72,11 +72,12 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         replicaView.publish(state, durable, isOnlyNames: isOnlyNames, hasReleases: hasReleases)
         hasReleases = false
         if !isOnlyNames || hasGivenWork { replicaView.work.publish(()) }
+        // Before jobs and watches, whose code may then ask an actor: see `OwnerSettings.isOnlyReplica`.
+        if !output.wakes.isEmpty { replicaView.wakes.publish(exchange(&output.wakes, with: [])) }
         if !isOnlyNames { durable.jobs.changes.kinds.formUnion(replicaView.jobs.kinds) }
         if !durable.jobs.changes.kinds.isEmpty {
             replicaView.jobs.publish(exchange(&durable.jobs.changes, with: .init()), in: durable, state.ownership)
         }
-        if !output.wakes.isEmpty { replicaView.wakes.publish(exchange(&output.wakes, with: [])) }
         if !output.changed.isEmpty {
             replicaView.watches.publish(output.changed, in: durable)
             // An import may have changed a million keys.

@@ -2,11 +2,12 @@ import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveRaft
 
 @Suite struct OwnerCoreTests {
     @Test(
         "under random events, each call ends once and nothing is left",
-        .proves("durable-1", "durable-2", "durable-3")
+        .proves("durable-1", "durable-2", "durable-3", "durable-27")
     )
     func randomEvents() throws {
         var results: Set<CommitResult> = []
@@ -22,7 +23,7 @@ import Testing
             check(rig, "\(repeatCommand(seed: seed))")
             results.formUnion(rig.results)
         }
-        if seeds.count >= 20 { #expect(results.isSuperset(of: [.applied, .stale, .noRoom, .noSpace])) }
+        if seeds.count >= 20 { #expect(results.isSuperset(of: [.applied, .stale, .noRoom, .noSpace, .overtakesSend])) }
     }
 
     @Test("the calls of lost connections do not pile up behind a hung key", .proves("durable-10"))
@@ -41,6 +42,78 @@ import Testing
         try drain(rig)
         #expect(rig.history(of: 0) == kept)
         check(rig, "after the hang")
+    }
+
+    @Test(
+        "a call follows a send that the owner's replica lacks",
+        .proves("durable-27"),
+        arguments: [OwnerRig.Action.read, .write, .fail],
+        [false, true]
+    )
+    func laggingReplica(action: OwnerRig.Action, trustsReplica: Bool) throws {
+        let rig = try OwnerRig(seed: 1, trustsReplica: trustsReplica)
+        // The first round loads the actor, and the second finds it in memory.
+        for _ in 0..<2 {
+            rig.send(0, .write)
+            rig.call(0, action)
+            try rig.settle()
+        }
+        #expect(rig.outcomes.count == 2)
+        #expect(rig.overtakers == (trustsReplica ? rig.calls : []))
+    }
+
+    @Test(
+        "a stream of sends starves no call, and repeats each at most twice",
+        .proves("durable-27"),
+        arguments: [0, 600]
+    )
+    func streamOfSends(backlog: Int) throws {
+        for seed in testSeeds(count: 2) {
+            let rig = try OwnerRig(seed: seed, inboxLimit: 10_000)
+            for _ in 0..<backlog { rig.send(0, .write) }
+            for step in 0..<5000 where rig.outcomes.count < 12 {
+                rig.send(0, .write)
+                if step % 10 == 0, rig.calls.count < 12 { rig.call(0, [.read, .write, .fail][step % 3]) }
+                try rig.step()
+            }
+            #expect(rig.outcomes.count == 12 && rig.overtakers.isEmpty, "\(repeatCommand(seed: seed))")
+            #expect(rig.calls.allSatisfy { rig.runCounts[$0, default: 0] <= 3 })
+        }
+    }
+
+    @Test(
+        "a send that fails or waits for a full inbox holds up no call",
+        .proves("durable-27"),
+        arguments: [OwnerRig.Action.fail, .send(to: 1)]
+    )
+    func stuckInbox(action: OwnerRig.Action) throws {
+        let rig = try OwnerRig(seed: 1)
+        rig.hungKey = 1
+        for _ in 0..<3 { rig.send(1, .write) }
+        rig.send(0, action)
+        rig.send(0, .write)
+        let call = rig.call(0, .write)
+        try rig.settle()
+        #expect(rig.history(of: 0) == [call] && rig.outcomes.count == 1)
+    }
+
+    @Test("while a member lacks the latest stored version, the upkeep continues")
+    func olderMember() throws {
+        let core = try OwnerRig(seed: 1).core
+        var view = core.owned.view
+        view.content.shards.version = .v2
+        var upkeep = Upkeep(core.settings)
+        var versions: [StoredVersion] = []
+        for tick: UInt64 in 0..<15 {
+            let time = OwnerTime(now: tick * core.settings.times.tick)
+            var effects: [OwnerEffect] = []
+            upkeep.follow(view, at: time, &effects)
+            guard case .upkeep(.upkeep(_, _, let version))? = effects.first else { continue }
+            versions.append(version)
+            let gap = VersionGap(member: NodeID(2), needed: 3, found: 2)
+            upkeep.proposed(version == .v2 ? .success(.done) : .failure(.notAdmitted(gap)), at: time.now)
+        }
+        #expect(versions == [.latest, .v2, .latest])
     }
 
     private func causeEvent(in rig: OwnerRig) {
@@ -75,6 +148,7 @@ import Testing
 
     private func check(_ rig: OwnerRig, _ comment: Comment) {
         #expect(rig.outcomes.keys.sorted() == rig.calls, comment)
+        #expect(rig.overtakers == [], comment)
         let core = rig.core
         let isEmpty = core.isIdle && core.gates.isEmpty && core.commits.slots.isEmpty && core.owned.dueQueue.next == nil
         #expect(isEmpty && core.waits.callCount == 0, comment)

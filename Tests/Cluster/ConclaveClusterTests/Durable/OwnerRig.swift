@@ -20,6 +20,7 @@ final class OwnerRig {
     }
 
     static let own = ServerProcess(server: NodeID(1), process: 1)
+    private static let failure = ClusterError(.invalid, "the handler throws")
     private static let times = LeaseTimes(lease: 2_000_000_000)
 
     let keys: [ActorKey]
@@ -37,7 +38,14 @@ final class OwnerRig {
     /// The send of each message that has one.
     private(set) var sends: [Int: Int] = [:]
     private(set) var results: Set<CommitResult> = []
+    /// The calls that were answered from a state without a send that was committed before them.
+    private(set) var overtakers: [Int] = []
+    private(set) var runCounts: [Int: Int] = [:]
 
+    /// For each open call, the sends that its turn must see. Removed if the inbox gets stuck.
+    private var earlierSends: [Int: [Int]] = [:]
+    /// The state that each message has found in its latest run.
+    private var found: [Int: [UInt8]] = [:]
     private var cluster = ClusterState()
     private var output = DurableTable.Output()
     private var replica = DurableTable()
@@ -47,13 +55,14 @@ final class OwnerRig {
     private var pending: [OwnerEffect] = []
 
     /// Returns when the core owns all shards.
-    init(seed: UInt64, inboxLimit: Int = 3) throws {
+    init(seed: UInt64, inboxLimit: Int = 3, trustsReplica: Bool = false) throws {
         random = TestRandom(seed: seed)
         keys = try (0..<4).map { try ActorKey(kind: "k", key: "\($0)") }
         core = OwnerCore(
             OwnerSettings(
                 own: Self.own,
                 times: Self.times,
+                isOnlyReplica: trustsReplica,
                 retention: RequestRetention(),
                 gateLimit: 2,
                 inboxLimit: inboxLimit,
@@ -82,6 +91,8 @@ final class OwnerRig {
             number: UInt64(number)
         )
         calls.append(number)
+        let mail = table.inbox(of: keys[key])?.mail ?? []
+        if !isStuck(key) { earlierSends[number] = history(of: key) + mail.flatMap { Self.numbers(in: $0.message) } }
         core.add(call, epoch: table.map[keys[key].shard].epoch)
         return number
     }
@@ -157,6 +168,11 @@ final class OwnerRig {
         return OwnerView(content: content, hasAgreedTime: true, isClockSettled: true)
     }
 
+    private func isStuck(_ key: Int) -> Bool {
+        guard let inbox = table.inbox(of: keys[key]) else { return false }
+        return inbox.waitsFor != nil || inbox.mail.contains { $0.due > 0 }
+    }
+
     private func fails() -> Bool { hasFaults && random.below(10) == 0 }
 
     private func hangs(_ effect: OwnerEffect) -> Bool {
@@ -189,6 +205,12 @@ final class OwnerRig {
         let number = Int(call.number)
         #expect(outcomes[number] == nil, "call \(number) ends twice")
         outcomes[number] = outcome
+        let earlier = earlierSends.removeValue(forKey: number) ?? []
+        switch outcome {
+        case .done?, .failed(Self.failure)?:
+            if !Set(earlier).isSubset(of: Self.numbers(in: found[number] ?? [])) { overtakers.append(number) }
+        default: break
+        }
         guard case .done(let answers)? = outcome, case .value(let seen) = answers[0] else { return }
         let committed = table.state(of: call.actor)?.bytes ?? []
         #expect(committed.starts(with: seen), "an answer leaves before its commit")
@@ -227,6 +249,7 @@ final class OwnerRig {
     }
 
     private func replicate(changesPlacement: Bool = false) {
+        earlierSends = earlierSends.filter { !isStuck(messages[$0.key].key) }
         let wakes = exchange(&output.wakes, with: [])
         applier.append { [unowned self, table] in
             replica = table
@@ -269,8 +292,10 @@ final class OwnerRig {
             bytes = item.message
         }
         let number = Self.numbers(in: bytes)[0]
+        found[number] = activation.stored?.bytes
+        runCounts[number, default: 0] += 1
         let action = messages[number].action
-        if action == .fail { return HeldTurn(input, failed: .failed(ClusterError(.invalid, "no")), .ordinary) }
+        if action == .fail { return HeldTurn(input, failed: .failed(Self.failure), .ordinary) }
         if let send = sends[number] { turn.steps.append(.send(keys[messages[send].key], Self.bytes(of: send))) }
         if action != .read {
             let state = StoredState(version: 0, bytes: (activation.stored?.bytes ?? []) + bytes)

@@ -13,7 +13,9 @@ class Activation: @unchecked Sendable {
 
     init(stored: StoredState?) { self.stored = stored }
 
-    func run(_ inputs: [TurnInput], with runnerState: RunnerState) { preconditionFailure("only TurnLoop runs turns") }
+    func run(_ inputs: [TurnInput], awaitedCount: Int, with runnerState: RunnerState) {
+        preconditionFailure("only TurnLoop runs turns")
+    }
 
     /// Destroys the decoded value.
     func passivate() {}

@@ -80,6 +80,7 @@ extension ClusterParts {
         OwnerSettings(
             own: own,
             times: times,
+            isOnlyReplica: runsAlone || PlantedBug.askFirst.fires,
             retention: enforcedRetention,
             gateLimit: durable.gateLimit,
             inboxLimit: durable.inboxLimit,

@@ -171,7 +171,11 @@ struct DurableOwner: Behavior {
     private mutating func performEffects(_ context: borrowing Context<Message>) {
         guard !core.effects.isEmpty else { return }
         core.takeEffects(into: &effects)
-        for effect in effects { perform(effect, context) }
+        var next = 0
+        while next < effects.count {
+            perform(effects[next], context)
+            next += 1
+        }
         effects.removeAll(keepingCapacity: effects.count <= 2 * core.settings.gateLimit)
     }
 

@@ -18,6 +18,7 @@ struct Gate: Sendable {
     private(set) var held: [HeldTurn] = []
     /// Whether the inbox may have an item that is due.
     var hasMail = false
+    var order = SendOrder()
     /// How many of `held` are in flight.
     private var inFlightCount = 0
     private var isEnqueued = false
@@ -44,11 +45,17 @@ struct Gate: Sendable {
         if heldBytes != held.reduce(0, { $0 + $1.memoryBytes }) { return "the bytes of the held turns are wrong" }
         if inFlightCount > held.count { return "a turn is in flight, and is not held" }
         if startedCount > waiting.count { return "a running call has left its gate" }
+        if order.groupCount > 0, !(heldCallCount + startedCount...callCount).contains(order.groupCount) {
+            return "a call has run beside a group, or the group has lost a call"
+        }
         if waitsForRoom, waiting.isEmpty { return "a gate waits for room without a call" }
         return nil
     }
 
-    mutating func add(_ call: Call) { waiting.append(call) }
+    mutating func add(_ call: Call) {
+        waiting.append(call)
+        order.callArrived()
+    }
 
     // MARK: Running
 
@@ -62,14 +69,16 @@ struct Gate: Sendable {
 
     /// Returns nil unless the actor has work and room.
     mutating func beginBatch() -> NextCalls? {
-        let ready = waitsForRoom ? 0 : waiting.count
+        let ready =
+            waitsForRoom ? 0 : order.runnableCount(waiting: waiting.count, held: heldCallCount, hasMail: hasMail)
         guard !isBusy, hasMail || ready > 0, held.count < Self.heldLimit, heldBytes < Self.heldLimitBytes,
             singles == 0 || held.isEmpty
         else { return nil }
         isBusy = true
         busyCount = min(ready, singles > 0 ? 1 : Self.heldLimit - held.count)
         let requests = (0..<busyCount).compactMap { waiting[$0].request }
-        return NextCalls(count: busyCount, requests: requests, mayFollowMail: exchange(&hasMail, with: false))
+        let mayFollowMail = exchange(&hasMail, with: false) || order.needsLoad
+        return NextCalls(count: busyCount, requests: requests, mayFollowMail: mayFollowMail)
     }
 
     /// Removes and returns waiting calls, except those that the running work uses.
@@ -78,6 +87,9 @@ struct Gate: Sendable {
         let removed = waiting[kept...].filter(isRemoved)
         guard !removed.isEmpty else { return [] }
         if removed[0] === waiting[0] { waitsForRoom = false }
+        if order.groupCount > 0 {
+            order.leaveGroup(count: waiting[kept..<order.groupCount - heldCallCount].count(where: isRemoved))
+        }
         waiting.replaceSubrange(kept..., with: waiting[kept...].filter { !isRemoved($0) })
         return removed
     }
@@ -87,6 +99,12 @@ struct Gate: Sendable {
         guard isOutdated else { return true }
         hold([])
         return false
+    }
+
+    /// The batch runs without its calls.
+    mutating func holdCallsForSends() {
+        busyCount = 0
+        order.fallBehind()
     }
 
     /// Ends the work that `beginBatch` began. Returns false if the turns are discarded.
@@ -123,7 +141,9 @@ struct Gate: Sendable {
     }
 
     /// Once it is true, later turns do not change it.
-    var nextCommitWrites: Bool { (0..<nextCommitTurnCount).contains { !held[$0].steps.isEmpty } }
+    var nextCommitWrites: Bool {
+        !held[0].steps.isEmpty || (1..<nextCommitTurnCount).contains { !held[$0].steps.isEmpty }
+    }
 
     private var nextCommitTurnCount: Int {
         guard singles == 0, held.count > 1 else { return 1 }
@@ -139,6 +159,7 @@ struct Gate: Sendable {
         precondition(isEnqueued && inFlightCount == 0, "the gate does not wait for a commit")
         inFlightCount = nextCommitTurnCount
         isEnqueued = false
+        order.commitBegan()
         // A turn saves at most once.
         guard inFlightCount > 1 else {
             let mayWait = held[0].item != nil && held[0].steps.contains { $0.receiver != nil }
@@ -149,11 +170,35 @@ struct Gate: Sendable {
         return steps.indices.compactMap { if case .save = steps[$0], $0 != last { nil } else { steps[$0] } }
     }
 
+    /// Nil unless the log must check that the calls in flight overtake no send. Otherwise the last send that the commit
+    /// handles before them, or 0.
+    var sendBeforeCalls: UInt64? {
+        guard order.groupCount == 0 else { return nil }
+        if held[0].call != nil { return 0 }
+        guard inFlightCount > 1, let firstCall = held.prefix(inFlightCount).firstIndex(where: { $0.call != nil }) else {
+            return nil
+        }
+        return held.prefix(firstCall).last { $0.handledSend != nil }?.handledSend ?? 0
+    }
+
+    /// A call in flight has overtaken a send. All held turns run again.
+    mutating func yieldToSends() {
+        rollBack()
+        order.fallBehind()
+        formGroup()
+    }
+
+    private mutating func formGroup() {
+        if order.isBehind, startedCount == 0, heldCallCount == 0 { order.formGroup(waiting: waiting.count) }
+    }
+
     /// The commit was accepted. Returns its turns.
     mutating func release() -> [HeldTurn] {
         precondition(inFlightCount > 0, "the gate has no commit in flight")
         let count = exchange(&inFlightCount, with: 0)
         singles = max(0, singles - count)
+        if order.groupCount > 0 { order.leaveGroup(count: held.prefix(count).count { $0.call != nil }) }
+        defer { formGroup() }
         guard count < held.count else {
             heldBytes = 0
             return exchange(&held, with: [])
@@ -186,6 +231,7 @@ struct Gate: Sendable {
     mutating func close() -> (calls: [Call], inFlight: Int) {
         let inFlight = held.prefix(inFlightCount).count { $0.call != nil }
         rollBack()
+        order = SendOrder()
         hasMail = false
         waitsForRoom = false
         return (exchange(&waiting, with: []), inFlight)

@@ -84,6 +84,7 @@ struct Gates {
                 kept += 1
                 continue
             }
+            let order = entries[slot].gate.order
             entries[slot].gate = Gate()
             entries[slot].isChanged = false
             guard let state = entries[slot].activation?.stored, case let bytes = state.bytes.count + Self.overheadBytes,
@@ -92,6 +93,7 @@ struct Gates {
                 remove(slot)
                 continue
             }
+            entries[slot].gate.order.hasSeenSends = order.hasSeenSends
             entries[slot].restingBytes = bytes
             restingCount += 1
             restingBytes += bytes

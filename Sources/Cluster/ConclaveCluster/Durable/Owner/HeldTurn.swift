@@ -27,10 +27,12 @@ struct HeldTurn: Sendable {
     struct Item {
         let id: UInt64
         let failures: UInt64
+        let isSend: Bool
 
         init(_ item: InboxItem) {
             id = item.id
             failures = item.failures
+            isSend = item.timer == nil
         }
     }
 
@@ -49,6 +51,12 @@ struct HeldTurn: Sendable {
 }
 
 extension HeldTurn {
+    /// The id of the send that this turn has handled without a failure.
+    var handledSend: UInt64? {
+        guard let item, item.isSend, case .consume? = steps.first else { return nil }
+        return item.id
+    }
+
     /// Without the state: a commit has only one.
     var sizeBytes: Int { steps.reduce(0) { $0 + ($1.changesState ? 0 : $1.sizeBytes) } }
 

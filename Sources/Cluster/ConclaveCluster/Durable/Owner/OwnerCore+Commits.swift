@@ -41,10 +41,16 @@ extension OwnerCore {
                 if isCall { callCount -= 1 }
                 guard turns[index].steps.contains(where: \.changesOwnInbox) else { continue }
                 mayHaveMail = true
-                if isCall { waits.releaseInbox(of: actor) }
+                if isCall { waits.releaseInbox(of: gates.id(of: slot)) }
             }
-            // An actor that always has mail must give its gate to those that wait for one.
-            if mayHaveMail { if ready.isEmpty { gates[slot].hasMail = true } else { ready.add(actor) } }
+            // An actor that always has mail must give its gate to those that wait for one, unless calls keep it.
+            if mayHaveMail {
+                if ready.isEmpty || !gates[slot].waiting.isEmpty {
+                    gates[slot].hasMail = true
+                } else {
+                    ready.add(actor)
+                }
+            }
             if hasMoved(slot) { return finishCommit(slot, .stale) }
         case .inboxFull:
             let text = "an inbox holds at most \(settings.inboxLimit) messages and timers, and the turn needs more"
@@ -52,6 +58,9 @@ extension OwnerCore {
         case .cycleFull:
             let text = "the turn sends into a cycle of full inboxes, which has used up its extra room"
             refuse(slot, ClusterError(.limit, text + ". Nothing has changed. Send fewer messages"), .ordinary)
+        case .overtakesSend:
+            gates[slot].yieldToSends()
+            gates.passivate(slot)
         case .tooLate: refuse(slot, .tooOld, .ordinary)
         case .noRoom, .outOfOrder: postpone(slot, needsRoom: result == .noRoom)
         case .noSpace:

@@ -82,18 +82,21 @@ extension OwnerCore {
         let id = gates.id(of: slot)
         gates.markChanged(slot)
         guard gates[slot].endLoad(), let kind = kinds[id.actor.kind] else { return }
+        let awaitedSend = gates[slot].order.loaded(loaded.awaitedSends, hasCalls: loaded.callCount > 0)
         let situation = TurnPlan.Situation(
             now: time.logTime,
             timeOfDay: time.timeOfDay,
             ownedFor: (time.now - (owned.shards[id.actor.shard]?.since ?? 0)).microseconds,
             lease: settings.times.lease.microseconds,
             mayRunAlone: isolatedRetries.first ?? id == id,
-            holdsInbox: waits.holdsInbox(of: id.actor),
+            holdsInbox: waits.holdsInbox(of: id),
+            awaitedSend: awaitedSend,
             members: owned.members
         )
         let plan = TurnPlan(gates[slot], loaded, situation) {
             isTooOld($0, forgottenThrough: loaded.forgottenThrough)
         }
+        if plan.holdsCalls { gates[slot].holdCallsForSends() }
         if let time = plan.wakesAt { owned.dueQueue.add(id.actor, at: time) }
         if plan.waitsForFailedServer {
             let text =
@@ -119,7 +122,13 @@ extension OwnerCore {
                 if let id = call.request?.id { activation.requests?.insert(id) }
             }
         }
-        let batch = TurnBatch(gate: slot, actor: id.actor, activation: activation, inputs: plan.inputs)
+        let batch = TurnBatch(
+            gate: slot,
+            actor: id.actor,
+            activation: activation,
+            inputs: plan.inputs,
+            awaitedCount: plan.awaitedCount
+        )
         let needsIsolation = loaded.mayRepeatCrash(inEpoch: id.epoch, owned.members)
         effects.append(.run(batch, needsIsolation: needsIsolation))
     }

@@ -42,7 +42,7 @@ struct OwnerCore {
         self.settings = settings
         offers = KindOffers(settings.times)
         upkeep = Upkeep(settings)
-        commits = PendingCommits(settings.times)
+        commits = PendingCommits(settings)
     }
 
     /// Exchanges the pending effects with an empty buffer, so that both keep their memory.

@@ -2,12 +2,19 @@ import ConclaveRaft
 
 /// Stands for the commits of turns that have changed nothing.
 struct ReadCheck: Sendable {
+    /// See `Gate.sendBeforeCalls`.
+    typealias Entry = (slot: Gates.Slot, id: GateID, afterSends: UInt64?)
+
     let number: UInt64
-    let gates: [(slot: Gates.Slot, id: GateID)]
+    let gates: [Entry]
 
     /// What the table would say to each commit.
     func results(in table: DurableTable) -> [CommitResult] {
-        gates.map { table.map[$1.actor.shard].epoch == $1.epoch ? .applied : .stale }
+        gates.map { _, id, afterSends in
+            guard table.map[id.actor.shard].epoch == id.epoch else { return .stale }
+            guard let afterSends, table.overtakesSends(of: id.actor, after: afterSends) else { return .applied }
+            return .overtakesSend
+        }
     }
 }
 
@@ -24,7 +31,7 @@ struct PendingCommits {
         var isInDoubt = false
     }
 
-    private let times: LeaseTimes
+    private let settings: OwnerSettings
     /// Gates that wait for a commit. Each is listed once, and keeps its slot because it holds turns.
     private var toCommit: ArraySlice<Gates.Slot> = []
     private var toCheck: [Gates.Slot] = []
@@ -32,7 +39,7 @@ struct PendingCommits {
     private var checks: [(check: ReadCheck, askedAt: Nanoseconds)] = []
     private var lastNumber: UInt64 = 0
 
-    init(_ times: LeaseTimes) { self.times = times }
+    init(_ settings: OwnerSettings) { self.settings = settings }
 
     var canStart: Bool { canStartCheck || !toCommit.isEmpty && freeLane != nil }
 
@@ -52,7 +59,7 @@ struct PendingCommits {
 
     mutating func startCheck(_ gates: inout Gates, at now: Nanoseconds, _ effects: inout [OwnerEffect]) {
         guard canStartCheck else { return }
-        var ready: [(slot: Gates.Slot, id: GateID)] = []
+        var ready: [ReadCheck.Entry] = []
         for slot in exchange(&toCheck, with: []) {
             // Later turns have changed something.
             guard !gates[slot].nextCommitWrites else {
@@ -60,7 +67,7 @@ struct PendingCommits {
                 continue
             }
             _ = gates[slot].beginCommit()
-            ready.append((slot, gates.id(of: slot)))
+            ready.append((slot, gates.id(of: slot), settings.isOnlyReplica ? nil : gates[slot].sendBeforeCalls))
         }
         guard !ready.isEmpty else { return }
         lastNumber += 1
@@ -75,6 +82,7 @@ struct PendingCommits {
         _ version: StoredVersion,
         _ effects: inout [OwnerEffect]
     ) {
+        let checksSends = version.ordersCallsAfterSends && !settings.isOnlyReplica
         while !toCommit.isEmpty, let lane = freeLane {
             var commits = FieldWriter()
             var slots = [Gates.Slot]()
@@ -84,7 +92,8 @@ struct PendingCommits {
                 let id = gates.id(of: slot)
                 var steps = gates[slot].beginCommit()
                 version.makeReadable(&steps, of: id.actor)
-                commits.put(Commit(actor: id.actor, epoch: id.epoch, steps: steps))
+                let afterSends = checksSends ? gates[slot].sendBeforeCalls : nil
+                commits.put(Commit(actor: id.actor, epoch: id.epoch, steps: steps, afterSends: afterSends))
                 slots.append(slot)
             }
             lastNumber += 1
@@ -99,7 +108,7 @@ struct PendingCommits {
     mutating func tick(at now: Nanoseconds, _ effects: inout [OwnerEffect]) {
         for lane in lanes.indices where lanes[lane]?.isWaitingForRetry == true { propose(lane, &effects) }
         // A query may hang on a failed leader.
-        for index in checks.indices where now >= checks[index].askedAt + 2 * times.tick {
+        for index in checks.indices where now >= checks[index].askedAt + 2 * settings.times.tick {
             checks[index].askedAt = now
             effects.append(.check(checks[index].check))
         }
@@ -128,7 +137,7 @@ struct PendingCommits {
     }
 
     /// Returns the gates of the check, or none if a repetition has ended it before.
-    mutating func endCheck(_ number: UInt64) -> [(slot: Gates.Slot, id: GateID)] {
+    mutating func endCheck(_ number: UInt64) -> [ReadCheck.Entry] {
         guard let index = checks.firstIndex(where: { $0.check.number == number }) else { return [] }
         return checks.remove(at: index).check.gates
     }

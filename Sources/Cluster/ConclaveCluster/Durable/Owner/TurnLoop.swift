@@ -34,7 +34,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
     override func passivate() { _ = opened.take() }
 
     /// The items come first. Calls that do not run remain at the gate.
-    override func run(_ inputs: [TurnInput], with runnerState: RunnerState) {
+    override func run(_ inputs: [TurnInput], awaitedCount: Int, with runnerState: RunnerState) {
         var steps = [CommitStep]()
         var bytes = 0
         var hasFailedItem = false
@@ -42,6 +42,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         for index in inputs.indices {
             let now = cluster.parts.now
             if case .item(let item) = inputs[index] {
+                if index < awaitedCount, bytes >= Gate.heldLimitBytes { return }
                 let isEnded = item.timer.map { name in steps.contains { $0.ends(timer: name) } } ?? false
                 if hasFailedItem || isEnded || bytes >= Gate.heldLimitBytes { continue }
                 itemStreak += 1
@@ -68,6 +69,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
                 if turn.warning != nil { hasFailedItem = true }
             }
             runnerState.end(turn)
+            if hasFailedItem, index < awaitedCount { return }
         }
     }
 

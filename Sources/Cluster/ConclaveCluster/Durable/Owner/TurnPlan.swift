@@ -9,6 +9,7 @@ struct LoadedActor: Sendable {
     /// The items that are due, in order.
     let items: [InboxItem]
     let nextDue: Microseconds?
+    let awaitedSends: ClosedRange<UInt64>?
     let time: LogTime
     /// How many of the waiting calls may run.
     let callCount: Int
@@ -26,6 +27,7 @@ struct LoadedActor: Sendable {
         let inbox = table.inbox(of: actor)
         items = inbox?.due(at: now, limit: Self.itemLimit) ?? []
         nextDue = inbox?.nextDue
+        awaitedSends = inbox == nil ? nil : table.awaitedSends(of: actor)
         time = table.time
         hasRequests = !calls.requests.isEmpty
         if hasRequests {
@@ -92,10 +94,16 @@ struct TurnPlan {
         let mayRunAlone: Bool
         /// Whether the turn of the next item waits: see `WaitingTurns`.
         let holdsInbox: Bool
+        /// The last send that must be handled before the calls: see `SendOrder`.
+        let awaitedSend: UInt64?
         let members: MemberStatus
     }
 
     private(set) var inputs: [TurnInput] = []
+    /// See `TurnBatch.awaitedCount`.
+    private(set) var awaitedCount = 0
+    /// Whether the calls wait for a send that cannot run in this batch.
+    private(set) var holdsCalls = false
     /// When to load the actor again.
     private(set) var wakesAt: Microseconds?
     /// Whether the actor is in step 2, or waits to enter it.
@@ -114,6 +122,14 @@ struct TurnPlan {
             wakesAt = situation.now + situation.lease / 4
         }
         if !situation.holdsInbox { addItems(Self.unhandled(items, after: gate.held), loaded.shard, situation) }
+        if let send = situation.awaitedSend, !gate.held.contains(where: { $0.handledSend == send }) {
+            let index = inputs.firstIndex { if case .item(let item) = $0 { item.id == send } else { false } }
+            guard let index else {
+                holdsCalls = true
+                return
+            }
+            awaitedCount = index + 1
+        }
         var seen: Set<ClusterName> = []
         for call in gate.waiting.prefix(loaded.callCount) {
             var outcome: CallOutcome?

@@ -10,6 +10,8 @@ struct TurnBatch: Sendable {
     let actor: ActorKey
     let activation: Activation
     let inputs: [TurnInput]
+    /// The calls run only if this many of the first inputs have run without a failure.
+    var awaitedCount = 0
 }
 
 /// The batch of one runner, and its results. They are readable even if the handler traps.
@@ -215,7 +217,7 @@ private struct TurnRunner: Behavior {
             context.after(time, send: ())
             return
         }
-        batch.activation.run(batch.inputs, with: runnerState)
+        batch.activation.run(batch.inputs, awaitedCount: batch.awaitedCount, with: runnerState)
         // Its `deinit` may trap too.
         if runnerState.isGuarded { batch.activation.passivate() }
         owner.send(.ran(context.myself, runnerState))

@@ -23,22 +23,22 @@ struct WaitingTurns {
 
     /// May include turns that have run or timed out since. Ending their wait is harmless.
     private var waits: [Wait] = []
-    private var heldInboxes: Set<ActorKey> = []
+    private var heldInboxes: Set<GateID> = []
     private(set) var callCount = 0
 
     var isEmpty: Bool { waits.isEmpty }
 
     var receivers: Set<ActorKey> { Set(waits.lazy.flatMap(\.needs).map(\.receiver)) }
 
-    func holdsInbox(of actor: ActorKey) -> Bool { !heldInboxes.isEmpty && heldInboxes.contains(actor) }
+    func holdsInbox(of id: GateID) -> Bool { !heldInboxes.isEmpty && heldInboxes.contains(id) }
 
     mutating func add(_ wait: Wait) {
         waits.append(wait)
-        if wait.isItem { heldInboxes.insert(wait.id.actor) } else { callCount += 1 }
+        if wait.isItem { heldInboxes.insert(wait.id) } else { callCount += 1 }
     }
 
     /// Use this when the turn of a call has changed the inbox, because it may have removed the item that waits.
-    mutating func releaseInbox(of actor: ActorKey) { if !heldInboxes.isEmpty { heldInboxes.remove(actor) } }
+    mutating func releaseInbox(of id: GateID) { if !heldInboxes.isEmpty { heldInboxes.remove(id) } }
 
     /// Removes and returns the waits that are over. Those that have only reached `retriesAt` keep the need that lacks.
     mutating func takeEnded(_ rooms: [ActorKey: InboxRoom], at now: Nanoseconds) -> [Wait] {
@@ -56,7 +56,7 @@ struct WaitingTurns {
             } else {
                 for need in exchange(&wait.needs, with: []) { rooms[need.receiver]?.free -= need.count }
             }
-            if wait.isItem { heldInboxes.remove(wait.id.actor) } else { callCount -= 1 }
+            if wait.isItem { heldInboxes.remove(wait.id) } else { callCount -= 1 }
             ended.append(wait)
         }
         return ended

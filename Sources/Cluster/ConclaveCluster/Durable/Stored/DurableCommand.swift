@@ -15,6 +15,11 @@ struct Commit: Equatable, Sendable {
     /// The shard's epoch when the turns ran.
     let epoch: UInt64
     let steps: [CommitStep]
+    /// If set, the commit is refused while a caller must wait for a send with a higher id.
+    var afterSends: UInt64?
+
+    /// `afterSends` is stored like a step.
+    fileprivate static let afterSendsCode: UInt8 = 19
 }
 
 /// What became of a commit. The raw value is stored.
@@ -39,6 +44,8 @@ enum CommitResult: UInt8, Sendable {
     case appliedInCycle
     /// Such a cycle has used up its extra room.
     case cycleFull
+    /// A call has run before a send that is in the inbox. See `SendOrder`.
+    case overtakesSend
 }
 
 /// The commits that one server proposes together.
@@ -72,12 +79,20 @@ struct CommitBatch: Equatable, Sendable {
         while !from.isAtEnd {
             let actor = try from.actor()
             let epoch = try from.short()
-            for _ in 0..<(try from.short()) {
-                let step = try from.step()
+            var afterSends: UInt64?
+            var remaining = try from.short()
+            while remaining > 0 {
+                remaining -= 1
+                let code = try from.byte()
+                if code == Commit.afterSendsCode, version.ordersCallsAfterSends {
+                    afterSends = try from.short()
+                    continue
+                }
+                let step = try from.step(code)
                 if !onlyChecks { steps.append(step) }
             }
             if onlyChecks { continue }
-            body(Commit(actor: actor, epoch: epoch, steps: steps))
+            body(Commit(actor: actor, epoch: epoch, steps: steps, afterSends: afterSends))
             steps.removeAll(keepingCapacity: true)
         }
     }
@@ -261,7 +276,11 @@ extension FieldWriter {
     mutating func put(_ commit: Commit) {
         put(commit.actor)
         put(short: commit.epoch)
-        put(count: commit.steps.count)
+        put(count: commit.steps.count + (commit.afterSends == nil ? 0 : 1))
+        if let send = commit.afterSends {
+            put(byte: Commit.afterSendsCode)
+            put(short: send)
+        }
         for step in commit.steps { put(step) }
     }
 
@@ -375,8 +394,8 @@ extension FieldReader {
         return batch
     }
 
-    fileprivate mutating func step() throws(UnreadableClusterData) -> CommitStep {
-        switch try byte() {
+    fileprivate mutating func step(_ code: UInt8) throws(UnreadableClusterData) -> CommitStep {
+        switch code {
         case 1: try .save(state())
         case 2: .delete
         case 3: try .consume(short())

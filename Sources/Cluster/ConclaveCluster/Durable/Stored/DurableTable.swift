@@ -68,6 +68,8 @@ struct DurableTable: Sendable {
     var lanes: [UInt64: [Lane]] = [:]
     var time = LogTime()
     var shards: [ShardID: Content] = [:]
+    /// The sends in all inboxes. While it is 0, the commit of a call needs no lookup of its inbox.
+    private(set) var mailCount = 0
     var jobs = JobTable()
     var history = KeyHistory()
     var repairs = RepairTable()
@@ -180,6 +182,7 @@ struct DurableTable: Sendable {
     {
         let actor = commit.actor
         guard map[actor.shard].epoch == commit.epoch || PlantedBug.noEpochCheck.fires else { return .stale }
+        if let handled = commit.afterSends, overtakesSends(of: actor, after: handled) { return .overtakesSend }
         // Most commits only save, and remember a request id. One pass without copies finds that.
         var result = CommitResult.applied
         var changesAnInbox = false
@@ -423,6 +426,7 @@ struct DurableTable: Sendable {
         let result = change(&inbox)
         if inbox.mail.count != mailCount {
             shards[actor.shard, default: Content()].mailCount += inbox.mail.count - mailCount
+            self.mailCount += inbox.mail.count - mailCount
         }
         sizeBytes += inbox.memoryBytes(of: actor.key)
         if inbox.count > 0 {

@@ -50,6 +50,13 @@ final class Callers: Sendable {
         }
     }
 
+    func callOnAnyServer(_ attempt: @escaping Attempt) {
+        let program = state.withLock { state in
+            state.random.pick(state.programs.filter { runState.isRunning($0.process) })
+        }
+        if let program { call(on: program, attempt) }
+    }
+
     /// Retries through other servers, as long as request ids are kept. Also repeats some calls that have succeeded.
     func callAndRetry(on program: DurableProgram, _ attempt: @escaping Attempt) {
         begin(Request(attempt: attempt, end: runState.simulation.time + retention), on: program)

@@ -2,7 +2,7 @@ import ConclaveCluster
 import ConclaveSimulation
 import Synchronization
 
-/// Runs five loads on durable actors: `BankLoad`, `SessionLoad`, `ProfileLoad`, `TicketLoad` and `JobLoad`.
+/// Runs six loads on durable actors: `BankLoad`, `SessionLoad`, `ProfileLoad`, `TicketLoad`, `RelayLoad` and `JobLoad`.
 ///
 /// Limits are small and request ids expire soon, so that a light load reaches them.
 final class DurableWorkload: ActorWorkload {
@@ -21,6 +21,7 @@ final class DurableWorkload: ActorWorkload {
     private let sessions: SessionLoad
     private let profiles: ProfileLoad
     private let tickets: TicketLoad
+    private let relays: RelayLoad
     private let jobs: JobLoad
     /// Whether a message has lost its place in an inbox since everything last worked.
     private let hasRetriedMail = Mutex(false)
@@ -36,6 +37,7 @@ final class DurableWorkload: ActorWorkload {
         sessions = SessionLoad(runState, callers, hangs, handlerLog)
         profiles = ProfileLoad(runState, callers)
         tickets = TicketLoad(runState, callers)
+        relays = RelayLoad(runState, callers)
         jobs = JobLoad(runState, callers)
     }
 
@@ -68,9 +70,10 @@ final class DurableWorkload: ActorWorkload {
         }
         jobs.work(on: program)
         if random.oneIn(4) { tickets.work(on: program, &random) }
-        switch random.number(1...10) {
+        switch random.number(1...11) {
         case 1...7: bank.work(on: program, &random)
         case 8, 9: sessions.work(on: program, &random)
+        case 10: relays.work(on: program, &random)
         default: profiles.work(on: program, &random)
         }
     }

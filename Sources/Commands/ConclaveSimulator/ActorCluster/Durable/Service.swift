@@ -14,7 +14,17 @@ struct Service: DurableBehavior {
         case record(Int)
         case list(forgetting: [Int], Reply<[Int]>)
         case ping(Reply<Done>?)
+        /// Sends `mark` to a key.
+        case relay(to: String, Reply<Done>)
+        /// The padding outweighs the state, so that the turn does not fail on full disks.
+        case mark(padding: String)
+        /// Whether `mark` has arrived.
+        case isMarked(Ending, Reply<Bool>)
     }
+
+    enum Ending: Codable, CaseIterable { case reads, writes, throwsUnlessMarked }
+
+    struct Unmarked: Error {}
 
     var runs: [Int] = []
 
@@ -28,6 +38,14 @@ struct Service: DurableBehavior {
             runs.removeAll(where: Set(known).contains)
             reply(runs)
         case .ping(let reply): reply?()
+        case .relay(let key, let reply):
+            try turn.send(.mark(padding: String(repeating: " ", count: 64)), to: Self.self, key: key)
+            reply()
+        case .mark: runs = [0]
+        case .isMarked(let ending, let reply):
+            if ending == .throwsUnlessMarked, runs.isEmpty { throw Unmarked() }
+            reply(!runs.isEmpty)
+            if ending != .reads { turn.delete() }
         }
     }
 }
