@@ -70,7 +70,7 @@ extension ActorCluster {
     private func storedStates(of actors: [ActorKey], timeout: Duration) async throws -> [StoredState?] {
         var call = ReadCall(durableActors, timeout: timeout)
         let (states, last) = try await call.look { table, _ -> ([StoredState?]?, UInt64)? in
-            let mustWait = actors.contains { table.hasSend(to: $0, through: table.counter) }
+            let mustWait = actors.contains { table.awaitedSends(of: $0) != nil }
             return (mustWait ? nil : actors.map { table.state(of: $0) }, table.counter)
         }
         if let states { return states }

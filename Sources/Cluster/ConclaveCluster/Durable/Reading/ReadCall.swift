@@ -53,7 +53,7 @@ struct ReadCall {
     mutating func awaitSends(to actors: [ActorKey], through last: UInt64) async throws {
         for actor in actors {
             _ = try await look(unless: "\(actor) has not handled its earlier sends in time") { table, _ in
-                table.hasSend(to: actor, through: last) ? nil : true
+                (table.awaitedSends(of: actor)?.lowerBound ?? .max) > last ? true : nil
             }
         }
     }
@@ -90,13 +90,5 @@ struct ReadCall {
             }
             return try await group.next().flatMap { $0 }
         }
-    }
-}
-
-extension DurableTable {
-    /// Whether a send with an id up to `last` comes before a caller. One that is failing, or waits for room, does not.
-    func hasSend(to actor: ActorKey, through last: UInt64) -> Bool {
-        guard let inbox = inbox(of: actor), let first = inbox.mail.first else { return false }
-        return first.id <= last && first.due == 0 && inbox.waitsFor == nil
     }
 }
