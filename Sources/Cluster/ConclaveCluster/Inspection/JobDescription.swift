@@ -31,6 +31,7 @@ extension JobRecord {
             "isSuspect": "\(needsIsolation)", "isCancelled": "\(isCancelled)", "lastError": text(lastError),
             "state": phase(among: runners).rawValue.jsonQuoted, "startedAt": isoText(startedAt).jsonQuoted,
             "dueAt": dueAt.map { isoText($0).jsonQuoted },
+            "lastEnding": history.lastEnding?.text.jsonQuoted,
             "lastServer": lastServer.map { "\($0.rawValue)" },
             "checkpoint": checkpoint.isEmpty ? nil : StoredCheckpoint(checkpoint).json,
         ])

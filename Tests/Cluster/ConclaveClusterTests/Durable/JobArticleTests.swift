@@ -38,10 +38,19 @@ private struct Nightly: DurableBehavior {
             isBusy = true
         case .reported: return isBusy = false
         }
+        next = Self.time(hour: 3, after: turn.now)
+        if let next { try turn.startTimer("next", at: next, send: .due) }
+    }
+
+    /// Searches from the start of each day, so that an hour which daylight saving repeats counts once.
+    static func time(hour: Int, after now: Date) -> Date? {
         var calendar = Calendar(identifier: .gregorian)
         calendar.timeZone = TimeZone(identifier: "Europe/Berlin")!
-        next = calendar.nextDate(after: turn.now, matching: DateComponents(hour: 3), matchingPolicy: .nextTime)
-        if let next { try turn.startTimer("next", at: next, send: .due) }
+        guard let today = calendar.dateInterval(of: .day, for: now) else { return nil }
+        let times = [today.start, today.end].compactMap {
+            calendar.nextDate(after: $0 - 1, matching: DateComponents(hour: hour), matchingPolicy: .nextTime)
+        }
+        return times.first { $0 > now }
     }
 }
 
@@ -142,6 +151,23 @@ private struct Services {
         calendar.timeZone = try #require(TimeZone(identifier: "Europe/Berlin"))
         try #require(dates.value.map { calendar.component(.hour, from: $0) } == [3, 3])
         #expect(calendar.dateComponents([.day], from: dates.value[0], to: dates.value[1]).day == 2)
+    }
+
+    @Test(
+        "a schedule fires once a day when daylight saving begins or ends",
+        arguments: [0, 2, 3, 23],
+        [0, 0.005, 1800]
+    )
+    func daylightSaving(hour: Int, lateness: Double) throws {
+        // 27 March and 23 October 2026.
+        for start in [1_774_569_600.0, 1_792_713_600] {
+            var time = try #require(Nightly.time(hour: hour, after: Date(timeIntervalSince1970: start)))
+            for _ in 0..<4 {
+                let next = try #require(Nightly.time(hour: hour, after: time + lateness))
+                #expect([23, 24, 25].contains(next.timeIntervalSince(time) / 3600))
+                time = next
+            }
+        }
     }
 
     @Test("the article's code is compiled")

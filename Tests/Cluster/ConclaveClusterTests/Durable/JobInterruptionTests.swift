@@ -89,7 +89,7 @@ import Testing
     // Work cannot end its process here. So the test kills the server when the work has run for that long.
     @Test("work that ends its process is found among long healthy jobs", .proves("job-10"), arguments: [0, 20])
     func poison(after seconds: Int) throws {
-        let world = try JobWorld(servers: 1, JobWorld.taking(.seconds(30)))
+        let world = try JobWorld(servers: 1, jobs: .endingBlamedJobs, JobWorld.taking(.seconds(30)))
         let healthy = (0..<4).map { "\($0)" }
         try world.start(healthy.prefix(2) + ["poison"] + healthy.suffix(2))
         var crashes = 0

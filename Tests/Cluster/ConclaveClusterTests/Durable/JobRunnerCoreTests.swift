@@ -52,6 +52,8 @@ private struct Bench {
         options.checkpointRestartsTimeout = pick(2) == 0
         options.attempts = pick(2) == 0 ? nil : 3
         options.stallGrace = .zero
+        options.endsBlamedJobs = pick(2) == 0
+        if pick(3) == 0 { options.rate = JobRate(100, per: .seconds(1)) }
         runners = try (1...3).map { try runner(ServerProcess(server: NodeID($0), process: $0)) }
     }
 
@@ -79,6 +81,7 @@ private struct Bench {
         case 5...12: try follow(index, hasLease: pick(8) > 0)
         case 13...22: try propose(index, isApplied: pick(6) > 0, isAnswered: pick(6) > 0)
         case 23: try consume()
+        case 24 where started > 20: try log.apply(.upkeep(version: .latest))
         default:
             if let token = runners[index].workers.keys.sorted().randomElement(using: &random) { work(token, index) }
         }
@@ -110,7 +113,8 @@ private struct Bench {
         default:
             let error = ClusterError.noMajority
             let exits: [JobRunnerCore.Exit] = [
-                .returned(record.job.stored.bytes), .threw(error), .threw(JobFailure("refused")),
+                .returned(record.job.stored.bytes), .returnedCancelled(record.job.stored.bytes), .threw(error),
+                .threw(JobFailure("refused")),
                 .threw(JobRetry("busy", after: .seconds(1))), .unreadable(error), .trapped, .stopped, .notSpawned,
             ]
             runners[index].workers[token] = nil
@@ -172,6 +176,7 @@ private struct Bench {
                 #expect(core.isIdle && core.slots.workers == 0 && core.slots.offered == 3, "seed \(seed)")
             }
             #expect(bench.log.jobs.sizeBytes == 0 && bench.log.jobs.kinds.values.allSatisfy(\.claims.isEmpty))
+            #expect(bench.log.jobs.kinds.values.allSatisfy { $0.running.isEmpty })
             let now = bench.now
             for index in bench.runners.indices { bench.runners[index].core.stop(within: .max, at: now) }
             #expect(!bench.runners.contains { $0.core.isDrained(at: now, hasMajority: true) })

@@ -86,7 +86,10 @@ struct JobMachine {
                     runner: runner,
                     sequence: sequence,
                     slots: slots,
-                    reports: reports
+                    reports: reports,
+                    version: machine.durable.map.version,
+                    pace: slots == 2 && server == NodeID(3) ? JobPace(interval: 900_000, slack: 1000) : nil,
+                    hungAttempts: Dictionary(reports.map { ($0.key, $0.ending == .hung ? 1 : 0) }) { $1 }
                 )
             )
         )
@@ -98,6 +101,7 @@ struct JobMachine {
     private static func step(_ log: inout JobMachine, _ random: inout TestRandom, started: inout Int) throws
         -> [Int]
     {
+        if started == 25 { try log.apply(.upkeep(version: .v3)) }
         let starter = "s\(random.number(1...3))"
         let server = random.number(1...3)
         let records = log.jobs.records.values.flatMap(\.values).sorted { $0.job.number < $1.job.number }
@@ -135,10 +139,15 @@ struct JobMachine {
                     key: record.job.id.key,
                     token: record.claim?.token ?? 0,
                     result: result,
-                    checkpoint: checkpoint
+                    checkpoint: checkpoint,
+                    ending: JobEnding.allCases.randomElement(using: &random)
                 )
             }
-            try log.report(from: NodeID(UInt64(server)), slots: random.number(1...9) == 1 ? nil : 3, reports)
+            try log.report(
+                from: NodeID(UInt64(server)),
+                slots: random.number(1...9) == 1 ? nil : random.number(2...3),
+                reports
+            )
         }
         return []
     }

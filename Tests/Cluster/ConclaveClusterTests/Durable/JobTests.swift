@@ -95,9 +95,11 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
         #expect(world.warnings.count { $0.contains("ignores the cancellation") } == 2)
     }
 
-    @Test("a job whose work always hangs takes two slots, and a late value ends it")
+    @Test("a job whose work always hangs runs twice, and a late value may end it")
     func alwaysHangs() throws {
-        let world = try JobWorld(servers: 1, limit: 3, timeout: .seconds(1)) { job, _, cluster in
+        var options = JobOptions(limit: 3, timeout: .seconds(1))
+        options.acceptsInterruptedValues = true
+        let world = try JobWorld(servers: 1, jobs: options) { job, _, cluster in
             guard job.name == "hangs" else { return job.name }
             let sleep = Task(executorPreference: cluster.system.taskExecutor) {
                 try await cluster.system.clock.sleep(for: .seconds(30))
@@ -253,7 +255,7 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
     // Work cannot end its process here. So the test kills each server on which it runs.
     @Test("a job that ends its process hits one server three times, and no other job", .proves("durable-17"))
     func poison() throws {
-        let world = try JobWorld { job, _, cluster in
+        let world = try JobWorld(jobs: .endingBlamedJobs) { job, _, cluster in
             try await cluster.system.clock.sleep(for: .seconds(job.name == "poison" ? 3600 : 1))
             return job.name
         }

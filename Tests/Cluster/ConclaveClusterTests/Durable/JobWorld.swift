@@ -176,6 +176,14 @@ extension JobWorld {
     }
 }
 
+extension JobOptions {
+    static var endingBlamedJobs: JobOptions {
+        var options = JobOptions(timeout: .seconds(600))
+        options.endsBlamedJobs = true
+        return options
+    }
+}
+
 /// A value that a test and its simulated servers share.
 final class SharedValue<Value: Sendable>: Sendable {
     private struct Box { var value: Value }

@@ -81,7 +81,7 @@ private struct Outage: Error, CustomStringConvertible { let description = "no an
 
     @Test("work that saves a new checkpoint before each crash is still found", .proves("job-10"))
     func falseProgress() throws {
-        let world = try JobWorld(servers: 1) { job, attempt, cluster in
+        let world = try JobWorld(servers: 1, jobs: .endingBlamedJobs) { job, attempt, cluster in
             try attempt.saveCheckpoint(attempt.number)
             return try await JobWorld.taking(.seconds(100))(job, attempt, cluster)
         }

@@ -16,9 +16,10 @@ extension ActorCluster {
     /// timeout, by ``Turn/cancel(_:)``, and when the job has moved to another server. ``JobOptions`` says what a stop
     /// or a stall does. The parameters are not stored, so they also apply to jobs that were started earlier.
     ///
-    /// The job waits half a lease (1 s by default) for a cancelled task. A task that still runs then counts toward
-    /// `limit` until it returns, and its value or trap may still end the job. While a job has two such tasks on its
-    /// server, its further attempts fail at once.
+    /// A value that the work returns after a cancellation counts only if the job itself was cancelled.
+    ///
+    /// The job waits half a lease (1 s by default) for a cancelled task. If the task still runs then, its job counts
+    /// toward `limit` until the task returns. While a job has two such tasks, its further attempts fail at once.
     ///
     /// - Parameters:
     ///   - type: a server runs at most 256 kinds of jobs.

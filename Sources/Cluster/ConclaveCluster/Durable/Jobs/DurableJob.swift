@@ -76,7 +76,7 @@ public enum JobOutcome<Value: Sendable>: Sendable {
     case failed(JobFailure)
     /// The job was cancelled, and no attempt has reported a value.
     case cancelled
-    /// The work has trapped, or has ended its process at least three times.
+    /// The work has trapped. With ``JobOptions/endsBlamedJobs``, also a job that is blamed for crashes.
     case crashed
 }
 
@@ -102,7 +102,8 @@ public struct JobFailure: Error, Codable, Hashable, Sendable, CustomStringConver
 
 /// An error that names the delay before the job's next attempt, as HTTP's `Retry-After` does.
 ///
-/// The attempt counts as failed, so this error does not extend ``JobOptions/attempts``.
+/// The attempt counts as failed, so this error does not extend ``JobOptions/attempts``. It does not lengthen later
+/// backoffs, and the next attempt may run on the same server.
 public struct JobRetry: Error, Hashable, Sendable, CustomStringConvertible {
     /// What has failed.
     public let description: String

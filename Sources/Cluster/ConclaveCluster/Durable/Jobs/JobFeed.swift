@@ -2,8 +2,9 @@ import Conclave
 
 /// What the replica says to one runner.
 struct JobUpdate: Sendable {
-    /// False while a member may run release 0.3.0.
-    let storesJobsAsRecords: Bool
+    let version: StoredVersion
+    /// The slots that the runners of the kind offer together.
+    let slotsOfCluster: Int
     /// The runner's latest batch, if the table knows one.
     let runner: JobsOfKind.Runner?
     /// See `JobTable.claimsAt`.
@@ -21,8 +22,10 @@ struct JobUpdate: Sendable {
         _ table: DurableTable,
         _ ownership: Ownership
     ) {
-        storesJobsAsRecords = table.map.version.storesJobsAsRecords
-        runner = table.jobs.kinds[kind]?.runners[process]
+        version = table.map.version
+        let runners = table.jobs.kinds[kind]?.runners
+        slotsOfCluster = runners?.values.reduce(0) { $0 + ($1.slots ?? 0) } ?? 0
+        runner = runners?[process]
         claimsAt = table.jobs.claimsAt(kind, for: process, ownership)
         isComplete = keys == nil
         claims = (keys ?? table.jobs.kinds[kind]?.claims[process]?.keys.sorted() ?? []).map { key in

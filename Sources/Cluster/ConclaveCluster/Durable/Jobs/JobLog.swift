@@ -6,6 +6,8 @@ enum JobEvent {
     case hung(StartedJob)
     /// The message for an outcome without a value cannot be encoded.
     case cannotEnd(StartedJob, any Error)
+    case valuesWait
+    case rateNeedsUpgrade
 }
 
 /// Counts and logs what a runner reports. Each line names the job's starter, because the job's key is a random number.
@@ -13,11 +15,13 @@ struct JobLog {
     /// An outage makes all jobs fail. So of each trouble, only one line in 15 leases is a warning.
     private enum Trouble { case retry, unreadable, missingServer }
 
+    private let kind: ClusterName
     private let parts: ClusterParts
     private let counter = WorkCounter()
     private var warnings: [Trouble: WarningLimit] = [:]
 
     init(_ kind: ClusterName, _ parts: ClusterParts) {
+        self.kind = kind
         self.parts = parts
         parts.counters.withLock { [counter] in $0.attempts[KindName(kind).name] = counter }
     }
@@ -25,6 +29,12 @@ struct JobLog {
     mutating func note(_ event: JobEvent) {
         switch event {
         case .reported(let result, let record): note(result, of: record)
+        case .valuesWait:
+            warn("cannot store their results, because the memory or the disks are full. Delete actors, or add room")
+        case .rateNeedsUpgrade:
+            warn(
+                "have a rate, so this server runs none until all members have its release. Upgrade or remove the others"
+            )
         case .hung(let job):
             let text = "ignores the cancellation of its task, and takes a slot until it returns. Let the work end early"
             write(.warning, job, text)
@@ -37,6 +47,12 @@ struct JobLog {
         switch result {
         case .running, .released, .returned: break
         case .outcome: if record.needsSlot { counter.add(hasFailed: false) }
+        case .failed(let reason, _) where record.isBlamed:
+            write(
+                .error,
+                job,
+                "may crash its server, and waits until an operator retries it: \(String(forLog: reason))"
+            )
         case .failed(let reason, let next):
             countFailure()
             let reason = String(forLog: reason)
@@ -63,6 +79,10 @@ struct JobLog {
             "starterKey": job.starter.key.text,
         ]
         parts.log(level, "the job \(job.id) of \(job.starter) \(text)", fields, printed: true)
+    }
+
+    private func warn(_ text: String) {
+        parts.log(.warning, "the jobs \(kind) \(text)", ["kind": kind.text], printed: true)
     }
 
     private func countFailure() {

@@ -14,7 +14,9 @@ public struct JobOptions: Sendable {
     ///
     /// ``DurableDirectory/retryJob(_:of:timeout:)`` gives it that many attempts again. A ``JobFailure`` still ends it.
     public var pausesAfterLastAttempt: Bool
-    /// The delay after a failed attempt, unless it has thrown ``JobRetry``. Its `quietTime` is not used.
+    /// The delay after a failed attempt, unless it has thrown ``JobRetry``. A new checkpoint resets it.
+    ///
+    /// Its `quietTime` is not used.
     public var backoff: RestartBackoff
     /// How long a server that stops lets its attempts finish, before it cancels them; at most a day.
     ///
@@ -26,6 +28,20 @@ public struct JobOptions: Sendable {
     /// attempts overlap with the next ones. With zero, it cancels them first, unless its process is paused. Each stall
     /// of a few seconds then restarts them.
     public var stallGrace: Duration
+    /// Limits the attempts of this kind on all servers together. If their rates differ, the lowest applies.
+    public var rate: JobRate?
+    /// Whether a value counts that work returns after a timeout, a stop or a stall has cancelled it; false by default.
+    ///
+    /// In a cancelled task, `for try await` ends without an error. So set this only if the work never returns early.
+    public var acceptsInterruptedValues = false
+    /// Whether a job that is blamed for crashes ends as `crashed`, instead of pausing; false by default.
+    ///
+    /// Crashes with another cause can then end a healthy job.
+    public var endsBlamedJobs = false
+    /// Whether two hung attempts of one job take two slots of their server, instead of one; false by default.
+    ///
+    /// `limit` then bounds the tasks, but one job can block a server whose limit is 2.
+    public var countsEachHungAttempt = false
 
     /// Makes options. `ActorCluster.run` checks them.
     public init(
@@ -48,6 +64,12 @@ public struct JobOptions: Sendable {
         self.stallGrace = stallGrace
     }
 
+    /// Makes options with a rate.
+    public init(rate: JobRate, limit: Int = 16, timeout: Duration = .seconds(30), attempts: Int? = nil) {
+        self.init(limit: limit, timeout: timeout, attempts: attempts)
+        self.rate = rate
+    }
+
     func check() throws(ClusterError) {
         func require(_ condition: Bool, _ text: @autoclosure () -> String) throws(ClusterError) {
             if !condition { throw ClusterError(.invalid, text()) }
@@ -61,6 +83,7 @@ public struct JobOptions: Sendable {
             backoff.minimum > .zero && backoff.minimum <= backoff.maximum && (0...1).contains(backoff.jitter),
             "a backoff needs 0 < minimum <= maximum, and a jitter from 0 to 1"
         )
+        try require(rate?.isValid != false, "a rate has 1 to 1,000,000 starts in a period of 100 ms to one day")
         for (name, time) in [("stopGrace", stopGrace), ("stallGrace", stallGrace)] {
             try require((.zero ... .seconds(86_400)).contains(time), "\(name) is zero to one day, not \(time)")
         }
@@ -71,17 +94,23 @@ public struct JobOptions: Sendable {
         return ClusterError(.timeout, "the attempt has timed out after \(timeout)" + condition)
     }
 
-    /// The result of an attempt that has failed. The job's key decides the jitter.
-    func result(of error: any Error, _ record: JobRecord) -> JobReport.Result {
+    /// Applies the rule of an ending without a value. The job's key decides the jitter.
+    func result(of ending: JobEnding, _ error: any Error, _ record: JobRecord) -> JobReport.Result {
+        guard let rule = ending.rule, rule.counts else { return .released }
         let reason = "\(error)".shortened
         let failures = Int(clamping: record.failures)
         if error is JobFailure { return .failed(reason, .end) }
         guard failures + 1 < attempts ?? .max else { return .failed(reason, pausesAfterLastAttempt ? .pause : .end) }
         let random = (UInt64(record.job.id.key.tag) << 32 &+ record.failures).mixed
-        let delay =
-            (error as? JobRetry)?.delay
-            ?? Backoff(minimum: backoff.minimum, maximum: backoff.maximum, jitter: backoff.jitter)
-            .delay(afterFailures: failures, random: random)
+        let delays = Backoff(minimum: backoff.minimum, maximum: backoff.maximum, jitter: backoff.jitter)
+        let series = max(0, failures - Int(clamping: record.history.excusedFailures))
+        let delay: Duration =
+            switch rule.wait {
+            case .none: .zero
+            case .backoff: delays.delay(afterFailures: series, random: random)
+            case .shortestBackoff: delays.delay(afterFailures: 0, random: random)
+            case .named: (error as? JobRetry)?.delay ?? backoff.minimum
+            }
         let time = min(delay.microseconds, DurableLimit.time)
         return .failed(reason, failures + 2 == attempts ? .lastRetry(after: time) : .retry(after: time))
     }

@@ -7,11 +7,14 @@ struct JobOutbox {
     private let kind: ClusterName
     private let process: ServerProcess
     private let times: LeaseTimes
+    private let pace: JobPace?
     /// By the claim's token.
     private var reports: [UInt64: JobReport] = [:]
+    /// See `JobBatch.hungAttempts`.
+    var hungAttempts: [ClusterName: Int] = [:]
     private var inFlight: JobBatch?
     private var lastSequence: UInt64 = 0
-    private var storesJobsAsRecords = false
+    private(set) var version = StoredVersion.v0
     /// What the table knows of this runner.
     private var known: JobsOfKind.Runner?
     /// Whether a failed batch may still change `known`. The next batch overtakes it.
@@ -19,11 +22,16 @@ struct JobOutbox {
     private(set) var claimsAt: Microseconds?
     private var quietUntil: Nanoseconds = 0
     /// The leader's clock may be behind this one. So a batch that only follows the time is not repeated at once.
-    private var timedUntil: Nanoseconds = 0
+    private var timed: (claimsAt: Microseconds, repeatsAt: Nanoseconds) = (0, 0)
     /// Until then the cluster counts as short of space.
     private var smallUntil: Nanoseconds = 0
+    /// Whether that space is memory, which has a reserve for values.
+    private var lacksMemory = false
+    /// Whether a value waits for space.
+    private(set) var holdsValue = false
 
-    init(_ kind: ClusterName, _ process: ServerProcess, _ times: LeaseTimes) {
+    init(_ kind: ClusterName, _ process: ServerProcess, _ times: LeaseTimes, pace: JobPace? = nil) {
+        self.pace = pace
         self.kind = kind
         self.process = process
         self.times = times
@@ -33,7 +41,9 @@ struct JobOutbox {
     var isClosed: Bool { isSettled(slots: nil) }
 
     /// Whether all reports are committed, and the table knows these slots.
-    func isSettled(slots: Int?) -> Bool { inFlight == nil && reports.isEmpty && !isInDoubt && known?.slots == slots }
+    func isSettled(slots: Int?) -> Bool {
+        inFlight == nil && reports.isEmpty && hungAttempts.isEmpty && !isInDoubt && known?.slots == slots
+    }
 
     /// Replaces an earlier report about the same claim.
     mutating func add(_ report: JobReport) {
@@ -47,7 +57,7 @@ struct JobOutbox {
     }
 
     mutating func follow(_ update: JobUpdate) {
-        storesJobsAsRecords = update.storesJobsAsRecords
+        version = update.version
         known = update.runner
         claimsAt = update.claimsAt
         guard let sequence = known?.sequence else { return }
@@ -66,37 +76,68 @@ struct JobOutbox {
         }
         let later = exchange(&reports, with: [:])
         for report in batch.reports + later.values { add(report) }
-        let lacksSpace = batch.mayGrow && (result == .failure(.outOfMemory) || result == .failure(.diskFull))
-        guard !lacksSpace else { return smallUntil = now + times.lease }
+        hungAttempts.merge(batch.hungAttempts) { later, _ in later }
+        if batch.mayGrow, result == .failure(.outOfMemory) || result == .failure(.diskFull) {
+            lacksMemory = result == .failure(.outOfMemory)
+            return smallUntil = now + times.lease
+        }
         quietUntil = now + times.tick / 2
         isInDoubt = true
     }
 
     /// The batch to propose now, if one is needed.
     ///
-    /// - Parameter slots: see `JobsOfKind.Runner`.
-    mutating func next(slots: Int?, at now: Nanoseconds, logTime: () -> Microseconds) -> JobBatch? {
-        guard storesJobsAsRecords, inFlight == nil, now >= quietUntil else { return nil }
-        let taken = takeReports(onlySmall: now < smallUntil)
-        if taken.isEmpty, !isInDoubt, known?.slots == slots, claimsAt != 0 {
-            guard let claimsAt, now >= timedUntil, claimsAt <= logTime() else { return nil }
-            timedUntil = now + times.tick / 2
+    /// - Parameters:
+    ///   - slots: see `JobsOfKind.Runner`.
+    ///   - reserveBytes: what values may still add beyond the memory limit.
+    mutating func next(
+        slots: Int?,
+        at now: Nanoseconds,
+        reserveBytes: @autoclosure () -> Int = 0,
+        logTime: () -> Microseconds
+    ) -> JobBatch? {
+        guard version.storesJobsAsRecords, inFlight == nil, now >= quietUntil else { return nil }
+        let isOld = !version.recordsJobEndings
+        // An older table would ignore the pace.
+        let slots = isOld && pace != nil ? nil : slots
+        if isOld { hungAttempts = [:] }
+        let isShort = now < smallUntil
+        let taken = takeReports(onlySmall: isShort, reserveBytes: isShort && lacksMemory ? reserveBytes() : 0)
+        if taken.isEmpty, hungAttempts.isEmpty, !isInDoubt, known?.slots == slots, claimsAt != 0 {
+            guard let claimsAt, claimsAt != timed.claimsAt || now >= timed.repeatsAt, claimsAt <= logTime() else {
+                return nil
+            }
+            timed = (claimsAt, now + times.tick / 2)
         }
         lastSequence += 1
         isInDoubt = false
-        inFlight = JobBatch(kind: kind, runner: process, sequence: lastSequence, slots: slots, reports: taken)
-        return inFlight
+        var batch = JobBatch(kind: kind, runner: process, sequence: lastSequence, slots: slots, reports: taken)
+        batch.version = version
+        batch.pace = pace
+        batch.usesReserve = isShort
+        for key in hungAttempts.keys.sorted().prefix(JobLimit.perCommand) {
+            batch.hungAttempts[key] = hungAttempts.removeValue(forKey: key)
+        }
+        inFlight = batch
+        return batch
     }
 
-    private mutating func takeReports(onlySmall: Bool) -> [JobReport] {
+    private mutating func takeReports(onlySmall: Bool, reserveBytes: Int) -> [JobReport] {
+        holdsValue = false
         var taken: [JobReport] = []
         var bytes = 0
         for token in reports.keys.sorted() where bytes < JobBatch.limitBytes {
             guard var report = reports[token] else { continue }
             if onlySmall, report.addedBytes > JobLimit.smallReportBytes {
-                // A value waits, and so does the checkpoint of work that still runs. No other report waits for one.
-                guard !report.checkpoint.isEmpty, report.result != .running else { continue }
-                report.checkpoint = []
+                switch report.result {
+                case .outcome where bytes + report.addedBytes <= reserveBytes: break
+                case .outcome:
+                    holdsValue = true
+                    continue
+                case .running: continue
+                // The end of an attempt does not wait for its checkpoint.
+                default: report.checkpoint = []
+                }
             }
             reports[token] = nil
             bytes += report.sizeBytes

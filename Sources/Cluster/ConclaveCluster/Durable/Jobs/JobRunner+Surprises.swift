@@ -82,7 +82,7 @@ extension JobRunner {
 
     /// The delay after a timeout of this attempt. Nil if the job would wait for an operator, because that never heals.
     private func backoff(of record: JobRecord) -> Duration? {
-        switch core.options.result(of: core.options.timeoutError, record) {
+        switch core.options.result(of: .timedOut, core.options.timeoutError, record) {
         case .failed(_, .retry(let delay)), .failed(_, .lastRetry(let delay)): .microseconds(delay)
         case .failed(_, .end): .zero
         default: nil

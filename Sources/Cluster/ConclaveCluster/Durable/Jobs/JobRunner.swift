@@ -7,6 +7,7 @@ struct JobRunner: Behavior {
         case updated(JobUpdate)
         case proposed(UInt64, Result<ClusterAnswer, RaftError>)
         case tick
+        case wake
         case timedOut(UInt64)
         /// The work has not returned half a lease after its cancellation.
         case overdue(UInt64)
@@ -72,6 +73,7 @@ struct JobRunner: Behavior {
             readLease()
             for worker in workers.values { readCheckpoint(of: worker.claim) }
             core.tick(at: parts.now)
+        case .wake: break
         case .timedOut(let token):
             readCheckpoint(of: workers[token]?.claim)
             core.timedOut(token, at: parts.now)
@@ -96,7 +98,7 @@ struct JobRunner: Behavior {
         let parts = parts
         let now = parts.now
         readLease()
-        core.flush(at: now, logTime: parts.replicaView.logTime)
+        core.flush(at: now, logTime: parts.replicaView.logTime, reserveBytes: parts.valueReserveBytes)
         performEffects(context)
         let sleeps = ticker.maySleep && core.isIdle
         ticker.batchEnded(idleTime: sleeps ? parts.idleTime(untilLogTime: core.outbox.claimsAt) : 0, context)
@@ -158,6 +160,7 @@ struct JobRunner: Behavior {
                 myself.send(.proposed(sequence, $0))
             }
             parts.server.propose(DurableCommand.jobs(batch).encoded, completion)
+        case .wake(let time): context.after(.nanoseconds(time), send: .wake)
         case .log(let event): log.note(event)
         }
     }
@@ -197,5 +200,13 @@ struct JobRunner: Behavior {
         guard let timer = workers[token]?.timer else { return }
         context.cancel(timer)
         workers[token]?.timer = context.after(time, send: message)
+    }
+}
+
+extension ClusterParts {
+    /// Values may exceed the memory limit by a sixteenth. Their delivery frees them, and ends their jobs.
+    fileprivate var valueReserveBytes: Int {
+        guard let limit = server.memoryLimit?.stateBytes else { return 0 }
+        return min(0, limit - server.status.stateBytes) + max(limit / 16, JobLimit.bytes)
     }
 }

@@ -4,6 +4,8 @@ extension JobRunnerCore {
     enum Exit {
         /// With the message for the starter.
         case returned([UInt8])
+        /// The task was cancelled when the work returned, so the value may be partial.
+        case returnedCancelled([UInt8])
         case threw(any Error)
         case unreadable(any Error)
         case trapped
@@ -13,17 +15,11 @@ extension JobRunnerCore {
         case notSpawned
     }
 
-    /// Without it, a job whose work always hangs would take one more slot with each attempt.
-    private static let abandonedLimitOfJob = 2
-
     mutating func begin(_ work: Work) {
         if work.record.needsSlot {
             // The table learns of an abandoned worker only with the next batch.
             guard slots.hasRoom else { return report(.returned, of: work) }
-            guard slots.abandoned[work.key] ?? 0 < Self.abandonedLimitOfJob else {
-                let error = ClusterError(.limit, "two earlier attempts ignore their cancellation, and still run")
-                return report(options.result(of: error, work.record), of: work)
-            }
+            if let text = obstacle(to: work) { return end(work, as: .hung, ClusterError(.limit, text)) }
             slots.take()
         }
         let earlier = works.updateValue(work, forKey: work.token)
@@ -31,11 +27,24 @@ extension JobRunnerCore {
         effects.append(.begin(work.token, work.record))
     }
 
-    /// A process that is only cut off or paused has not crashed.
+    /// Without this, a job whose work always hangs would take one more slot with each attempt.
+    private func obstacle(to work: Work) -> String? {
+        let elsewhere = work.record.history.hungOn.count { $0 != process.process }
+        if elsewhere + (slots.abandoned[work.key] ?? 0) >= JobLimit.hungAttempts {
+            return "two earlier attempts ignore their cancellation, and still run"
+        }
+        guard elsewhere > 0, slotsOfCluster <= 1 else { return nil }
+        return "an earlier attempt ignores its cancellation, and the cluster has only one other slot"
+    }
+
+    /// Decides about a job that `isBlamed`.
     mutating func judge(_ work: Work, _ members: MemberStatus) {
         let ended = work.record.losses.map { members.hasEnded($0.process) }
-        let isCertain = ended.last == true && ended.count { $0 } >= 3
-        report(isCertain ? .crashed : .postponed(times.longWait.microseconds), of: work)
+        guard ended.last == true, Blame(losses: ended.count, crashes: ended.count { $0 }).isConfirmed else {
+            return report(.postponed(times.longWait.microseconds), of: work)
+        }
+        guard !options.endsBlamedJobs, work.record.end == nil else { return report(.crashed, of: work) }
+        report(.failed("its server failed \(ended.count) times while it ran".shortened, .pause), of: work)
     }
 
     /// Call this before each tick, and before each other event of the worker, if it has a new checkpoint.
@@ -43,6 +52,7 @@ extension JobRunnerCore {
         guard var work = works[token] else { return }
         work.newCheckpoint = checkpoint
         work.savedCheckpointAt = time
+        work.hasProgress = checkpoint != work.record.checkpoint
         works[token] = work
     }
 
@@ -67,8 +77,9 @@ extension JobRunnerCore {
         guard let work = works[token], let reason = work.cancellation else { return }
         effects.append(.log(.hung(work.record.job)))
         if graceEndsAt != nil { effects.append(.kill(token)) }
-        report(result(of: work, cancelledFor: reason), of: work, isAbandoned: true)
+        end(work, cancelledFor: reason, stillRuns: true)
         abandon(token)
+        reportHungAttempts(of: work.key)
     }
 
     mutating func abandon(_ token: UInt64) {
@@ -82,8 +93,11 @@ extension JobRunnerCore {
         guard let work = works.removeValue(forKey: token) else { preconditionFailure("a worker ends once") }
         let isAttempt = work.record.needsSlot
         if isAttempt { slots.free(work.key, isAbandoned: work.isAbandoned) }
+        if work.isAbandoned { reportHungAttempts(of: work.key) }
+        let acceptsAnyValue = work.cancellation == .request || options.acceptsInterruptedValues || !isAttempt
         switch (exit, work.cancellation) {
         case (.returned(let message), _): report(.outcome(message), of: work)
+        case (.returnedCancelled(let message), _) where acceptsAnyValue: report(.outcome(message), of: work)
         case (.trapped, _): report(.crashed, of: work)
         case _ where work.isAbandoned: break
         case (.unreadable(let error), _):
@@ -91,24 +105,45 @@ extension JobRunnerCore {
         case (.notSpawned, _): report(.returned, of: work)
         // Making a message is synchronous, so this worker was stopped before it began.
         case (.stopped, _) where !isAttempt: report(.returned, of: work)
-        case (_, let reason?): report(result(of: work, cancelledFor: reason), of: work)
-        case (.threw(let error), nil) where isAttempt: report(options.result(of: error, work.record), of: work)
+        case (_, let reason?): end(work, cancelledFor: reason, stillRuns: false)
+        case (.returnedCancelled, nil): end(work, as: .failed, CancellationError())
+        case (.threw(let error as JobRetry), nil) where isAttempt: end(work, as: .askedToWait, error)
+        case (.threw(let error), nil) where isAttempt:
+            end(work, as: work.hasProgress ? .failedAfterProgress : .failed, error)
         case (.threw(let error), nil):
             effects.append(.log(.cannotEnd(work.record.job, error)))
             report(.crashed, of: work)
-        case (.stopped, nil): report(.released, of: work)
+        case (.stopped, nil): end(work, as: .interrupted, CancellationError())
         }
     }
 
-    private func result(of work: Work, cancelledFor reason: Cancellation) -> JobReport.Result {
-        guard reason == .timeout else { return .released }
-        return work.record.needsSlot ? options.result(of: options.timeoutError, work.record) : .crashed
+    private mutating func end(_ work: Work, cancelledFor reason: Cancellation, stillRuns: Bool) {
+        guard reason == .timeout else { return end(work, as: .interrupted, CancellationError(), stillRuns: stillRuns) }
+        guard work.record.needsSlot else { return report(.crashed, of: work, isAbandoned: stillRuns) }
+        let ending: JobEnding = stillRuns ? .hung : work.hasProgress ? .failedAfterProgress : .timedOut
+        end(work, as: ending, options.timeoutError, stillRuns: stillRuns)
     }
 
-    mutating func report(_ result: JobReport.Result, of work: Work, isAbandoned: Bool = false) {
+    private mutating func end(_ work: Work, as ending: JobEnding, _ error: any Error, stillRuns: Bool = false) {
+        report(options.result(of: ending, error, work.record), of: work, ending: ending, isAbandoned: stillRuns)
+    }
+
+    private mutating func reportHungAttempts(of job: ClusterName) {
+        let count = slots.abandoned[job] ?? 0
+        precondition(count <= JobLimit.hungAttempts, "no attempt begins beside two that hang")
+        outbox.hungAttempts[job] = count
+    }
+
+    mutating func report(_ result: JobReport.Result, of work: Work, ending: JobEnding? = nil, isAbandoned: Bool = false)
+    {
         effects.append(.log(.reported(result, work.record)))
         var report = JobReport(key: work.key, token: work.token, result: result, checkpoint: work.newCheckpoint)
         report.isAbandoned = isAbandoned
+        report.ending = ending
+        report.replacedBytes = work.storedCheckpointBytes
+        if case .outcome = result {
+            report.replacedBytes += work.record.job.stored.bytes.count + work.record.job.stored.cancellation.count
+        }
         outbox.add(report)
     }
 }

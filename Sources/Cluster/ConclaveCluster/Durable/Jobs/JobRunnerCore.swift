@@ -21,6 +21,8 @@ struct JobRunnerCore {
         case kill(UInt64)
         /// Call `proposed` with the result.
         case propose(JobBatch)
+        /// Call `flush` after this time.
+        case wake(Nanoseconds)
         case log(JobEvent)
     }
 
@@ -45,10 +47,17 @@ struct JobRunnerCore {
         var newCheckpoint: [UInt8] = []
         var savedCheckpointAt: Nanoseconds?
         var reportsCheckpointAt: Nanoseconds = 0
+        /// The size of the checkpoint that the replica has.
+        var storedCheckpointBytes = 0
+        /// Whether its latest checkpoint differs from the one that it got.
+        var hasProgress = false
+        /// When a suspect has outlived its probation. Nil before its first tick.
+        var clearedAt: Microseconds?
 
         var key: ClusterName { record.job.id.key }
     }
 
+    private static let shortestWake: Nanoseconds = 1_000_000
     private static let checkpointInterval: Nanoseconds = 1_000_000_000
 
     let options: JobOptions
@@ -60,6 +69,7 @@ struct JobRunnerCore {
     /// By the claim's token.
     var works: [UInt64: Work] = [:]
     var slots: JobSlots
+    private(set) var slotsOfCluster = 0
     /// The token of each claim that the replica shows, also after its report.
     private var held: [ClusterName: UInt64] = [:]
     /// When this server's lease ends or has ended, by the clock of leases.
@@ -68,12 +78,15 @@ struct JobRunnerCore {
     private var isStalled = true
     /// Nil until the server stops.
     private(set) var graceEndsAt: Nanoseconds?
+    /// The time of the latest `wake`.
+    private var wakesAt: Nanoseconds = 0
+    private var warnings = (space: WarningLimit(), upgrade: WarningLimit())
 
     init(_ kind: ClusterName, _ options: JobOptions, _ process: ServerProcess, _ times: LeaseTimes) {
         self.options = options
         self.process = process
         self.times = times
-        outbox = JobOutbox(kind, process, times)
+        outbox = JobOutbox(kind, process, times, pace: options.rate?.pace)
         slots = JobSlots(options)
     }
 
@@ -100,6 +113,7 @@ struct JobRunnerCore {
 
     mutating func follow(_ update: JobUpdate, members: @autoclosure () -> MemberStatus) {
         outbox.follow(update)
+        slotsOfCluster = update.slotsOfCluster
         if update.isComplete {
             for key in Set(held.keys).subtracting(update.claims.map(\.key)).sorted() { revoke(key) }
         }
@@ -109,10 +123,11 @@ struct JobRunnerCore {
             guard let token = record.claim?.token else { continue }
             let isCancelled = record.isCancelled && record.end == nil
             guard held.updateValue(token, forKey: key) == nil else {
+                works[token]?.storedCheckpointBytes = record.checkpoint.count
                 if isCancelled { cancel(token, for: .request) }
                 continue
             }
-            let work = Work(record: record, token: token)
+            let work = Work(record: record, token: token, storedCheckpointBytes: record.checkpoint.count)
             // A rejoining server may have lifted the blame since the claim.
             if !takesClaims || isCancelled || record.claim?.takesSlot != record.needsSlot {
                 report(.returned, of: work)
@@ -134,12 +149,15 @@ struct JobRunnerCore {
         let mustEnd = isStalled || now >= graceEndsAt ?? .max
         for token in works.keys.sorted() {
             if mustEnd { cancel(token, for: .interruption) }
-            guard let work = works[token], !work.isAbandoned, now >= work.reportsCheckpointAt,
-                !work.newCheckpoint.isEmpty
-            else { continue }
-            works[token]?.newCheckpoint = []
-            works[token]?.reportsCheckpointAt = now + Self.checkpointInterval
-            if !PlantedBug.lostCheckpoint.fires { report(.running, of: work) }
+            reportProgress(token, at: now)
+        }
+        if outbox.holdsValue, warnings.space.allows(at: now, every: times.warningInterval) {
+            effects.append(.log(.valuesWait))
+        }
+        if options.rate != nil, outbox.version.storesJobsAsRecords, !outbox.version.recordsJobEndings,
+            warnings.upgrade.allows(at: now, every: times.reminder, grace: times.shortWait)
+        {
+            effects.append(.log(.rateNeedsUpgrade))
         }
     }
 
@@ -151,10 +169,39 @@ struct JobRunnerCore {
     }
 
     /// Call this after each run of events, so that their reports share a batch.
-    mutating func flush(at now: Nanoseconds, logTime: @autoclosure () -> Microseconds) {
-        if let batch = outbox.next(slots: takesClaims ? slots.offered : nil, at: now, logTime: logTime) {
-            effects.append(.propose(batch))
+    ///
+    /// - Parameter reserveBytes: what values may still add beyond the memory limit.
+    mutating func flush(
+        at now: Nanoseconds,
+        logTime: @autoclosure () -> Microseconds,
+        reserveBytes: @autoclosure () -> Int = 0
+    ) {
+        let offered = takesClaims ? slots.offered : nil
+        if let batch = outbox.next(slots: offered, at: now, reserveBytes: reserveBytes(), logTime: logTime) {
+            return effects.append(.propose(batch))
         }
+        // Ticks are too coarse for a rate.
+        guard let claimsAt = outbox.claimsAt, claimsAt > 0, case let wait = claimsAt.since(logTime()), wait > 0,
+            wait <= times.tick.microseconds, now >= wakesAt || now + wait.nanoseconds + Self.shortestWake < wakesAt
+        else { return }
+        wakesAt = now + max(wait.nanoseconds, Self.shortestWake)
+        effects.append(.wake(wakesAt - now))
+    }
+
+    private mutating func reportProgress(_ token: UInt64, at now: Nanoseconds) {
+        guard var work = works[token], !work.isAbandoned, now >= work.reportsCheckpointAt else { return }
+        if work.clearedAt == nil, work.record.separation != .none {
+            // The lease covers the drift between this clock and the log's.
+            work.clearedAt = now.microseconds + work.record.history.probation + times.lease.microseconds
+            works[token] = work
+        }
+        let isCleared = now.microseconds >= work.clearedAt ?? .max
+        guard isCleared || !work.newCheckpoint.isEmpty && !PlantedBug.lostCheckpoint.fires else { return }
+        report(.running, of: work)
+        if isCleared { work.clearedAt = .max }
+        work.newCheckpoint = []
+        work.reportsCheckpointAt = now + Self.checkpointInterval
+        works[token] = work
     }
 
     /// Another server may have the job now.

@@ -1,16 +1,20 @@
 /// Counts the attempts of one kind of job on one server against its limit. A pure value.
 struct JobSlots {
     private let limit: Int
+    private let countsEachWorker: Bool
     /// Includes the abandoned ones.
     private(set) var workers = 0
     /// How many abandoned workers each job has. Invariant: no count is 0.
     private(set) var abandoned: [ClusterName: Int] = [:]
     private var abandonedWorkers = 0
 
-    init(_ options: JobOptions) { limit = options.limit }
+    init(_ options: JobOptions) {
+        limit = options.limit
+        countsEachWorker = options.countsEachHungAttempt
+    }
 
     /// How many claims the table may grant.
-    var offered: Int { limit - abandonedWorkers }
+    var offered: Int { limit - (countsEachWorker ? abandonedWorkers : abandoned.count) }
 
     var hasRoom: Bool { workers - abandonedWorkers < offered }
 

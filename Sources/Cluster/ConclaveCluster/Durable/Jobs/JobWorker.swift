@@ -81,7 +81,10 @@ struct JobWorker: AsyncBehavior {
         }
         let job: JobCode.Job
         do { job = try code.decode(claim.record.job.stored.bytes) } catch { return claim.end(.unreadable(error)) }
-        do { claim.end(.returned(try await run(job))) } catch { claim.end(.threw(error)) }
+        do {
+            let message = try await run(job)
+            claim.end(Task.isCancelled ? .returnedCancelled(message) : .returned(message))
+        } catch { claim.end(.threw(error)) }
     }
 
     private func run(_ job: JobCode.Job) async throws -> [UInt8] {

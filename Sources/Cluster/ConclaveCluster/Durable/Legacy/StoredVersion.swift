@@ -49,4 +49,8 @@ enum StoredVersion: UInt8, Sendable {
 
     /// The log refuses the turn of a call that has overtaken a send. See `Commit.afterSends`.
     var ordersCallsAfterSends: Bool { includes(.v3) }
+    /// Jobs have a `JobHistory` and a `JobPace`, and starters share the slots.
+    var recordsJobEndings: Bool { includes(.v3) }
+    /// In a full cluster, a turn may add as many bytes as it frees by cancelling jobs and timers.
+    var creditsCancellations: Bool { includes(.v3) }
 }

@@ -70,15 +70,11 @@ struct MemberStatus {
 
 /// Chooses an actor's next turns. A pure value.
 ///
-/// A handler that traps ends the process, and leaves no record. So each item that a failed owner may have run is a
-/// suspect, and is delivered again only after its attempt is committed:
+/// Each item that a failed owner may have run is delivered again only after its attempt is committed. By `Blame`:
 ///
-/// 1. All suspects together, because most failures have other causes.
-/// 2. After a second failure, one item at a time on the whole server.
-/// 3. After a third failure, that item is set aside.
-///
-/// An owner that rejoins with the same process was only cut off or paused, so its failure no longer counts. Step 3
-/// waits until three processes are known to have ended.
+/// 1. All such items together, because most failures have other causes.
+/// 2. A suspect runs alone on the whole server.
+/// 3. If its blame is confirmed, it is set aside.
 ///
 /// A substitute first waits for the failed server, which gets its shards back when it rejoins. So the failures hit one
 /// server, and the cluster keeps its majority. If that server stays away, trap isolation protects the substitute.
@@ -178,36 +174,36 @@ struct TurnPlan {
     }
 
     private mutating func addItems(_ items: [InboxItem], _ shard: ShardMap.Shard, _ situation: Situation) {
-        func isSuspect(_ item: InboxItem) -> Bool { item.since <= shard.suspectThrough }
+        func wasLost(_ item: InboxItem) -> Bool { item.since <= shard.suspectThrough }
         func attempt(_ item: InboxItem) -> TurnInput {
             .decided(HeldTurn(item: .init(item), steps: [.attempt(item.id)]))
         }
-        /// The failures that it may have caused, with that of the shard's last owner if it is a suspect.
-        func failures(_ item: InboxItem) -> (suspected: Int, certain: Int) {
-            guard item.suspectedCrashes > 0 || isSuspect(item) else { return (0, 0) }
+        /// The failures that it may have caused, with that of the shard's last owner if that owner held it.
+        func blame(of item: InboxItem) -> Blame {
+            guard item.suspectedCrashes > 0 || wasLost(item) else { return Blame(losses: 0) }
             let members = situation.members
-            let owners = item.suspectedOwners(after: isSuspect(item) ? shard.failedOwner : nil, members.ownership)
-            let unnamed = Int(item.attempts) + (isSuspect(item) && shard.failedOwner == nil ? 1 : 0)
-            return (unnamed + owners.count, unnamed + owners.count(where: members.hasEnded))
+            let owners = item.suspectedOwners(after: wasLost(item) ? shard.failedOwner : nil, members.ownership)
+            let unnamed = Int(item.attempts) + (wasLost(item) && shard.failedOwner == nil ? 1 : 0)
+            return Blame(losses: unnamed + owners.count, crashes: unnamed + owners.count(where: members.hasEnded))
         }
         guard let first = items.first else { return }
-        inputs = items.prefix { !isSuspect($0) && failures($0).suspected < 2 }.map { .item($0) }
+        inputs = items.prefix { !wasLost($0) && !blame(of: $0).isSuspect }.map { .item($0) }
         guard inputs.isEmpty else { return }
-        let (suspected, certain) = failures(first)
-        let patience = (suspected < 2 ? 2 : 15) * situation.lease
-        if isSuspect(first), certain >= 3 {
+        let firstBlame = blame(of: first)
+        let patience = firstBlame.patience(lease: situation.lease)
+        if wasLost(first), firstBlame.isConfirmed {
             let error = ClusterError(.stopped, InboxItem.failedServerText)
             inputs = [.decided(HeldTurn(.item(first), failed: .failed(error), .fatal))]
-        } else if isSuspect(first), suspected >= 3 {
+        } else if wasLost(first), firstBlame.isAccused {
             wakesAt = situation.now + situation.lease / 4
             waitsForFailedServer = true
-        } else if isSuspect(first), shard.failedServer != nil, situation.ownedFor < patience {
+        } else if wasLost(first), shard.failedServer != nil, situation.ownedFor < patience {
             wakesAt = situation.now + patience - situation.ownedFor
-        } else if suspected < 2 {
-            inputs = items.filter { isSuspect($0) && failures($0).suspected < 2 }.map(attempt)
+        } else if !firstBlame.isSuspect {
+            inputs = items.filter { wasLost($0) && !blame(of: $0).isSuspect }.map(attempt)
         } else {
             needsToRunAlone = true
-            if situation.mayRunAlone { inputs = [isSuspect(first) ? attempt(first) : .item(first)] }
+            if situation.mayRunAlone { inputs = [wasLost(first) ? attempt(first) : .item(first)] }
         }
     }
 }

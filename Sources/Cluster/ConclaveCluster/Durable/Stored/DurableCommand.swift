@@ -193,7 +193,7 @@ extension DurableCommand {
             writer.put(timeOfDay.count)
             writer.put(count: freesBytes)
         case .jobs(let batch):
-            begin(batch.mayGrow ? .jobsWithGrowth : .jobs)
+            begin(batch.mayGrow ? .jobsWithGrowth : .jobs, version: batch.version)
             writer.put(batch)
         case .intervene(let intervention, let job):
             begin(intervention == .retry ? .retryJob : .cancelJob)
@@ -223,7 +223,7 @@ extension DurableCommand {
             case .retry: try .retry(from.actor(), item: from.short())
             case .discard: try .discard(from.actor(), item: from.short())
             case .upkeep: try from.upkeep(version)
-            case .jobs, .jobsWithGrowth: try .jobs(from.jobBatch())
+            case .jobs, .jobsWithGrowth: try .jobs(from.jobBatch(version))
             case .retryJob, .cancelJob: try .intervene(code == .retryJob ? .retry : .cancel, inJob: from.jobID())
             case .repair, .repairWithGrowth: try .repair(from.repair(mayGrow: code == .repairWithGrowth))
             }

@@ -224,7 +224,7 @@ struct SnapshotSplitter {
             phase = .rest
             if let version = DurableTable.formats.firstIndex(of: format).flatMap({ StoredVersion(rawValue: UInt8($0)) })
             {
-                table.map.version = version
+                table.raise(to: version)
                 phase = .table
                 start = 1
             }

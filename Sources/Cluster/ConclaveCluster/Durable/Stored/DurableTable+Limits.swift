@@ -104,6 +104,7 @@ extension DurableTable {
         let deletes = before > 0 && commit.steps.last(where: \.changesState) == .delete
         if deletes, !isJob { return false }
         var bytes = deletes ? -before : 0
+        if map.version.creditsCancellations { bytes -= cancelledBytes(commit, overhead: overhead) }
         for step in commit.steps {
             switch step {
             case .save where deletes: break
@@ -120,5 +121,26 @@ extension DurableTable {
             }
         }
         return bytes > (isJob ? JobLimit.smallReportBytes : 0)
+    }
+
+    /// What the commit frees by cancelling jobs, and timers that it neither consumes nor starts again.
+    private func cancelledBytes(_ commit: Commit, overhead: Int) -> Int {
+        let inbox = inbox(of: commit.actor)
+        var freed: (jobs: [ActorKey: Int], timers: [UInt64: Int]) = ([:], [:])
+        for case .cancelJob(let id) in commit.steps {
+            if let record = jobs[id], !record.isCancelled, !record.isFinished {
+                freed.jobs[id] = record.job.stored.bytes.count
+            }
+        }
+        for case .cancelTimer(let name) in commit.steps {
+            if let timer = inbox?.timer(named: name) { freed.timers[timer.id] = timer.message.count }
+        }
+        for step in commit.steps where !freed.timers.isEmpty {
+            if case .consume(let id) = step { freed.timers[id] = nil }
+            if case .startTimer(let name, _, _, _) = step, let id = inbox?.timer(named: name)?.id {
+                freed.timers[id] = nil
+            }
+        }
+        return (Array(freed.jobs.values) + freed.timers.values).reduce(0) { $0 + overhead + $1 }
     }
 }

@@ -154,13 +154,14 @@ struct DurableTable: Sendable {
             if jobs.hasOutcomes { jobs.startersWithOutcomes.append(actor) }
             return changeInbox(of: actor) { $0.removeSetAside(id) } == nil ? .absent : .done
         case .upkeep(let freesBytes, let timeOfDay, let version):
-            map.version.raise(to: version)
+            raise(to: version)
             follow(timeOfDay: timeOfDay, &output)
             removeOldestRequests(bytes: freesBytes)
             reviewJobs(at: now, ownership)
             return .done
         case .jobs(let batch):
             guard map.version.storesJobsAsRecords else { return .stale }
+            guard map.version.recordsJobEndings || !batch.version.recordsJobEndings else { return .stale }
             jobs.apply(batch, at: now, ownership)
             return .done
         case .intervene(let intervention, let id):

@@ -1,5 +1,11 @@
 // Where jobs meet durable actors: outcomes enter inboxes.
 extension DurableTable {
+    /// Does nothing if the table has this version.
+    mutating func raise(to version: StoredVersion) {
+        map.version.raise(to: version)
+        if map.version.recordsJobEndings { jobs.beginRecordingEndings() }
+    }
+
     /// When a server should propose `upkeep` for the jobs. 0 means at once.
     func reviewsJobsAt(_ ownership: Ownership) -> Microseconds? {
         map.version.storesJobsAsRecords && oldJobShards.isEmpty && jobs.deletions.isEmpty

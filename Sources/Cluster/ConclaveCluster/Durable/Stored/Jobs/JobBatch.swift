@@ -10,7 +10,7 @@ struct JobReport: Equatable, Sendable {
     }
 
     enum Result: Equatable, Sendable {
-        /// The report has only a checkpoint.
+        /// The attempt continues. It has a new checkpoint, or has outlived its `JobHistory.probation`.
         case running
         /// With the message for the starter.
         case outcome([UInt8])
@@ -34,6 +34,10 @@ struct JobReport: Equatable, Sendable {
     var checkpoint: [UInt8] = []
     /// Whether the work still runs. If it ends its process later, no claim is lost.
     var isAbandoned = false
+    /// Nil unless an attempt has ended without a value, and the batch's version `recordsJobEndings`.
+    var ending: JobEnding?
+    /// The bytes of the record that its value or its checkpoint replaces. Not stored.
+    var replacedBytes = 0
 
     /// At least the encoded size.
     var sizeBytes: Int {
@@ -45,7 +49,13 @@ struct JobReport: Equatable, Sendable {
     }
 
     /// What it may add to the table.
-    var addedBytes: Int { if case .outcome(let message) = result { message.count } else { checkpoint.count } }
+    var addedBytes: Int {
+        if case .outcome(let message) = result {
+            message.count - replacedBytes
+        } else {
+            checkpoint.count - replacedBytes
+        }
+    }
 }
 
 /// A runner's reports, and its request for jobs. Repeating a report changes nothing.
@@ -59,9 +69,16 @@ struct JobBatch: Equatable, Sendable {
     let sequence: UInt64
     /// See `JobsOfKind.Runner`.
     let slots: Int?
-    let reports: [JobReport]
+    var reports: [JobReport]
+    /// `pace` and `hungAttempts` need `recordsJobEndings`.
+    var version = StoredVersion.v2
+    var pace: JobPace?
+    /// How many attempts of a job hang in this process, for the jobs where that has changed.
+    var hungAttempts: [ClusterName: Int] = [:]
+    /// Whether its values fit into the memory that is reserved for them. Not stored.
+    var usesReserve = false
 
-    var mayGrow: Bool { reports.contains { $0.addedBytes > JobLimit.smallReportBytes } }
+    var mayGrow: Bool { !usesReserve && reports.contains { $0.addedBytes > JobLimit.smallReportBytes } }
 }
 
 /// What an operator can do with a job.
@@ -82,6 +99,11 @@ extension FieldWriter {
 
     mutating func put(slots: Int?) { put(count: slots.map { $0 + 1 } ?? 0) }
 
+    mutating func put(_ pace: JobPace?) {
+        put(short: pace?.interval ?? 0)
+        if let pace { put(short: pace.slack) }
+    }
+
     mutating func put(_ job: StoredJob) {
         put(job.id)
         for blob in [job.bytes, job.trace, job.cancellation] { put(blob: blob) }
@@ -92,12 +114,21 @@ extension FieldWriter {
         put(batch.runner)
         put(short: batch.sequence)
         put(slots: batch.slots)
+        if batch.version.recordsJobEndings {
+            put(batch.pace)
+            put(count: batch.hungAttempts.count)
+            for (key, count) in batch.hungAttempts.sorted(by: { $0.key < $1.key }) {
+                put(key)
+                put(count: count)
+            }
+        }
         for report in batch.reports {
             put(report.key)
             put(short: report.token)
             put(blob: report.checkpoint)
             put(byte: report.isAbandoned ? 1 : 0)
             put(report.result)
+            if batch.version.recordsJobEndings { put(byte: report.ending?.rawValue ?? 0) }
         }
     }
 
@@ -150,17 +181,43 @@ extension FieldReader {
         try StoredJob(jobID(), bytes: blob(), trace: blob(), cancellation: blob())
     }
 
-    mutating func jobBatch() throws(UnreadableClusterData) -> JobBatch {
-        try JobBatch(kind: jobKind(), runner: process(), sequence: short(), slots: slots(), reports: reports())
+    mutating func pace() throws(UnreadableClusterData) -> JobPace? {
+        let interval: Microseconds = try short()
+        guard interval > 0 else { return nil }
+        let pace = JobPace(interval: interval, slack: try short())
+        try require(max(pace.interval, pace.slack) < JobPace.limit)
+        return pace
     }
 
-    private mutating func reports() throws(UnreadableClusterData) -> [JobReport] {
+    mutating func ending() throws(UnreadableClusterData) -> JobEnding? {
+        let code = try byte()
+        let ending = JobEnding(rawValue: code)
+        try require(code == 0 || ending != nil)
+        return ending
+    }
+
+    mutating func jobBatch(_ version: StoredVersion) throws(UnreadableClusterData) -> JobBatch {
+        var batch = try JobBatch(kind: jobKind(), runner: process(), sequence: short(), slots: slots(), reports: [])
+        batch.version = version
+        if version.recordsJobEndings {
+            batch.pace = try pace()
+            for _ in 0..<(try count(atMost: JobLimit.perCommand)) {
+                let key = try name()
+                batch.hungAttempts[key] = try count(atMost: JobLimit.hungAttempts)
+            }
+        }
+        batch.reports = try reports(version)
+        return batch
+    }
+
+    private mutating func reports(_ version: StoredVersion) throws(UnreadableClusterData) -> [JobReport] {
         var reports: [JobReport] = []
         while !isAtEnd {
             var report = try JobReport(key: name(), token: short(), result: .running)
             report.checkpoint = try blob(atMost: JobLimit.checkpointBytes)
             report.isAbandoned = try flag()
             report.result = try result()
+            if version.recordsJobEndings { report.ending = try ending() }
             reports.append(report)
         }
         return reports

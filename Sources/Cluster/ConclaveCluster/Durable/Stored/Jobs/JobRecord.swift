@@ -89,7 +89,7 @@ struct JobLoss: Equatable, Sendable {
 ///      ▲  ▲  ▲               │ │ │
 ///      │  │  └───────────────┘ │ │ released or lost; or `end` is set, and a server must make its message
 ///      │  └───── delayed ◄─────┘ │ failed
-///      └──────── paused ◄────────┘ no attempt is left, and the kind asks for an operator
+///      └──────── paused ◄────────┘ blamed for crashes; or no attempt is left, and the kind asks for an operator
 ///
 /// A cancellation takes a job that does not run straight to `finished`, if its message is stored.
 struct JobRecord: Equatable, Sendable {
@@ -143,6 +143,12 @@ struct JobRecord: Equatable, Sendable {
     var isCancelled = false
     /// Whether it has outlived a deletion of its starter. No later one cancels it.
     var isDetached = false
+    var boxedHistory = Boxed<JobHistory>()
+
+    var history: JobHistory {
+        get { boxedHistory.fields }
+        set { boxedHistory.fields = newValue }
+    }
 
     var claim: JobClaim? { if case .running(let claim) = state { claim } else { nil } }
 
@@ -157,6 +163,7 @@ struct JobRecord: Equatable, Sendable {
         bytes += MemoryCost.array(stored.bytes.count) + MemoryCost.array(stored.trace.count)
         bytes += MemoryCost.array(stored.cancellation.count) + MemoryCost.array(outcomeBytes)
         bytes += MemoryCost.array(lastError.count) + MemoryCost.array(checkpoint.count)
+        if !boxedHistory.isEmpty { bytes += boxedHistory.memoryBytes + MemoryCost.array(8 * history.hungOn.count) }
         return bytes + MemoryCost.array(8 * failedOn.count) + MemoryCost.array(24 * losses.count)
     }
 
@@ -174,7 +181,7 @@ struct JobRecord: Equatable, Sendable {
 
     // MARK: Suspects
 
-    /// How a job runs beside the suspects of its process. A suspect is a job that has lost two claims.
+    /// How a job runs beside the suspects of its process. See `Blame`.
     enum Separation: Sendable {
         case none
         /// It begins some time after the previous suspect, so that a crash points to it.
@@ -182,13 +189,15 @@ struct JobRecord: Equatable, Sendable {
         case alone
     }
 
+    var blame: Blame { Blame(losses: losses.count) }
+
     var separation: Separation {
-        if losses.count < 2 || isBlamed { return .none }
+        if !blame.isSuspect || isBlamed { return .none }
         return losses.count > 3 || losses.last?.company == .earlierSuspects ? .alone : .staggered
     }
 
-    /// Whether it has lost three processes, the last one as the only suspect. If they have ended, it is `crashed`.
-    var isBlamed: Bool { losses.count >= 3 && losses.last?.company == .noSuspect }
+    /// Whether it has lost three processes, the last one as the only suspect. If they have ended, it pauses.
+    var isBlamed: Bool { blame.isAccused && losses.last?.company == .noSuspect }
 
     /// Whether a claim is for an attempt. Other claims only end the job, and must not wait for long work.
     var needsSlot: Bool { end == nil && !isBlamed }
@@ -205,7 +214,9 @@ struct JobRecord: Equatable, Sendable {
     /// An operator ends a delay or a pause. The wait for a failed server remains, because the work may have ended it.
     mutating func resume() {
         switch state {
-        case .paused: failures = 0
+        case .paused:
+            failures = 0
+            history.excusedFailures = 0
         case .delayed, .waiting: break
         case .running, .finished: return
         }
@@ -240,6 +251,9 @@ enum JobLimit {
     /// The claims of one kind on one server that take no slot.
     static let endings = 64
     static let losses = 5
+    /// While this many attempts of a job hang, its further attempts fail at once.
+    static let hungAttempts = 2
+    static let shortestProbation: Microseconds = 60_000_000
     /// After this many attempts that were lost or released, a checkpoint clears no losses. Work may save a new one each
     /// time before it crashes.
     static let interruptions: UInt64 = 10

@@ -1,6 +1,6 @@
 import RaftCore
 
-// The records of jobs in a snapshot of format 4. See "Jobs" in Internals/Formats.md.
+// The records of jobs in a snapshot of format 4 or 5. See "Jobs" in Internals/Formats.md.
 extension JobTable {
     /// Calls `emit` for each record, with a function that writes it. Equal tables give equal bytes.
     func write(_ emit: ((inout FieldWriter) -> Void) throws -> Void) rethrows {
@@ -12,6 +12,13 @@ extension JobTable {
             try emit { writer in
                 writer.put(byte: 11)
                 writer.put(process)
+                writer.put(short: time)
+            }
+        }
+        for (kind, time) in pacedAt.sorted(by: { $0.key < $1.key }) {
+            try emit { writer in
+                writer.put(byte: 19)
+                writer.put(kind)
                 writer.put(short: time)
             }
         }
@@ -32,6 +39,7 @@ extension JobTable {
                     writer.put(process)
                     writer.put(short: runner.sequence)
                     writer.put(slots: runner.slots)
+                    if recordsEndings { writer.put(runner.pace) }
                 }
             }
         }
@@ -41,6 +49,7 @@ extension JobTable {
                 try emit { writer in
                     writer.put(byte: 13)
                     writer.put(record)
+                    if recordsEndings { writer.put(record.history) }
                     writer.put(short: kinds[shard.kind]?.rank(of: record) ?? 0)
                 }
             }
@@ -60,15 +69,20 @@ extension JobTable {
             for _ in 0..<(try from.short()) {
                 let process = try from.process()
                 kind.runners[process] = try JobsOfKind.Runner(sequence: from.short(), slots: from.slots())
+                if recordsEndings { kind.runners[process]?.pace = try from.pace() }
             }
             kinds[name] = kind
         case 13:
-            let record = try from.record()
+            var record = try from.record()
+            if recordsEndings { record.history = try from.jobHistory() }
             try from.require(self[record.job.id] == nil && record.job.number <= counter)
             add(record, rank: try from.short())
             changes = Changes()
             startersWithOutcomes = []
         case 15: deletions.append(try Deletion(starter: from.actor(), through: from.short(), cancels: from.flag()))
+        case 19 where recordsEndings:
+            let kind = try from.jobKind()
+            pacedAt[kind] = try from.short()
         default: throw UnreadableClusterData()
         }
     }
@@ -98,6 +112,15 @@ extension FieldWriter {
             put(loss.process)
             put(byte: loss.company.rawValue)
         }
+    }
+
+    fileprivate mutating func put(_ history: JobHistory) {
+        put(byte: history.lastEnding?.rawValue ?? 0)
+        put(short: history.excusedFailures)
+        put(short: history.retryPlace)
+        put(short: history.longestLostRun)
+        put(count: history.hungOn.count)
+        for process in history.hungOn { put(process) }
     }
 
     private mutating func put(_ state: JobRecord.State) {
@@ -149,6 +172,17 @@ extension FieldReader {
             record.losses.append(JobLoss(process: process, company: company))
         }
         return record
+    }
+
+    fileprivate mutating func jobHistory() throws(UnreadableClusterData) -> JobHistory {
+        var history = try JobHistory(
+            lastEnding: ending(),
+            excusedFailures: short(),
+            retryPlace: short(),
+            longestLostRun: short()
+        )
+        for _ in 0..<(try count(atMost: JobLimit.hungAttempts)) { history.hungOn.append(try number()) }
+        return history
     }
 
     /// One for each runner, and one for a runner that has left.

@@ -7,13 +7,22 @@ extension JobTable {
     mutating func apply(_ batch: JobBatch, at now: Microseconds, _ ownership: Ownership) {
         guard batch.sequence > kinds[batch.kind]?.runners[batch.runner]?.sequence ?? 0 else { return }
         kinds[batch.kind, default: JobsOfKind()].runners[batch.runner] =
-            JobsOfKind.Runner(sequence: batch.sequence, slots: batch.slots)
+            JobsOfKind.Runner(sequence: batch.sequence, slots: batch.slots, pace: batch.pace)
         changes.kinds.insert(batch.kind)
         let runners = kinds[batch.kind]?.activeRunners(ownership) ?? []
         for report in batch.reports {
             let id = ActorKey(kind: batch.kind, key: report.key)
             guard self[id]?.isFinished == false else { continue }
-            change(id) { $0.take(report, from: batch.runner, among: runners, at: now) }
+            change(id) { [recordsEndings] in
+                $0.take(report, from: batch.runner, among: runners, at: now, recordsEndings: recordsEndings)
+            }
+        }
+        for (key, count) in batch.hungAttempts.sorted(by: { $0.key < $1.key }) {
+            let id = ActorKey(kind: batch.kind, key: key)
+            guard let record = self[id], !record.isFinished else { continue }
+            let others = record.history.hungOn.filter { $0 != batch.runner.process }
+            let all = others + repeatElement(batch.runner.process, count: count)
+            change(id) { $0.history.hungOn = all.suffix(JobLimit.hungAttempts) }
         }
         claim(batch.kind, for: batch.runner, at: now, ownership)
     }
@@ -24,13 +33,18 @@ extension JobTable {
         ringAlarms(of: kind, at: now)
         guard let runners = kinds[kind]?.activeRunners(ownership), runners.contains(process) else { return }
         let share = ((kinds[kind]?.waitingCount ?? 0) + runners.count - 1) / runners.count
+        let pace = kinds[kind]?.pace(among: runners)
         for _ in 0..<share {
             let due = offers(of: kind, to: process, among: runners).filter { $0.time <= now }
-            guard let job = due.min(by: { $0.rank < $1.rank })?.job else { return }
+            guard let job = due.min(by: { $0.standing < $1.standing })?.job else { return }
             let token = next()
             change(job.id, endsTurn: !PlantedBug.unfairJobs.fires) {
                 $0.state = .running(JobClaim(holder: process, token: token, grantedAt: now, takesSlot: $0.needsSlot))
                 if $0.needsSlot { $0.attempts += 1 }
+                if !$0.history.hungOn.isEmpty { $0.history.hungOn.removeAll { !runners.map(\.process).contains($0) } }
+            }
+            if let pace, self[job.id]?.needsSlot == true {
+                pacedAt[kind] = pace.schedule(after: pacedAt[kind], at: now)
             }
         }
     }
@@ -45,18 +59,23 @@ extension JobTable {
 
     /// The first job of each queue from which the process may claim, and from when it may.
     private func offers(of kind: ClusterName, to process: ServerProcess, among runners: [ServerProcess])
-        -> [(time: Microseconds, rank: UInt64, job: StartedJob)]
+        -> [(time: Microseconds, standing: FairQueue.Standing, job: StartedJob)]
     {
         guard let jobs = kinds[kind], !jobs.queues.isEmpty, let slots = jobs.runners[process]?.slots else { return [] }
         let claims = jobs.claims[process] ?? JobsOfKind.Claims()
+        let allowedAt = jobs.pace(among: runners).flatMap { pace in
+            pacedAt[kind].map { pace.allowsClaim(after: $0, by: process, among: runners) }
+        }
+        // No retry waits for a server whose slots all hang.
+        func canRun(_ runner: ServerProcess) -> Bool { !recordsEndings || jobs.runners[runner]?.slots != 0 }
         return jobs.queues.compactMap { conditions, queue in
             let hasRoom =
                 conditions.needsSlot
                 ? claims.takenSlots < slots : claims.keys.count - claims.takenSlots < JobLimit.endings
-            guard hasRoom, conditions.admits(process, among: runners), let first = queue.first,
+            guard hasRoom, conditions.admits(process, among: runners.filter(canRun)), let first = queue.first,
                 let time = beginsAt(conditions.separation, on: process, waitingCount: queue.count)
             else { return nil }
-            return (time, first.rank, first.job)
+            return (conditions.needsSlot ? max(time, allowedAt ?? 0) : time, first.standing, first.job)
         }
     }
 
@@ -79,12 +98,12 @@ extension JobTable {
 }
 
 extension JobsOfKind.Conditions {
-    fileprivate func admits(_ process: ServerProcess, among runners: [ServerProcess]) -> Bool {
+    fileprivate func admits(_ process: ServerProcess, among runners: @autoclosure () -> [ServerProcess]) -> Bool {
         guard !unreadableFor.contains(process.process), reservedFor ?? process.server == process.server else {
             return false
         }
         return !avoids.contains(process.server)
-            || !runners.contains { !avoids.contains($0.server) && !unreadableFor.contains($0.process) }
+            || !runners().contains { !avoids.contains($0.server) && !unreadableFor.contains($0.process) }
     }
 }
 
@@ -94,9 +113,13 @@ extension JobRecord {
         _ report: JobReport,
         from process: ServerProcess,
         among runners: [ServerProcess],
-        at now: Microseconds
+        at now: Microseconds,
+        recordsEndings: Bool
     ) {
-        if case .outcome(let message) = report.result { return state = .finished(message) }
+        if case .outcome(let message) = report.result {
+            if recordsEndings, message.count > JobLimit.smallReportBytes { forgetInput() }
+            return state = .finished(message)
+        }
         if report.isAbandoned { needsIsolation = true }
         if report.result == .crashed, end == nil { return endWithoutValue(.crashed) }
         // With `claim` in place of this pattern, the optimizer of Swift 6.3.1 crashes.
@@ -105,10 +128,13 @@ extension JobRecord {
         }
         if !report.checkpoint.isEmpty, report.checkpoint != checkpoint {
             checkpoint = report.checkpoint
+            if recordsEndings { history.excusedFailures = failures }
             // Work that makes progress will end, even if it crashes now and then.
             if attempts <= failures + JobLimit.interruptions { losses = [] }
         }
+        if recordsEndings, separation != .none, now.since(held.grantedAt) >= history.probation { losses = [] }
         if report.result == .running { return }
+        if let ending = report.ending { history.note(ending, of: held, failures: failures) }
         lastServer = process.server
         state = .waiting
         if preference?.server != nil { preference = nil }
@@ -127,16 +153,26 @@ extension JobRecord {
             state = .paused
             losses = []
         case .failed(let reason, let next):
-            if !isCancelled { fail(reason, next, on: process.server, among: runners, at: now) }
+            let changesServer = (report.ending ?? .failed).rule?.server == .another
+            if !isCancelled {
+                fail(reason, next, on: process.server, preferring: changesServer ? runners : [], at: now)
+            }
         }
         if isCancelled, state != .paused { makeWaiting() }
+    }
+
+    /// A large value takes the memory of the job, even while it waits for room in the starter's inbox.
+    private mutating func forgetInput() {
+        let stored = StoredJob(job.id, bytes: [], trace: job.stored.trace)
+        job = StartedJob(stored, starter: job.starter, number: job.number, startedAt: job.startedAt)
+        checkpoint = []
     }
 
     private mutating func fail(
         _ reason: [UInt8],
         _ next: JobReport.Next,
         on server: NodeID,
-        among runners: [ServerProcess],
+        preferring runners: [ServerProcess],
         at now: Microseconds
     ) {
         failures += 1

@@ -1,13 +1,10 @@
 // What becomes of the claims of a process that has lost its membership.
 //
-// Work that ends its process leaves no report. So lost claims are counted, as `TurnPlan` counts failed owners:
+// `Blame` has the rule. Jobs may run for hours, so their suspects do not simply wait for each other:
 //
-// 1. After one loss, a job runs again with trap isolation.
-// 2. After two, it is a suspect. A process's suspects begin one after another. Other jobs do not wait for them.
-// 3. A suspect that is lost beside others runs apart from them, if it had begun last or has four losses.
-// 4. A suspect that is lost apart from the others is blamed.
-//
-// Each attempt first waits for the failed server, so that the crashes hit one server and the majority remains.
+// 1. A process's suspects begin a few seconds apart. Other jobs do not wait for them.
+// 2. A suspect that is lost beside others runs apart from them, if it had begun last or has four losses.
+// 3. A suspect that outlives its `JobHistory.probation` is cleared, and the next one begins.
 extension JobTable {
     /// Call this after each change of the memberships. A process that is back was only cut off or paused.
     mutating func follow(_ ownership: Ownership) {
@@ -43,6 +40,7 @@ extension JobTable {
     ///
     /// A stall ends a membership too. The wait lets that process rejoin and keep its attempts.
     mutating func review(at now: Microseconds, _ ownership: Ownership) {
+        pacedAt = pacedAt.filter { now.since($0.value) < JobPace.limit }
         for process in absentHolders(ownership) {
             let since = absentSince[process] ?? now
             absentSince[process] = since
@@ -68,7 +66,11 @@ extension JobTable {
         }
         for id in ids.sorted() {
             let company: JobLoss.Company = id != last ? .others : running.count == 1 ? .noSuspect : .earlierSuspects
-            change(id) { record in
+            change(id) { [recordsEndings] record in
+                if recordsEndings, let claim = record.claim, claim.takesSlot {
+                    record.history.note(.lost, of: claim, failures: record.failures)
+                    record.history.longestLostRun = max(record.history.longestLostRun, since.since(claim.grantedAt))
+                }
                 // The claim of a job that is blamed runs none of its code.
                 if !record.isBlamed {
                     record.losses = (record.losses + [JobLoss(process: process, company: company)]).suffix(
@@ -77,8 +79,9 @@ extension JobTable {
                 }
                 record.needsIsolation = true
                 record.lastServer = process.server
-                let until = min(since + (record.losses.count < 2 ? 2 : 15) * lease, DurableLimit.time)
-                record.preference = record.isBlamed ? nil : JobRecord.Preference(server: process.server, until: until)
+                let until = min(since + record.blame.patience(lease: lease), DurableLimit.time)
+                let stays = JobEnding.lost.rule?.server == .same && !record.isBlamed
+                record.preference = stays ? JobRecord.Preference(server: process.server, until: until) : nil
                 record.makeWaiting()
             }
         }

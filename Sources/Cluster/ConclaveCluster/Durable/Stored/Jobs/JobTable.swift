@@ -27,6 +27,10 @@ struct JobTable: Sendable {
     var deletions: [Deletion] = []
     /// Since when each process with claims has had no membership.
     var absentSince: [ServerProcess: Microseconds] = [:]
+    /// For each kind with a `JobPace`, the scheduled time of its last claim. It outlasts the kind's runners and jobs.
+    var pacedAt: [ClusterName: Microseconds] = [:]
+    /// See `StoredVersion.recordsJobEndings`.
+    private(set) var recordsEndings = false
     /// By shards, so that after a copy for a snapshot a command copies only those that it changes. None is empty.
     private(set) var records: [ShardID: [ClusterName: JobRecord]] = [:]
     private(set) var sizeBytes = 0
@@ -50,6 +54,19 @@ struct JobTable: Sendable {
     mutating func next() -> UInt64 {
         counter += 1
         return counter
+    }
+
+    mutating func beginRecordingEndings() {
+        guard !exchange(&recordsEndings, with: true) else { return }
+        for (name, kind) in kinds {
+            changes.kinds.insert(name)
+            for key in kind.claims.values.flatMap(\.keys) {
+                guard let record = self[ActorKey(kind: name, key: key)], record.claim?.takesSlot == true else {
+                    continue
+                }
+                kinds[name]?.addRunning(1, of: record.job.starter)
+            }
+        }
     }
 
     /// The starter's oldest `limit` jobs whose numbers are above `number`, and the count of all its jobs.
@@ -163,6 +180,7 @@ struct JobTable: Sendable {
             attached.insert(record.job)
         }
         guard let claim = record.claim else { return }
+        if recordsEndings, claim.takesSlot { kinds[id.kind]?.addRunning(1, of: record.job.starter) }
         changes.claims.append((claim.holder, id))
         guard record.separation != .none else { return }
         suspects[claim.holder, default: [:]][id] = (claim, record.separation == .alone)
@@ -182,6 +200,7 @@ struct JobTable: Sendable {
             attached.remove(record.job)
         }
         guard let claim = record.claim else { return record }
+        if recordsEndings, claim.takesSlot { kinds[id.kind]?.addRunning(-1, of: record.job.starter) }
         changes.claims.append((claim.holder, id))
         guard record.separation != .none else { return record }
         suspects[claim.holder]?[id] = nil

@@ -1,3 +1,4 @@
+import ConclaveFaultSites
 import RaftCore
 
 /// The runners of one kind of job, and the indexes from which they get their jobs. A pure value.
@@ -7,11 +8,14 @@ struct JobsOfKind: Sendable {
         var sequence: UInt64
         /// How many attempts it takes. Nil while it takes no claim at all, as during a stop.
         var slots: Int?
+        var pace: JobPace?
     }
 
     /// What decides who may claim a waiting job. Jobs with equal conditions share a queue, so no claim skips jobs.
     struct Conditions: Hashable, Sendable {
         var needsSlot = true
+        /// Retries have their own queues, so that they take turns with first attempts.
+        var isRetry = false
         var separation = JobRecord.Separation.none
         var reservedFor: NodeID?
         var avoids: [NodeID] = []
@@ -43,6 +47,8 @@ struct JobsOfKind: Sendable {
     /// Invariant: none is empty.
     private(set) var claims: [ServerProcess: Claims] = [:]
     private(set) var alarms = SortedSet<Alarm>()
+    /// The attempts of each starter. Invariant: no count is 0.
+    private(set) var running: [ActorKey: Int] = [:]
 
     var waitingCount: Int { queues.values.reduce(0) { $0 + $1.count } }
 
@@ -51,6 +57,12 @@ struct JobsOfKind: Sendable {
         runners.compactMap {
             $0.value.slots != nil && ownership.membership(of: $0.key)?.phase == .active ? $0.key : nil
         }
+    }
+
+    /// The slowest pace that one of these runners asks for.
+    func pace(among active: [ServerProcess]) -> JobPace? {
+        guard runners.values.contains(where: { $0.pace != nil }) else { return nil }
+        return active.compactMap { runners[$0]?.pace }.max { ($0.interval, $1.slack) < ($1.interval, $0.slack) }
     }
 
     /// The waiting jobs that no active runner can read.
@@ -67,12 +79,28 @@ struct JobsOfKind: Sendable {
         record.state == .waiting ? queues[Conditions(record)]?.rank(of: record.job.starter) : nil
     }
 
+    mutating func addRunning(_ change: Int, of starter: ActorKey) {
+        if PlantedBug.unfairJobs.fires { return }
+        let count = (running[starter] ?? 0) + change
+        running[starter] = count > 0 ? count : nil
+        var index = queues.startIndex
+        while index != queues.endIndex {
+            queues.values[index].setRunning(count, of: starter)
+            index = queues.index(after: index)
+        }
+    }
+
     /// - Parameter rank: see `FairQueue.add`.
     mutating func add(_ record: JobRecord, rank: UInt64) {
         count += 1
         if let time = record.changesAt { alarms.insert(Alarm(time: time, job: record.job)) }
         switch record.state {
-        case .waiting: queues[Conditions(record), default: FairQueue()].add(record.job, rank: rank)
+        case .waiting:
+            let running = running
+            queues[Conditions(record), default: FairQueue()].add(
+                record,
+                FairQueue.Standing(running: running[record.job.starter] ?? 0, rank: rank)
+            )
         case .running(let claim):
             claims[claim.holder, default: Claims()].keys.insert(record.job.id.key)
             if claim.takesSlot { claims[claim.holder]?.takenSlots += 1 }
@@ -88,7 +116,7 @@ struct JobsOfKind: Sendable {
         switch record.state {
         case .waiting:
             let conditions = Conditions(record)
-            queues[conditions]?.remove(record.job, thenRank: rank)
+            queues[conditions]?.remove(record, thenRank: rank)
             if queues[conditions]?.count == 0 { queues[conditions] = nil }
         case .running(let claim):
             claims[claim.holder]?.keys.remove(record.job.id.key)
@@ -103,6 +131,7 @@ struct JobsOfKind: Sendable {
 extension JobsOfKind.Conditions {
     fileprivate init(_ record: JobRecord) {
         self.init(needsSlot: record.needsSlot, separation: record.separation, unreadableFor: record.unreadableFor)
+        isRetry = record.history.retryPlace > 0
         guard let preference = record.preference else { return }
         reservedFor = preference.server
         if reservedFor == nil { avoids = record.failedOn }

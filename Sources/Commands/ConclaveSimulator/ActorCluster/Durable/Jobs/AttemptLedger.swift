@@ -21,6 +21,7 @@ struct AttemptLedger {
         var saves: [(step: Int, time: Duration)] = []
         var isCancelled = false
         var endedAt: Duration?
+        /// Whether it has done all its work.
         var hasValue = false
 
         var firstStep: Int { checkpoint?.step ?? 0 }
@@ -47,7 +48,9 @@ struct AttemptLedger {
         -> Int
     {
         let others = running.map { attempts[$0] }
-        guard others.count(where: { $0.process == attempt.process && $0.kind == attempt.kind }) < rules.limit else {
+        // The hung attempts of one job share a slot.
+        let neighbours = others.filter { $0.process == attempt.process && $0.kind == attempt.kind }
+        guard Set(neighbours.map(\.key)).count < rules.limit else {
             let finding = "\(attempt.process) runs more than \(rules.limit) jobs of the kind \(attempt.kind)"
             throw Violation(checker: "slots", finding: finding)
         }

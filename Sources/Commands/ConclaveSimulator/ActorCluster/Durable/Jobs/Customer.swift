@@ -11,6 +11,7 @@ struct Customer: DurableBehavior, Equatable, Sendable {
         case `import`(Import)
         /// Ignored while a report is open, because the outcome of a report does not name its job.
         case report(Int)
+        case ping(Int)
     }
 
     /// Each reply is `turnCount`.
@@ -76,6 +77,8 @@ struct Customer: DurableBehavior, Equatable, Sendable {
             let id = try turn.start(job)
             entries.append(Entry(number: number, kind: NewCharge.kind, job: id, needsNewBuild: job.hasCurrency))
         case .import(let job): entries.append(Entry(number: job.number, kind: Import.kind, job: try turn.start(job)))
+        case .ping(let number):
+            entries.append(Entry(number: number, kind: Ping.kind, job: try turn.start(Ping(number: number))))
         case .report(let number):
             if let lastReport, entries[lastReport].outcomes.isEmpty { return }
             let id = try turn.start(Report.kind, with: number)

@@ -62,6 +62,7 @@ final class JobLoad: Sendable {
         case 1...11: order = .charge(number, currency: build == .new && state.random.oneIn(3) ? "JPY" : nil)
         case 12...14: order = .import(Import(number: number, steps: state.random.number(1...30), trouble: .random))
         case 15, 16: order = .report(number)
+        case 25: order = .ping(number)
         case 17: return .visit(Import(number: number, steps: nil), for: state.random.milliseconds(0...2_000))
         case 18...21: return .cancelLast
         case 22...24:
@@ -114,14 +115,14 @@ final class JobLoad: Sendable {
 
     func verify(_ programs: [DurableProgram]) async throws {
         let cluster = programs[0].cluster
-        // The imports of the guest and of the probes have other starters.
-        let begun = jobWork.ledger.attempts.filter { $0.kind != Import.kind }.map(\.key)
+        // The jobs of the guest and of the probes have other starters.
+        let begun = jobWork.ledger.attempts.filter { $0.kind != Import.kind && $0.kind != Ping.kind }.map(\.key)
         var customers: [Customer] = []
         for key in watchers.keys {
             customers.append(try await cluster.wait(for: Customer.self, key: key) { _ in true })
         }
         var stored: [String] = []
-        for kind in [NewCharge.kind, Import.kind, Report.kind.name] {
+        for kind in [NewCharge.kind, Import.kind, Report.kind.name, Ping.kind] {
             stored += try await cluster.durableActors.keys(of: "conclave.job/" + kind)
         }
         let entries = customers.flatMap(\.entries)
@@ -141,7 +142,7 @@ final class JobLoad: Sendable {
         try watchers.requireLatest(customers, on: programs)
     }
 
-    /// Does what an operator must: cancels a job that no member can run, and retries an import that is paused.
+    /// Does what an operator must: cancels a job that no member can run, and retries a job that is paused.
     private func help(_ entry: Customer.Entry, _ programs: [DurableProgram]) async throws {
         guard let key = entry.job?.key else { return }
         let directory = programs[0].cluster.durableActors
@@ -149,7 +150,10 @@ final class JobLoad: Sendable {
         let lacksServer = entry.kind == Report.kind.name && !programs.contains { $0.cluster.id == jobWork.reportServer }
         if lacksBuild || lacksServer {
             try await cancel(key, of: entry.kind, programs[0], timeout: Callers.usualTimeout)
-        } else if entry.kind == Import.kind, try await directory.isPaused(import: key) {
+        } else if try await directory.isPaused(key, of: entry.kind) {
+            if entry.kind != Import.kind, runState.endedProcessCount < 3 {
+                runState.fail("jobs", "\(key) is paused without a cause")
+            }
             try await directory.retryJob(key, of: entry.kind)
         }
     }
@@ -161,21 +165,23 @@ final class JobLoad: Sendable {
         }
         let hasCause =
             switch outcome {
+            case .cancelled, .done(JobWork.partialValue):
+                entry.isCancelled || state.withLock { $0.cancelled.contains(key) }
             case .done(let value): value == key && jobWork.ledger.attempts(of: key).contains(where: \.hasValue)
             case .failed(let failure) where entry.kind == NewCharge.kind:
                 failure.description == "refused" && OldCharge.isRefused(entry.number)
             case .failed(let failure):
                 entry.kind == Report.kind.name
                     && (failure.description == "\(JobWork.Unavailable())" || failure.description.contains("timed out"))
-            case .cancelled: entry.isCancelled || state.withLock { $0.cancelled.contains(key) }
-            case .crashed: runState.endedProcessCount >= 3
+            // No work traps, and a suspicion ends no job.
+            case .crashed: false
             }
         return hasCause ? nil : "has the outcome \(outcome) without a cause"
     }
 }
 
 extension DurableDirectory {
-    func isPaused(import key: String) async throws -> Bool {
-        try await actor(key, of: "conclave.job/" + Import.kind).stateJSON?.contains(#""state":"paused""#) == true
+    func isPaused(_ key: String, of kind: String) async throws -> Bool {
+        try await actor(key, of: "conclave.job/" + kind).stateJSON?.contains(#""state":"paused""#) == true
     }
 }

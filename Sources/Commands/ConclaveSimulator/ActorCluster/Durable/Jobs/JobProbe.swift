@@ -12,6 +12,13 @@ enum JobProbe: String, CaseIterable {
     case partition = "short partition"
     case deployment
     case crash = "saved progress"
+    case partialValue = "partial value"
+    case slowStarter = "slow starter"
+    case hungJob = "hung job"
+    case busyServers = "retry beside busy servers"
+    case crashLoop = "crash loop"
+    case retries
+    case rate
 
     /// The time that links and leaders get after the last fault has ended.
     private static let settlingTime = Duration.seconds(2)
@@ -35,10 +42,11 @@ enum JobProbe: String, CaseIterable {
     }
 
     private func isAllowed(after history: [FaultPlan.Step]) -> Bool {
-        guard [.stall, .partition, .deployment, .crash].contains(self) else { return true }
+        guard [.stall, .partition, .deployment, .crash, .crashLoop].contains(self) else { return true }
         return history.contains { step in
             switch (self, step.fault) {
-            case (.stall, .pause), (.partition, .isolate), (.deployment, .stop), (.crash, .kill), (.crash, .powerCut):
+            case (.stall, .pause), (.partition, .isolate), (.deployment, .stop), (.crash, .kill), (.crash, .powerCut),
+                (.crashLoop, .kill):
                 true
             default: false
             }
@@ -67,12 +75,22 @@ enum JobProbe: String, CaseIterable {
             try await cluster.probeStall(for: random.milliseconds(1_000...4_000)) { place, _ in .isolate(place) }
         case .deployment: for server in cluster.person.members { try await cluster.probeStop(of: server) }
         case .crash: try await cluster.probeCrash()
+        case .partialValue: try await cluster.probePartialValue()
+        case .slowStarter: try await cluster.probeSlowStarter()
+        case .hungJob: try await cluster.probeHungJob()
+        case .busyServers:
+            try await cluster.probeBusyServers(
+                random.oneIn(2) ? .failsAfterProgress : .retry(after: .milliseconds(100))
+            )
+        case .crashLoop: try await cluster.probeCrashLoop()
+        case .retries: try await cluster.probeRetries()
+        case .rate: try await cluster.probeRate()
         }
     }
 }
 
 extension CalmCluster {
-    private func imports(_ count: Int, steps: Int) -> [Import] { (0..<count).map { Import(number: $0, steps: steps) } }
+    func imports(_ count: Int, steps: Int) -> [Import] { (0..<count).map { Import(number: $0, steps: steps) } }
 
     /// A backlog fills all slots, and does not hold up another starter.
     fileprivate func probeFairness() async throws {
@@ -125,7 +143,7 @@ extension CalmCluster {
         await pass(.seconds(1))
         let keys = [try await firstAttempt(of: 0).key, try await firstAttempt(of: 1).key]
         for key in keys {
-            let isPaused = try await directory.isPaused(import: key)
+            let isPaused = try await directory.isPaused(key, of: Import.kind)
             try Unsettled.unless(isPaused && attempts.count == count, "\(key) does not wait for an operator")
         }
         try await directory.retryJob(keys[0], of: Import.kind)

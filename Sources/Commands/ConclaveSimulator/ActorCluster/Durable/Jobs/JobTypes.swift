@@ -39,12 +39,28 @@ struct Import: DurableJob {
         case random
         /// The first attempt throws `JobRetry` after one step.
         case retry(after: Duration)
+        /// Each attempt fails after one step, unless that is the last.
+        case failsAfterProgress
+        /// Each attempt ignores its cancellation for this time.
+        case hangs(for: Duration)
+        /// The first attempt waits, and returns without an error when it is cancelled.
+        case endsQuietly
     }
 
     let number: Int
     /// Nil if only a cancellation ends the job.
     let steps: Int?
     var trouble = Trouble.none
+
+    func message(for outcome: JobOutcome<String>) -> Customer.Message { .ended(number, outcome) }
+}
+
+/// Empty work with a rate.
+struct Ping: DurableJob {
+    static let kind = "ping"
+    static let rate = JobRate(5, per: .seconds(1))
+
+    let number: Int
 
     func message(for outcome: JobOutcome<String>) -> Customer.Message { .ended(number, outcome) }
 }

@@ -8,11 +8,16 @@ final class JobWork: Sendable {
     static let limit = 2
     /// The failures after which an import pauses, and a report fails.
     static let attemptLimit = 3
+    static let partialValue = "partial"
+    static let importTimeout = Duration.seconds(6)
 
     /// The error of a service that may work later.
     struct Unavailable: Error, CustomStringConvertible {
         var description: String { "unavailable" }
     }
+
+    /// Ends an attempt with `partialValue`, as a loop over a stream ends in a cancelled task.
+    private struct QuietEnd: Error {}
 
     /// An attempt that has begun.
     private struct Run {
@@ -83,7 +88,11 @@ final class JobWork: Sendable {
             }
             try cluster.run(NewCharge.self, options: options, work)
         }
-        options.timeout = .seconds(6)
+        let ping = recorded(Ping.kind, on: program, number: \Ping.number) { _, _, _ in }
+        var paced = options
+        paced.rate = Ping.rate
+        try cluster.run(Ping.self, options: paced, ping)
+        options.timeout = Self.importTimeout
         options.attempts = Self.attemptLimit
         if cluster.id == reportServer {
             let work = recorded(Report.kind.name, on: program, number: \Int.self) { try await $2.sleep(for: $2.delay) }
@@ -116,6 +125,16 @@ final class JobWork: Sendable {
     }
 
     private func runImport(_ job: Import, _ run: Run) async throws {
+        if case .hangs(let time) = job.trouble {
+            await runState.simulation.sleepIgnoringCancellation(for: time)
+            throw Unavailable()
+        }
+        if job.trouble == .endsQuietly && run.attempt.number == 1
+            || job.trouble == .random && run.luck == 2 && !isRepaired
+        {
+            try? await run.sleep(for: .seconds(3_600))
+            throw QuietEnd()
+        }
         var step = run.firstStep
         while step < job.steps ?? .max {
             if job.trouble == .random, isRepaired { return }
@@ -126,6 +145,7 @@ final class JobWork: Sendable {
             try run.attempt.saveCheckpoint(state.withLock { $0.ledger.save(step: step, of: run.place, at: now) })
             switch job.trouble {
             case .retry(let delay) where run.attempt.number == 1: throw JobRetry("busy", after: delay)
+            case .failsAfterProgress where step != job.steps: throw Unavailable()
             case .random where run.luck == 1: try await run.sleep(for: .seconds(3_600))
             case .random where run.luck > 10 && step == run.firstStep + run.luck - 10: throw Unavailable()
             default: break
@@ -154,11 +174,13 @@ final class JobWork: Sendable {
                 }
             }
             if state.withLock({ $0.brokenServers.contains(process.server) }) { throw Unavailable() }
-            try await withTaskCancellationHandler {
-                try await body(self, job, run)
-            } onCancel: {
-                self.state.withLock { $0.ledger.noteCancellation(of: run.place) }
-            }
+            do {
+                try await withTaskCancellationHandler {
+                    try await body(self, job, run)
+                } onCancel: {
+                    self.state.withLock { $0.ledger.noteCancellation(of: run.place) }
+                }
+            } catch is QuietEnd { return Self.partialValue }
             hasValue = true
             return attempt.key
         }

@@ -1,0 +1,24 @@
+/// How many attempts of one kind of job may begin in a period, on all servers together.
+///
+///     JobOptions(rate: JobRate(10, per: .seconds(1)))
+///
+/// The attempts are spread evenly over the period, and reach about 95% of the rate.
+public struct JobRate: Hashable, Sendable {
+    /// 1 to 1,000,000. Retries count too.
+    public let starts: Int
+    /// 100 ms to one day.
+    public let period: Duration
+
+    /// Makes a rate. `ActorCluster.run` checks it.
+    public init(_ starts: Int, per period: Duration) {
+        self.starts = starts
+        self.period = period
+    }
+
+    var isValid: Bool { (1...1_000_000).contains(starts) && (.milliseconds(100) ... .seconds(86_400)).contains(period) }
+
+    var pace: JobPace {
+        let slack = min(period / 20, .milliseconds(200))
+        return JobPace(interval: ((period + slack) / starts).microseconds, slack: slack.microseconds)
+    }
+}

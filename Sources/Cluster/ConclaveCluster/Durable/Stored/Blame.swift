@@ -1,0 +1,23 @@
+/// The rule by which messages and jobs are blamed for crashes. Work that ends its process leaves no report.
+///
+/// Work that was running in two crashes is a suspect, and a server tries its suspects one after another. A suspect that
+/// is the only one running in a further crash waits for an operator.
+///
+/// The numbers decide what a command does, so a change needs a new `StoredVersion`.
+struct Blame {
+    /// The processes that have failed while they held the work, and have not rejoined.
+    let losses: Int
+    /// Those of them that are known to have ended. The others may only be cut off or paused.
+    var crashes = 0
+
+    var isSuspect: Bool { losses >= 2 }
+
+    /// Whether work that has run alone must not run again, unless one of those processes rejoins.
+    var isAccused: Bool { losses >= 3 }
+
+    /// Whether such work waits for an operator.
+    var isConfirmed: Bool { crashes >= 3 }
+
+    /// How long the work waits for its failed server, so that all crashes hit one server and the majority remains.
+    func patience(lease: Microseconds) -> Microseconds { (isSuspect ? 15 : 2) * lease }
+}

@@ -1,0 +1,147 @@
+import ConclaveRaft
+import ConclaveTestSupport
+import Foundation
+import Testing
+
+@testable import ConclaveCluster
+
+/// One core and the real table, with a leader that may refuse batches.
+private struct Rig {
+    var log: JobMachine
+    var core: JobRunnerCore
+    var refusal: (JobBatch) -> RaftError? = { _ in nil }
+    var reserveBytes = 0
+    private(set) var warnings: [String] = []
+
+    init(_ options: JobOptions = JobOptions(), jobBytes: [Int], version: StoredVersion = .v3) throws {
+        log = try JobMachine()
+        try log.apply(.upkeep(version: version))
+        let process = ServerProcess(server: NodeID(2), process: 2)
+        core = JobRunnerCore(try ClusterName(JobMachine.kind), options, process, LeaseTimes(lease: 1_000_000_000))
+        core.followLease(until: .max, at: 0)
+        for (key, count) in jobBytes.enumerated() {
+            try log.commit(
+                "s",
+                [.startJob(StoredJob(JobMachine.id("\(key)"), bytes: Array(repeating: 1, count: count)))]
+            )
+        }
+    }
+
+    var tokens: [UInt64] { core.works.keys.sorted() }
+
+    var keys: [String] { log.jobs.records.values.flatMap(\.keys).map(\.text).sorted() }
+
+    /// Lets three seconds pass.
+    mutating func run() throws {
+        for _ in 0..<30 {
+            log.now += 100_000
+            let time = log.now
+            let reserveBytes = reserveBytes
+            let kind = try ClusterName(JobMachine.kind)
+            let update = JobUpdate(kind, core.process, keys: nil, log.machine.durable, log.machine.state.ownership)
+            core.follow(update, members: MemberStatus())
+            core.tick(at: time.nanoseconds)
+            core.flush(at: time.nanoseconds, logTime: time, reserveBytes: reserveBytes)
+            for effect in exchange(&core.effects, with: []) {
+                switch effect {
+                case .propose(let batch):
+                    let result = try refusal(batch).map(Result.failure) ?? .success(log.apply(.jobs(batch)))
+                    core.proposed(batch.sequence, result, at: time.nanoseconds)
+                case .log(.valuesWait): warnings.append("space")
+                case .log(.rateNeedsUpgrade): warnings.append("upgrade")
+                default: break
+                }
+            }
+        }
+    }
+}
+
+@Suite struct JobBatchTests {
+    @Test("beside release 0.4.0 jobs run unless they have a rate, and outlast the upgrade", arguments: [false, true])
+    func mixedCluster(hasRate: Bool) throws {
+        var rig = try Rig(
+            hasRate ? JobOptions(rate: JobRate(10, per: .seconds(1))) : JobOptions(),
+            jobBytes: [1, 1],
+            version: .v2
+        )
+        try rig.run()
+        for token in rig.tokens { rig.core.ended(token, .threw(ClusterError.noMajority)) }
+        try rig.run()
+        #expect(rig.tokens.count == (hasRate ? 0 : 2) && rig.warnings == (hasRate ? ["upgrade"] : []))
+        #expect(rig.log.snapshot.first == 4 && rig.log.commands.allSatisfy { $0[0] <= 2 })
+        #expect(try rig.log.jobs[JobMachine.id("0")]?.history == JobHistory())
+        try rig.log.apply(.upkeep(version: .v3))
+        try rig.run()
+        #expect(rig.log.snapshot.first == 5 && rig.log.jobs.kinds.values.flatMap(\.running.values) == [2])
+        for token in rig.tokens { rig.core.ended(token, .returned([1])) }
+        try rig.run()
+        #expect(rig.keys.isEmpty)
+    }
+
+    @Test("a full cluster takes values that free memory, and others from its reserve", .proves("job-14"))
+    func fullMemory() throws {
+        var rig = try Rig(jobBytes: [20_000, 10])
+        rig.refusal = { ClusterMachine.freesSpace(DurableCommand.jobs($0).encoded) ? nil : .outOfMemory }
+        try rig.run()
+        for token in rig.tokens { rig.core.ended(token, .returned(Array(repeating: 0, count: 10_000))) }
+        try rig.run()
+        #expect(rig.keys == ["1"] && rig.warnings == ["space"])
+        let steps: [CommitStep] = [.cancelJob(try JobMachine.id("1")), .save(StoredState(version: 0, bytes: [1]))]
+        #expect(
+            try !rig.log.machine.durable.grows(Commit(actor: ActorKey(kind: "k", key: "s"), epoch: 1, steps: steps))
+        )
+        let name = try ClusterName("t")
+        let timer = CommitStep.startTimer(name, delay: 1_000_000, interval: 0, [1, 2, 3])
+        try rig.log.commit("s", [timer])
+        for restart in [[], [timer]] {
+            let commit = Commit(
+                actor: try ActorKey(kind: "k", key: "s"),
+                epoch: 1,
+                steps: [.cancelTimer(name), steps[1]] + restart
+            )
+            #expect(rig.log.machine.durable.grows(commit) == !restart.isEmpty)
+        }
+        rig.reserveBytes = 10_000
+        try rig.run()
+        #expect(rig.keys.isEmpty)
+    }
+}
+
+/// Data format 6 has the endings of attempts, and rates.
+@Suite struct StoredEndingTests {
+    /// The first line is a snapshot, and the others are the commands that lead to it. All are in Base64.
+    private let file = repositoryRoot.appending(path: "Tests/Releases/format-6-endings.txt")
+    private let rate = JobRate(10, per: .seconds(1))
+
+    private func record() throws {
+        var options = JobOptions(rate: rate)
+        options.backoff = RestartBackoff(.seconds(100), upTo: .seconds(100))
+        var rig = try Rig(options, jobBytes: [1, 1, 1])
+        try rig.run()
+        let tokens = rig.tokens
+        rig.core.ended(tokens[0], .threw(JobRetry("busy", after: .seconds(100))))
+        rig.core.cancel(tokens[1], for: .timeout)
+        rig.core.overdue(tokens[1])
+        try rig.run()
+        let lines = ([rig.log.snapshot] + rig.log.commands).map { Data($0).base64EncodedString() + "\n" }
+        try lines.joined().write(to: file, atomically: true, encoding: .utf8)
+    }
+
+    @Test("the stored snapshot and the stored log give the same endings and rate", arguments: [true, false])
+    func opens(fromSnapshot: Bool) throws {
+        if !FileManager.default.fileExists(atPath: file.path) {
+            try record()
+            Issue.record("the file was missing, and has been recorded")
+        }
+        let text = try String(contentsOf: file, encoding: .utf8)
+        let lines = try text.split(separator: "\n").map { [UInt8](try #require(Data(base64Encoded: String($0)))) }
+        var log = try JobMachine()
+        log.machine = ClusterMachine()
+        if fromSnapshot { try log.restore(lines[0]) } else { for command in lines[1...] { try log.apply(command) } }
+        let histories = try (0..<3).compactMap { try log.jobs[JobMachine.id("\($0)")]?.history }
+        #expect(histories.map(\.lastEnding) == [.askedToWait, .hung, nil])
+        #expect(histories.map(\.excusedFailures) == [1, 0, 0] && histories.map(\.hungOn) == [[], [2], []])
+        #expect(log.jobs.kinds.values.flatMap(\.runners.values).map(\.pace) == [rate.pace])
+        #expect(log.jobs.pacedAt.count == 1 && log.snapshot == lines[0])
+    }
+}
