@@ -66,6 +66,8 @@ struct WorldState {
         var workersBusyUntil: UInt64 = 0
         /// Lets a story tell a restart from the first start.
         var hasBooted = false
+        /// Lets a story tell the end of a graceful stop from a crash.
+        var hasStopped = false
 
         mutating func forgetAlarm() {
             alarm = .max
@@ -429,16 +431,26 @@ extension WorldState {
     mutating func note(_ kind: SimulationTrace.Kind, machine: Int, _ detail: String) {
         signAndRecord(kind, machine: machine, detail)
         if kind != .note { disturbedAt = clock }
+        defer { if kind == .crash { loseCalls(on: machines[machine].name) } }
         guard explored?.story != nil, !isInjecting else { return }
         let name = machines[machine].name
         switch kind {
         case .note: addToStory(.note, detail)
-        case .crash: addToStory(.fault, "\(name) crashes")
+        case .crash:
+            addToStory(
+                .fault,
+                name + (exchange(&machines[machine].hasStopped, with: false) ? " has stopped" : " crashes")
+            )
         case .boot: if machines[machine].hasBooted { addToStory(.fault, "\(name) restarts") }
         case .pause: addToStory(.fault, "\(name) pauses for \(detail)")
         default: addToStory(.fault, "the \(kind.rawValue) of \(name): \(detail)")
         }
         if kind == .boot { machines[machine].hasBooted = true }
+    }
+
+    mutating func noteGracefulStop(of machine: Int, hasEnded: Bool) {
+        machines[machine].hasStopped = hasEnded
+        if !hasEnded { addToStory(.fault, "\(machines[machine].name) begins a graceful stop") }
     }
 
     /// Does not change the signature, so that a fault's text may change.

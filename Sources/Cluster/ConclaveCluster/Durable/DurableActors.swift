@@ -22,6 +22,8 @@ package struct DurableOptions: Sendable {
     var hasThreads = false
     /// Decides which surprises happen. Nil outside of simulations.
     package var surprises: Surprise.Source?
+    /// Chooses the moments at which a running attempt offers surprises. Nil outside of an exploration.
+    package var surpriseSeed: UInt64?
     var instrument: (any DurableInstrument)?
     package var witness: (any DurableWitness)?
     /// Of a caller's message, and of its answers.

@@ -11,7 +11,35 @@ package protocol DurableWitness: Sendable {
     func turnIsCommitted(input: String)
 
     /// Called in the attempt's task. Returns what to call there with its result.
-    func attemptBegins(_ attempt: JobAttempt, kind: String, input: Any) -> (Result<Any, any Error>) -> Void
+    func attemptBegins(_ attempt: JobAttempt, kind: String, starter: String?, input: Any) -> (Result<Any, any Error>) ->
+        Void
+
+    func checkpointIsSaved(_ value: Any, by attempt: JobAttempt, kind: String)
+
+    /// This build cannot read the message or the state, so no handler has run.
+    func turnCannotBegin(_ turn: WitnessedTurn)
+
+    /// The server of the caller has the outcome of a call. `failure` is nil if a handler has run.
+    func callEnds(key: String, isAsk: Bool, failure: (any Error)?)
+}
+
+/// Lets an exploration follow one attempt.
+final class AttemptObserver: Sendable {
+    let job: StartedJob
+    private let witness: (any DurableWitness)?
+    /// Called when the work begins, and at each checkpoint.
+    let onStep: @Sendable (_ isFirst: Bool) -> Void
+
+    init(_ job: StartedJob, _ witness: (any DurableWitness)?, onStep: @escaping @Sendable (Bool) -> Void) {
+        self.job = job
+        self.witness = witness
+        self.onStep = onStep
+    }
+
+    func saved(_ value: Any, by attempt: JobAttempt) {
+        witness?.checkpointIsSaved(value, by: attempt, kind: KindName(job.id.kind).name)
+        onStep(false)
+    }
 }
 
 /// One run of a handler, before its commit.
@@ -89,7 +117,12 @@ extension DurableOptions {
     ) -> @Sendable (Input, JobAttempt) async throws -> Value {
         guard let witness else { return work }
         return { input, attempt in
-            let end = witness.attemptBegins(attempt, kind: kind, input: input)
+            let end = witness.attemptBegins(
+                attempt,
+                kind: kind,
+                starter: attempt.observer?.job.starter.key.text,
+                input: input
+            )
             do {
                 let value = try await work(input, attempt)
                 end(.success(value))

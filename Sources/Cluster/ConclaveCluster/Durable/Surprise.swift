@@ -28,6 +28,27 @@ package struct Surprise: Sendable {
         case lateCancellation = "late-cancellation"
         /// A watch waits for the delay, and then skips to the latest state.
         case lateWatch = "late-watch"
+        /// The turn of a timer waits for the delay.
+        case lateTimer = "late-timer"
+
+        // These end an attempt while its work is suspended. See `JobEnding`.
+
+        case interruptedAttempt = "interrupted-attempt"
+        /// Its latest checkpoints are lost too.
+        case lostAttempt = "lost-attempt"
+        case failedAttempt = "failed-attempt"
+        /// As if the work had thrown `JobRetry`.
+        case deferredAttempt = "deferred-attempt"
+        case earlyTimeout = "early-timeout"
+        /// It times out, and its work continues for the delay.
+        case hungAttempt = "hung-attempt"
+        /// The next attempt begins, and this one continues for the delay, as on a server that is cut off.
+        case overlappingAttempts = "overlapping-attempts"
+
+        package static let endings: [Kind] = [
+            .overlappingAttempts, .interruptedAttempt, .lostAttempt, .earlyTimeout, .failedAttempt, .hungAttempt,
+            .deferredAttempt,
+        ]
     }
 
     package let kind: Kind

@@ -64,6 +64,7 @@ extension SimulatedWorld {
             }
         }
         if !isOfCluster { addToStory(from: sender, to: receiver, key: key) { messageText(message) } }
+        if let key, let receiver { locked { $0.beginCall(to: key, of: receiver, isAsk: ask != nil) } }
     }
 
     private func noteFailure(of promise: AnyObject, _ error: any Error, asked: ActorInfo) {

@@ -47,19 +47,31 @@ extension SimulatedWorld {
     }
 
     /// Adds a line about the attempt whose code runs. `text` may run the user's code.
-    package func tellAttempt(of kind: String, key: String, _ text: () -> String) {
-        guard locked({ $0.recordsStory }), let worker = source() else { return }
+    ///
+    /// Also tells steps before the story's first one, because a later attempt may repeat their effect.
+    package func tellAttempt(_ attempt: ToldAttempt, _ step: @autoclosure () -> ToldAttempt.Step, _ text: () -> String)
+    {
+        guard locked({ $0.explored?.story != nil && $0.failure == nil }), let worker = source() else { return }
+        let step = step()
         let text = text()
         locked { state in
             guard let run = state.explored else { return }
             let machine = run.schedule.participants.all[worker].machine
-            run.story?.addAttempt(text, of: (kind, key), by: worker, on: machine, at: state.storyTime)
+            var line = Story.Line(time: state.storyTime, kind: .note, text: text)
+            line.machine = machine
+            let isShown = state.recordsStory
+            run.story?.add(line, of: attempt, step, by: worker, isShown: isShown)
         }
+    }
+
+    /// Call this when a graceful stop begins, and again before the process ends.
+    package func tellGracefulStop(of machine: SimulatedMachine, hasEnded: Bool) {
+        locked { $0.noteGracefulStop(of: machine.number, hasEnded: hasEnded) }
     }
 }
 
 extension WorldState {
-    fileprivate var runningMachine: String {
+    var runningMachine: String {
         explored.flatMap { run in run.running.map { run.schedule.participants.all[$0].machine } } ?? ""
     }
 }

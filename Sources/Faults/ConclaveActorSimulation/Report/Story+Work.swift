@@ -36,6 +36,9 @@ struct StoryWork: Sendable {
     /// By input, and then by machine: the number of the latest turn.
     private var turns: [String: [String: Int]] = [:]
     private var turnCount = 0
+    var attempts = RepeatedAttempts()
+    /// By machine.
+    var calls: [String: OpenCalls] = [:]
     fileprivate var unconfirmed: Set<Int> = []
     /// For the participant that runs an attempt: the key of the job's starter.
     fileprivate var starters: [Int: String] = [:]
@@ -79,19 +82,15 @@ extension Story {
         add(line)
     }
 
-    mutating func addAttempt(
-        _ text: String,
-        of job: (kind: String, key: String),
-        by worker: Int,
-        on machine: String,
-        at time: Duration
-    ) {
-        let (name, starter) = work.job(job.kind, key: job.key, starter: nil)
-        var line = Line(time: time, kind: .work(of: name.printable(limitBytes: Self.nameLimitBytes)), text: text)
+    /// - Parameter isShown: if it is false, the line appears only if a later attempt repeats this one.
+    mutating func add(_ line: Line, of attempt: ToldAttempt, _ step: ToldAttempt.Step, by worker: Int, isShown: Bool) {
+        let (name, starter) = work.job(attempt.kind, key: attempt.key, starter: attempt.starter)
+        var line = line
+        line.kind = .work(of: name.printable(limitBytes: Self.nameLimitBytes))
         line.keys = starter.map { [$0] } ?? []
-        line.machine = machine
         work.starters[worker] = starter
-        add(line)
+        work.attempts.note(step, of: attempt, line.shortened)
+        if isShown { add(line) }
     }
 
     /// A condition of `always` has become false in a step of the cluster: in an attempt, or with a commit.

@@ -43,6 +43,14 @@ struct Story: Sendable {
         var hasOtherNumbers = false
         /// Whether it is among the `repeats` of an earlier line.
         var isCounted = false
+        /// Whether no cut removes it: see `RepeatedAttempts`.
+        var isPinned = false
+
+        var shortened: Line {
+            var line = self
+            line.text = text.printable(limitBytes: turn == nil ? 160 : 240)
+            return line
+        }
     }
 
     /// The story keeps between this many lines and twice as many.
@@ -90,8 +98,7 @@ struct Story: Sendable {
     }
 
     mutating func add(_ line: Line) {
-        var line = line
-        line.text = line.text.printable(limitBytes: line.turn == nil ? 160 : 240)
+        var line = line.shortened
         if case .event(let participant) = line.kind, line.isRoutine { ticking.insert(participant) }
         if case .message(let sender, let receiver) = line.kind {
             line.isRoutine = sender != Participants.test && ticking.contains(sender)
@@ -116,7 +123,7 @@ struct Story: Sendable {
     /// that differ only in numbers, and drops those that are far from the faults and the end.
     func abridged(to limit: Int) -> [Line] {
         func folded(_ lines: [Line]) -> [Line] { Self.fold(lines, keepingLast: 0, "") { $0.fullText } }
-        var lines = remarkedLines
+        var lines = work.attempts.pin(in: remarkedLines, of: failedKey, pairs: max(1, limit / 12))
         func isTooLong() -> Bool { folded(Self.thinned(lines, keepingLast: 2, ignoringNumbers: false)).count > limit }
         if isTooLong() { lines = focused(related(lines) ?? lines) }
         let isCrowded = isTooLong()
@@ -164,7 +171,8 @@ struct Story: Sendable {
             var best = (period: 1, hidden: 0)
             for period in 1...longestPeriod {
                 var end = start + period
-                while end < keys.count, keys[end] == keys[end - period], keys[end].kind != .fault { end += 1 }
+                while end < keys.count, keys[end] == keys[end - period], keys[end].kind != .fault, !lines[end].isPinned
+                { end += 1 }
                 let hidden = ((end - start) / period - 1 - kept) * period
                 if hidden > max(best.hidden, 2) { best = (period, hidden) }
             }
@@ -191,7 +199,7 @@ struct Story: Sendable {
             return (first..<fault).first { $0 == 0 || lines[$0 - 1].time != lines[$0].time } ?? first
         }
         func excerpt(reach: Int) -> [Line] {
-            var kept = Set(faults.suffix(limit / 3))
+            var kept = Set(faults.suffix(limit / 3)).union(lines.indices.filter { lines[$0].isPinned })
             var endStart = lines.count - (isNoticedLate && !injected.isEmpty ? min(reach, limit / 7) : reach)
             for fault in injected {
                 // Shrinking has shown that the failure needs the last fault. Earlier ones may only shift the timing.

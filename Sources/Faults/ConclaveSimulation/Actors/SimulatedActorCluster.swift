@@ -142,8 +142,11 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     /// Stops a running server gracefully, and then ends its process. Call this in the body of `Simulation.run`.
     public func stop(_ server: NodeID) async {
         guard let cluster = cluster(on: server) else { return }
+        site.simulation.world.tellGracefulStop(of: machine(of: server), hasEnded: false)
         await cluster.stop()
-        if self.cluster(on: server) === cluster { kill(server) }
+        guard self.cluster(on: server) === cluster else { return }
+        site.simulation.world.tellGracefulStop(of: machine(of: server), hasEnded: true)
+        kill(server)
     }
 
     /// Restarts a server from its disk, unless it is already running.

@@ -14,12 +14,36 @@ struct StoryWitness: DurableWitness {
 
     func turnIsCommitted(input: String) { world.confirmTurn(input: input) }
 
-    func attemptBegins(_ attempt: JobAttempt, kind: String, input: Any) -> (Result<Any, any Error>) -> Void {
+    func turnCannotBegin(_ turn: WitnessedTurn) {
+        guard world.noteTurn() else { return }
+        let message = turn.origin == .caller ? "a message" : "a stored message"
+        // A line has no room for the advice before the cause.
+        let cause = turn.failure?.split(separator: "Cause: ", maxSplits: 1).last ?? ""
+        let parts = turn.effects.map { text(of: $0, starter: turn.key) } + ["fails: " + cause]
+        tell(turn, message: message, parts: parts)
+    }
+
+    func callEnds(key: String, isAsk: Bool, failure: (any Error)?) {
+        let verb = (failure as? ClusterError)?.reason == .outcomeUnknown ? "may be" : "is"
+        world.endCall(to: key, isAsk: isAsk, loss: failure.map { "\(verb) lost: \($0)" })
+    }
+
+    func checkpointIsSaved(_ value: Any, by attempt: JobAttempt, kind: String) {
+        world.tellAttempt(ToldAttempt(kind: kind, key: attempt.key, number: attempt.number, starter: nil), .checkpoint)
+        {
+            "saves checkpoint " + messageText(value)
+        }
+    }
+
+    func attemptBegins(_ attempt: JobAttempt, kind: String, starter: String?, input: Any) -> (Result<Any, any Error>) ->
+        Void
+    {
         let name = "attempt \(attempt.number)"
-        world.tellAttempt(of: kind, key: attempt.key) { "begins \(name): " + messageText(input) }
+        let told = ToldAttempt(kind: kind, key: attempt.key, number: attempt.number, starter: starter)
+        world.tellAttempt(told, .begin(input: messageText(input))) { "begins \(name): " + messageText(input) }
         let beginsCancelled = Task.isCancelled
         return { result in
-            world.tellAttempt(of: kind, key: attempt.key) {
+            world.tellAttempt(told, .end(hasValue: (try? result.get()) != nil)) {
                 let end = "ends \(name)" + (Task.isCancelled ? " after its cancellation" : "")
                 return switch result {
                 case .success(let value): "\(end): returns " + messageText(value)
@@ -36,6 +60,10 @@ struct StoryWitness: DurableWitness {
         parts += turn.effects.map { text(of: $0, starter: turn.key) }
         // The story already has the call and its reply.
         if parts.isEmpty, turn.origin == .caller { return }
+        tell(turn, message: message, parts: parts)
+    }
+
+    private func tell(_ turn: WitnessedTurn, message: String, parts: [String]) {
         var keys = [turn.key]
         for case .send(_, let key) in turn.effects { keys.append(key) }
         let origin = turn.origin == .timer ? " from its timer" : turn.origin == .job ? " from its job" : ""

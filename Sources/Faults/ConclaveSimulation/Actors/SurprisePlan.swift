@@ -16,6 +16,8 @@ struct SurprisePlan {
     private let seed: UInt64
     private let lease: Duration
     private var random: SimulationRandom
+    /// For the kinds that are offered often, so that their number does not change the draws of the others.
+    private var frequentRandom: SimulationRandom
     /// Each seed leaves out some kinds, so that they do not always hide each other.
     private var ratesPerMille: [Surprise.Kind: Int] = [:]
     private var drawnCounts: [Surprise.Kind: Int] = [:]
@@ -26,10 +28,18 @@ struct SurprisePlan {
         self.seed = seed
         self.lease = lease
         random = SimulationRandom(seed: Self.hash(of: "surprises", salt: seed))
-        for kind in Surprise.Kind.allCases {
+        frequentRandom = SimulationRandom(seed: Self.hash(of: "frequent surprises", salt: seed))
+        for kind in Surprise.Kind.allCases where !kind.isFrequent {
             // Delays use up the time of the faults.
             let rates = kind.hasDelay || kind == .lateAnswer ? [0, 0, 60, 500] : [0, 125, 500, 500]
             ratesPerMille[kind] = rates[Int(random.next() % 4)]
+        }
+        ratesPerMille[.lateTimer] = frequentRandom.next() % 4 == 0 ? 250 : 0
+        // An attempt offers its endings many times, so they would hide the surprises that follow its work. Seeds take
+        // turns: each has one ending or none. Nothing else causes an overlap, so that has two turns.
+        let turns: [Surprise.Kind?] = [nil] + Surprise.Kind.endings + [.overlappingAttempts, nil, nil]
+        if let kind = turns[Int(seed % UInt64(turns.count))] {
+            ratesPerMille[kind] = frequentRandom.next() % 2 == 0 ? 120 : 250
         }
     }
 
@@ -48,7 +58,7 @@ struct SurprisePlan {
         var delay = Duration.zero
         if kind.hasDelay {
             // Callers wait for turns and watches, and most of them should still get an answer.
-            let longest = kind == .lateTurn || kind == .lateWatch ? min(lease, time.all) : time.all
+            let longest = [.lateTurn, .lateTimer, .lateWatch].contains(kind) ? min(lease, time.all) : time.all
             let scale = max(1, Int(longest / .milliseconds(1)) / [16, 4, 1, 1][Int(dice.next() % 4)])
             delay = min(room, .milliseconds(Int.random(in: (scale + 1) / 2...scale, using: &dice)))
         }
@@ -59,7 +69,10 @@ struct SurprisePlan {
     private mutating func draws(_ surprise: Surprise) -> Bool {
         guard let rate = ratesPerMille[surprise.kind], rate > 0 else { return false }
         if surprise.continuesSeries { return random.happens(perMille: 800) }
-        guard random.happens(perMille: 2 * rate / (2 + drawnCounts[surprise.kind, default: 0])) else { return false }
+        let chance = 2 * rate / (2 + drawnCounts[surprise.kind, default: 0])
+        let happens =
+            surprise.kind.isFrequent ? frequentRandom.happens(perMille: chance) : random.happens(perMille: chance)
+        guard happens else { return false }
         drawnCounts[surprise.kind, default: 0] += 1
         return true
     }
@@ -74,9 +87,14 @@ struct SurprisePlan {
 }
 
 extension Surprise.Kind {
+    fileprivate var isFrequent: Bool { self == .lateTimer || Self.endings.contains(self) }
+
     fileprivate var hasDelay: Bool {
         switch self {
-        case .lateTurn, .lateAttempt, .lateResult, .lateCancellation, .lateWatch: true
+        case .lateTurn, .lateAttempt, .lateResult, .lateCancellation, .lateWatch, .lateTimer, .hungAttempt,
+            .overlappingAttempts:
+            true
+        case .interruptedAttempt, .lostAttempt, .failedAttempt, .deferredAttempt, .earlyTimeout: false
         case .repeatedTurn, .lostCall, .lostAnswer, .lateAnswer, .repeatedAttempt, .timedOutAttempt: false
         }
     }

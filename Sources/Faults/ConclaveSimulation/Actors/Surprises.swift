@@ -13,17 +13,23 @@ final class Surprises: Sendable {
     }
 
     private let world: SimulatedWorld
+    private let seed: UInt64
     private let state: Mutex<(plan: SurprisePlan, period: Period?)>
 
     /// Nil outside of `explore`.
     init?(_ simulation: Simulation, lease: Duration) {
         guard simulation.world.isExplored else { return nil }
         world = simulation.world
+        seed = simulation.seed
         state = Mutex((SurprisePlan(seed: simulation.seed, lease: lease), nil))
     }
 
     func install(in options: inout DurableOptions) {
         options.addSurprises { self.decide($0) }
+        options.surpriseSeed = seed
+        // No real timer is punctual. So this delay also happens without faults, and no story lists it.
+        guard !seed.isMultiple(of: 2) else { return }
+        options.addSurprises { [seed] in $0.kind == .lateTimer ? .milliseconds(1 + seed % 5) : nil }
     }
 
     func begin(with driver: FaultDriver, for duration: Duration) {
@@ -57,6 +63,14 @@ extension Surprise {
         case .timedOutAttempt: "the job \(subject) has done its work, but the attempt counts as timed out"
         case .lateResult: "the job \(subject) has done its work, but the result is \(late)"
         case .lateCancellation: "the cancellation of the job \(subject) is \(late)"
+        case .lateTimer: "a timer of \(subject) is \(late)"
+        case .interruptedAttempt: "the job \(subject) is interrupted, as by a deployment"
+        case .lostAttempt: "the job \(subject) loses its attempt and its latest checkpoints, as in a crash"
+        case .failedAttempt: "the job \(subject) fails in the middle of its work"
+        case .deferredAttempt: "the job \(subject) is asked to wait in the middle of its work"
+        case .earlyTimeout: "the job \(subject) times out in the middle of its work"
+        case .hungAttempt: "the job \(subject) times out, but the cancellation of its work is \(late)"
+        case .overlappingAttempts: "the job \(subject) begins again while its attempt continues, as in a partition"
         case .lateWatch: "a watch of \(subject) is \(late), and skips the states of that time"
         }
     }

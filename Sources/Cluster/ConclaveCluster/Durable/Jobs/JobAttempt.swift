@@ -8,6 +8,8 @@ public struct JobAttempt: Sendable {
     /// Counts the job's attempts from 1. An attempt that loses its server before it begins counts too.
     public let number: Int
     private let checkpoints: Checkpoints
+    /// Nil outside of an exploration.
+    var observer: AttemptObserver?
 
     /// Makes an attempt, for a test that calls the work itself. It keeps its checkpoint in memory.
     public init(key: String, number: Int) { self.init(key: key, number: number, Checkpoints([], clock: nil)) }
@@ -28,6 +30,7 @@ public struct JobAttempt: Sendable {
     public func saveCheckpoint(_ value: some Codable) throws {
         let bytes = try encodeStored(value, as: "a checkpoint", limit: JobLimit.checkpointBytes)
         checkpoints.replace(with: StoredCheckpoint(value, bytes: bytes).encoded)
+        observer?.saved(value, by: self)
         try Task.checkCancellation()
     }
 

@@ -5,6 +5,9 @@ extension JobRunner {
     /// What follows the delay of a surprise.
     enum SurpriseStep: Sendable {
         case requestCancellation
+        /// The work may be suspended. The next such moment follows after this time, if there is one.
+        case moment(next: Duration?)
+        case stopWorker
         case report(RunningClaim, [UInt8])
     }
 
@@ -41,9 +44,11 @@ extension JobRunner {
     }
 
     /// Returns false if the caller must pass the exit to the core.
-    mutating func intercepts(_ exit: JobRunnerCore.Exit, of claim: RunningClaim, _ context: borrowing Context<Message>)
+    mutating func intercepts(_ exit: JobRunnerCore.Exit, of worker: Worker, _ context: borrowing Context<Message>)
         -> Bool
     {
+        let claim = worker.claim
+        if let kind = worker.endedBy { return replaces(exit, of: claim, after: kind) }
         guard let surprises = parts.durable.surprises, case .returned(let value) = exit, claim.record.needsSlot,
             core.works[claim.token]?.cancellation == nil
         else { return false }
@@ -58,6 +63,8 @@ extension JobRunner {
     mutating func take(_ step: SurpriseStep, _ token: UInt64, _ context: borrowing Context<Message>) {
         switch step {
         case .requestCancellation: core.cancel(token, for: .request)
+        case .moment(let next): offerEndings(of: token, next: next, context)
+        case .stopWorker: workers[token]?.actor.stop()
         case .report(let claim, let value): reportUnlessLost(value, of: claim)
         }
     }
@@ -81,7 +88,7 @@ extension JobRunner {
     }
 
     /// The delay after a timeout of this attempt. Nil if the job would wait for an operator, because that never heals.
-    private func backoff(of record: JobRecord) -> Duration? {
+    func backoff(of record: JobRecord) -> Duration? {
         switch core.options.result(of: .timedOut, core.options.timeoutError, record) {
         case .failed(_, .retry(let delay)), .failed(_, .lastRetry(let delay)): .microseconds(delay)
         case .failed(_, .end): .zero

@@ -25,6 +25,8 @@ struct JobRunner: Behavior {
         var timer: ActorTimer
         /// Whether a surprise delays its cancellation.
         var isCancelledLate = false
+        /// The surprise that has ended its attempt.
+        var endedBy: Surprise.Kind?
     }
 
     let parts: ClusterParts
@@ -71,7 +73,7 @@ struct JobRunner: Behavior {
         case .tick:
             ticker.ticked()
             readLease()
-            for worker in workers.values { readCheckpoint(of: worker.claim) }
+            for worker in workers.values where worker.endedBy != .lostAttempt { readCheckpoint(of: worker.claim) }
             core.tick(at: parts.now)
         case .wake: break
         case .timedOut(let token):
@@ -84,7 +86,7 @@ struct JobRunner: Behavior {
             guard let worker = workers.removeValue(forKey: token) else { break }
             context.cancel(worker.timer)
             let exit = worker.claim.exit(after: reason)
-            if !intercepts(exit, of: worker.claim, context) { end(worker.claim, exit) }
+            if !intercepts(exit, of: worker, context) { end(worker.claim, exit) }
         case .surprise(let token, let step): take(step, token, context)
         case .stop: beginGrace()
         case .drain(let reply):
@@ -168,7 +170,13 @@ struct JobRunner: Behavior {
     private mutating func begin(_ claim: RunningClaim, _ context: borrowing Context<Message>) {
         let token = claim.token
         let delay = lateness(of: claim.record)
-        let behavior = JobWorker(claim: claim, code: code, instrument: parts.durable.instrument, delay: delay)
+        let behavior = JobWorker(
+            claim: claim,
+            code: code,
+            instrument: parts.durable.instrument,
+            delay: delay,
+            observer: observer(of: claim, context)
+        )
         guard let actor = try? spawn(behavior, context) else { return core.ended(token, .notSpawned) }
         context.monitor(actor) { .workerEnded(token, $0) }
         let timer = context.after(timeout(ofAttemptLateBy: delay), send: .timedOut(token))
@@ -186,7 +194,7 @@ struct JobRunner: Behavior {
         return try isolation.system(parts, context).spawn { worker }
     }
 
-    mutating func cancel(_ token: UInt64, _ context: borrowing Context<Message>) {
+    private mutating func cancel(_ token: UInt64, _ context: borrowing Context<Message>) {
         replaceTimer(of: token, after: .nanoseconds(parts.times.patience), send: .overdue(token), context)
         workers[token]?.actor.stop()
     }

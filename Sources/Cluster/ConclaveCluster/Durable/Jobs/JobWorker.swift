@@ -53,6 +53,8 @@ final class RunningClaim: Sendable {
 
     var key: ClusterName { record.job.id.key }
 
+    var hasResult: Bool { ended.withLock { $0 != nil } }
+
     func exit(after reason: ExitReason) -> JobRunnerCore.Exit {
         if let exit = ended.withLock({ $0 }) { return exit }
         return if case .failed(is ActorTrap) = reason { .trapped } else { .stopped }
@@ -70,6 +72,7 @@ struct JobWorker: AsyncBehavior {
     let instrument: (any DurableInstrument)?
     /// See `Surprise.Kind.lateAttempt`.
     let delay: Duration?
+    let observer: AttemptObserver?
 
     func receive(_ message: consuming Begin, _ context: borrowing Context<Begin>) async {
         defer { context.stop() }
@@ -90,7 +93,9 @@ struct JobWorker: AsyncBehavior {
     private func run(_ job: JobCode.Job) async throws -> [UInt8] {
         let record = claim.record
         if let end = record.end { return try job.end(end, record.lastError) }
-        let attempt = JobAttempt(key: claim.key.text, number: Int(clamping: record.attempts), claim.checkpoints)
+        var attempt = JobAttempt(key: claim.key.text, number: Int(clamping: record.attempts), claim.checkpoints)
+        attempt.observer = observer
+        observer?.onStep(true)
         guard let instrument else { return try await job.run(attempt) }
         return try await instrument.observeAttempt(DurableWork(record.job)) { try await job.run(attempt) }
     }

@@ -86,7 +86,11 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
 
     private func run(_ input: TurnInput, _ replies: TurnReplies) -> HeldTurn {
         let turn = makeTurn(input, replies)
-        tellWitness.take()?(WitnessedTurn(turn, of: key, from: input, state: opened?.value))
+        if let tell = tellWitness.take() {
+            tell(WitnessedTurn(turn, of: key, from: input, state: opened?.value))
+        } else if case .failed(let error)? = turn.outcome, error.reason == .incompatible {
+            cluster.parts.durable.witness?.turnCannotBegin(WitnessedTurn(turn, of: key, from: input, state: nil))
+        }
         return turn
     }
 

@@ -12,6 +12,8 @@ struct TurnBatch: Sendable {
     let inputs: [TurnInput]
     /// The calls run only if this many of the first inputs have run without a failure.
     var awaitedCount = 0
+
+    var hasTimer: Bool { inputs.contains { if case .item(let item) = $0 { item.timer != nil } else { false } } }
 }
 
 /// The batch of one runner, and its results. They are readable even if the handler traps.
@@ -211,6 +213,7 @@ private struct TurnRunner: Behavior {
         guard let batch = runnerState.work.withLock({ $0.batch }) else { return }
         if let surprises, !exchange(&isDelayed, with: false),
             let time = surprises(Surprise(.lateTurn, batch.actor))
+                ?? (batch.hasTimer ? surprises(Surprise(.lateTimer, batch.actor)) : nil)
         {
             isDelayed = true
             runnerState.work.withLock { $0.beganAt = Nanoseconds(context.now) }

@@ -32,6 +32,7 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
                 admission.submit(pending, to: router, from: ActorHandle(context.myself))
             } catch {
                 _ = try? encodeDurable(message, limit: ReplyRefuser.limitBytes, context: ReplyRefuser(error))
+                parts.durable.witness?.callEnds(key: key, isAsk: false, failure: error)
                 parts.noteDeadLetter(for: kind.text, of: Actor.Message.self, error)
                 refused = (message, error)
             }

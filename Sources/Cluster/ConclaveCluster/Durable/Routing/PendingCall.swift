@@ -34,6 +34,10 @@ struct PendingCall: Sendable {
     }
 
     func finish(_ outcome: CallOutcome, _ parts: ClusterParts) {
+        if let witness = parts.durable.witness {
+            let failure: ClusterError? = if case .failed(let failure) = outcome { failure } else { nil }
+            witness.callEnds(key: call.actor.key.text, isAsk: !replies.isEmpty, failure: failure)
+        }
         let error: any Error
         switch outcome {
         case .done(let answers):
