@@ -39,7 +39,9 @@ extension Draft {
         if parts.count - record <= 32 && parts[record].count <= 16 {
             var found: Int?
             for part in record + 1..<parts.count where parts[part].parent == record {
-                forEachField(in: part, from: 0) { if $0.elementsEqual(name.utf8) { found = $1 } }
+                forEachField(in: part, from: 0) {
+                    if $0.count == name.utf8.count && $0.elementsEqual(name.utf8) { found = $1 }
+                }
             }
             return found
         }

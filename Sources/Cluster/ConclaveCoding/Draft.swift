@@ -142,11 +142,22 @@ final class Draft {
         bytes.append(contentsOf: elements)
     }
 
+    /// Adds a record whose fields are already encoded.
+    func putRecord(_ fields: UnsafeBufferPointer<UInt8>, count: Int, in parent: Int, name: String?) throws {
+        let record = addValue(to: parent, name: name)
+        open(record, as: .record)
+        guard hasRoom(for: fields.count) else { throw haltError }
+        addPart(.run, to: record)
+        parts[record].count = Int32(count)
+        bytes.append(contentsOf: fields)
+    }
+
     private func putComposite<T: Encodable>(_ value: T, _ parent: Int, _ name: String?) throws {
         if purpose == .digest && T.self is any OmittedFromDigest.Type {
             return try putTag(Tag.null, in: parent, name: name)
         }
         if calls == WireFormat.maximumCalls { stop(.tooDeep) }
+        if try putFoundationValue(value, in: parent, name: name) { return }
         let part = addValue(to: parent, name: name)
         guard halt == nil else { throw haltError }
         calls += 1

@@ -9,7 +9,8 @@ final class ReadLog {
     /// Whether `pairLists` is filled. That takes a search at run time for each list.
     let findsPairs: Bool
     // SAFETY: no access to these properties spans a call of a user's code, so accesses cannot overlap.
-    /// The values that were read, and the containers that were opened.
+    /// The values that were read, and the containers that were opened. If all the content of a container was read at
+    /// once, the complement of its offset follows.
     @exclusivity(unchecked) private(set) var reads: [Int32] = []
     /// The values that the type failed to read at least once.
     @exclusivity(unchecked) var failures: [Int32] = []
@@ -18,6 +19,8 @@ final class ReadLog {
     @exclusivity(unchecked) var dictionaries: [Int32] = []
     /// The lists in which the keys and values of a dictionary alternate.
     @exclusivity(unchecked) var pairLists: [Int32] = []
+    /// Whether an instance of a class was decoded.
+    @exclusivity(unchecked) var hasObjects = false
     @exclusivity(unchecked) private var lastRead = -1
 
     init(findsPairs: Bool) {
@@ -29,6 +32,12 @@ final class ReadLog {
         guard offset != lastRead else { return }
         lastRead = offset
         reads.append(Int32(offset))
+    }
+
+    func noteWholeRead(at offset: Int) {
+        noteRead(at: offset)
+        lastRead = -1
+        reads.append(~Int32(offset))
     }
 
     func forgetReads(from count: Int) {
@@ -54,7 +63,9 @@ final class ReadLog {
         guard index < reads.count && reads[index] == cursor else { return false }
         index += 1
         let tag = input[cursor]
-        guard tag >= Tag.list else {
+        let isWhole = index < reads.count && reads[index] == ~cursor
+        if isWhole { index += 1 }
+        guard tag >= Tag.list && !isWhole else {
             cursor = input.end(at: cursor)
             return true
         }

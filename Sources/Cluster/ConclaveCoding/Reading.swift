@@ -26,6 +26,8 @@ final class Reading {
     @exclusivity(unchecked) var unknownCase: WireBytes.Field?
     /// The last payload without a label that the type read as an optional.
     @exclusivity(unchecked) var optionalPayload: Int?
+    /// The field that was read last. Most types read their fields in the order in which they write them.
+    @exclusivity(unchecked) var lastField = (record: -1, value: 0)
 
     init(_ input: WireBytes, context: AnyObject?, log: ReadLog?) {
         self.input = input
@@ -85,15 +87,10 @@ final class Reading {
         if T.self == Int8.self { return cast(try integer(Int8.self, place)) }
         if T.self == Int128.self { return cast(try integer(Int128.self, place)) }
         if T.self == UInt128.self { return cast(try integer(UInt128.self, place)) }
-        if tag(at: place) == Tag.bytes {
-            let content = input[input.content(at: place.offset)]
-            if T.self == [UInt8].self { return cast([UInt8](copying: content)) }
-            if let data = Self.foundationData, T.self == data {
-                noteRead(at: place.offset)
-                return Self.copy(content, into: data)
-            }
+        if tag(at: place) == Tag.bytes && T.self == [UInt8].self {
+            return cast([UInt8](copying: input[input.content(at: place.offset)]))
         }
-        return try composite(type, place)
+        return try foundationValue(at: place) { try composite(type, place) }
     }
 
     func readNil(at place: Place) -> Bool {
@@ -142,6 +139,7 @@ final class Reading {
         defer { calls -= 1 }
         // A type without fields need not open its record.
         if tag(at: place) == Tag.record { noteRead(at: place.offset) }
+        if T.self is AnyClass { log?.hasObjects = true }
         if let log, log.findsPairs, tag(at: place) == Tag.list, OrderMark(of: type) == .dictionary {
             log.pairLists.append(Int32(place.offset))
         }
@@ -151,21 +149,6 @@ final class Reading {
             log?.forgetReads(from: readCount)
             throw error
         }
-    }
-
-    /// Foundation's `Data`, if the program has it. Its own `init(from:)` would read byte by byte.
-    /// SAFETY: a type is immutable.
-    nonisolated(unsafe) static let foundationData =
-        (_typeByName("20FoundationEssentials4DataV") ?? _typeByName("10Foundation4DataV"))
-        as? any RangeReplaceableCollection<UInt8>.Type
-
-    /// SAFETY: `T` is `type`.
-    @inline(never)
-    private static func copy<T, Bytes: RangeReplaceableCollection<UInt8>>(
-        _ content: UnsafeRawBufferPointer,
-        into type: Bytes.Type
-    ) -> T {
-        unsafeBitCast(Bytes(content), to: T.self)
     }
 
     private func integer<T: FixedWidthInteger>(_ type: T.Type, _ place: Place) throws -> T {
@@ -184,7 +167,8 @@ final class Reading {
         case Tag.float:
             return T(Float(bitPattern: UInt32(bits(at: place))))
         case Tag.double:
-            let value = Double(bitPattern: UInt64(bits(at: place)))
+            let bits = input[place.offset + 1..<place.offset + 9].loadUnaligned(as: UInt64.self)
+            let value = Double(bitPattern: UInt64(littleEndian: bits))
             exact = value.isNaN || Double(T(value)) == value ? T(value) : nil
         case ..<Tag.negative: exact = T(exactly: try integer(UInt128.self, place))
         case ..<Tag.null: exact = T(exactly: try integer(Int128.self, place))
@@ -209,7 +193,7 @@ final class Reading {
         return text
     }
 
-    private func tag(at place: Place) -> UInt8 { place.isRawByte ? Tag.positive : input[place.offset] }
+    func tag(at place: Place) -> UInt8 { place.isRawByte ? Tag.positive : input[place.offset] }
 
     /// The bytes after the tag of a number.
     private func bits(at place: Place) -> UInt128 {

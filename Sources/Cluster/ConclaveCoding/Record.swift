@@ -7,22 +7,35 @@ struct Record {
     private let content: Range<Int>
     /// The fields that count, sorted by name. Nil for a small record.
     private var index: [WireBytes.Field]?
+    /// Has the `bit` of each name that may repeat. The search for any other name ends at the first match.
+    private var repeats = UInt64.max
 
     init(at offset: Int, in input: WireBytes) {
         self.offset = offset
         content = input.content(at: offset)
-        var count = 0
         // A field takes at least two bytes.
-        if content.count > 2 * Self.mostFieldsWithoutIndex { scan(input) { _ in count += 1 } }
+        guard content.count > 2 * Self.mostFieldsWithoutIndex else { return }
+        var count = 0
+        var seen: UInt64 = 0
+        var repeats: UInt64 = 0
+        scan(input) { field in
+            let bit = Self.bit(of: input[field.name])
+            repeats |= seen & bit
+            seen |= bit
+            count += 1
+        }
+        self.repeats = repeats
         if count > Self.mostFieldsWithoutIndex { index = makeIndex(input, count: count) }
     }
 
     /// Where the value of the field with this name starts.
-    func find(_ name: UnsafeRawBufferPointer, in input: WireBytes) -> Int? {
+    ///
+    /// - Parameter previous: a value of this record, behind which the search begins. It does not change the result.
+    func find(_ name: UnsafeRawBufferPointer, in input: WireBytes, after previous: Int? = nil) -> Int? {
         guard let index else {
-            var found: Int?
-            scan(input) { if Self.compare(input[$0.name], name) == 0 { found = Int($0.value) } }
-            return found
+            let start = if let previous { input.end(at: previous) } else { content.lowerBound }
+            return search(start..<content.upperBound, for: name, in: input)
+                ?? search(content.lowerBound..<start, for: name, in: input)
         }
         var range = index.indices
         while !range.isEmpty {
@@ -50,6 +63,26 @@ struct Record {
     @inline(__always)
     private func scan(_ input: WireBytes, _ body: (WireBytes.Field) -> Void) {
         input.forEachWrittenField(at: offset, body)
+    }
+
+    @inline(__always)
+    private func search(_ fields: Range<Int>, for name: UnsafeRawBufferPointer, in input: WireBytes) -> Int? {
+        var found: Int?
+        var cursor = fields.lowerBound
+        while cursor < fields.upperBound {
+            let field = input.field(at: cursor)
+            if Self.compare(input[field.name], name) == 0 {
+                found = Int(field.value)
+                if repeats & Self.bit(of: name) == 0 { break }
+            }
+            cursor = input.end(at: Int(field.value))
+        }
+        return found
+    }
+
+    @inline(__always)
+    private static func bit(of name: UnsafeRawBufferPointer) -> UInt64 {
+        name.count == 0 ? 1 : 1 &<< UInt64(name[0] &* 5 &+ name[name.count - 1] &+ UInt8(name.count & 7) &* 8)
     }
 
     private func makeIndex(_ input: WireBytes, count: Int) -> [WireBytes.Field] {

@@ -32,6 +32,8 @@ package struct StoredForm<Value: Codable> {
 
     /// Nil if the build knows all stored fields.
     private var kept: Kept?
+    /// False if the value that was last opened or rewritten decodes without an instance of a class.
+    package private(set) var mayHoldObjects = true
 
     /// The form of a value that is not stored yet.
     package init() {}
@@ -46,6 +48,7 @@ package struct StoredForm<Value: Codable> {
         -> Value
     {
         let decoded = try Self.decode(stored, defaults: defaults)
+        mayHoldObjects = decoded.log.hasObjects
         if decoded.log.isPlainlyComplete(for: decoded.bytes) { return decoded.value }
         Self.note(decoded.added, in: decoded.bytes, decoded.log)
         let survey = Survey(decoded.bytes, decoded.log)
@@ -69,7 +72,9 @@ package struct StoredForm<Value: Codable> {
     ///     changes such a value only if the bytes have the size of its own.
     package mutating func rewrite(_ bytes: [UInt8], limit: Int, notesDerivedFields: Bool) throws -> [UInt8] {
         let log = ReadLog(findsPairs: false)
-        if try Self.check(bytes, log) && kept == nil && log.absences.allSatisfy({ $0.record == 0 }) {
+        let isComplete = try Self.check(bytes, log)
+        mayHoldObjects = log.hasObjects
+        if isComplete && kept == nil && log.absences.allSatisfy({ $0.record == 0 }) {
             return log.absences.isEmpty
                 ? bytes : WriterNote(absentAtTop: log.absences).attached(to: bytes, limit: limit)
         }

@@ -52,7 +52,7 @@ struct Survey {
     init(_ bytes: [UInt8], _ log: ReadLog) {
         self.bytes = bytes
         marks = Array(repeating: [], count: bytes.count)
-        for offset in log.reads { marks[Int(offset)].insert(.read) }
+        for offset in log.reads where offset >= 0 { marks[Int(offset)].insert(.read) }
         for offset in log.failures { marks[Int(offset)].insert(.failed) }
         for offset in log.dictionaries { marks[Int(offset)].insert(.dictionary) }
         for offset in log.pairLists { marks[Int(offset)].insert(.pairs) }
@@ -60,6 +60,9 @@ struct Survey {
         var lacking: [(record: Int, path: UInt64)] = []
         bytes.withUnsafeBytes { bytes in
             let input = WireBytes(checked: bytes)
+            for offset in log.reads where offset < 0 {
+                for inner in input.content(at: Int(~offset)) { marks[inner].insert(.read) }
+            }
             if isRead(0, in: input) { return visit(0, Digest.root, input, &lacking) }
             unread.append(Unread(offset: 0, path: Digest.root, parent: Digest.root, kind: .failed))
         }

@@ -121,6 +121,7 @@ struct WireBytes {
     /// The bytes that follow the length at `offset`.
     @inline(__always)
     private func span(at offset: Int) -> Range<Int> {
+        if bytes[offset] < 0x80 { return Range(uncheckedBounds: (offset &+ 1, offset &+ 1 &+ Int(bytes[offset]))) }
         var cursor = offset
         var length = 0
         var shift = 0
@@ -154,13 +155,16 @@ struct WireBytes {
                 guard Self.isUTF8(self[name]) else { throw malformed("a name is not UTF-8", at: cursor) }
                 cursor = name.upperBound
             }
-            cursor = try checkValue(at: cursor, before: content.upperBound, depth: depth + 1)
+            let isSmallInteger = cursor < content.upperBound && bytes[cursor] < Tag.positive
+            cursor =
+                isSmallInteger ? cursor + 1 : try checkValue(at: cursor, before: content.upperBound, depth: depth + 1)
         }
         return cursor
     }
 
     @inline(__always)
     private func checkSpan(at offset: Int, before limit: Int) throws -> Range<Int> {
+        if offset < limit && Int(bytes[offset]) < min(0x80, limit &- offset) { return span(at: offset) }
         var last = offset
         while last < limit && last - offset < 5 && bytes[last] >= 0x80 { last += 1 }
         guard last < limit && last - offset < 5 else { throw malformed("a length is incomplete", at: offset) }

@@ -57,7 +57,11 @@ struct RecordDecoder<Key: CodingKey>: RecordDecoding {
     func decodeNil(forKey key: Key) throws -> Bool { reading.readNil(at: try place(key, isRequired: false)) }
 
     @inline(__always)
-    func decode<T: Decodable>(_ type: T.Type, forKey key: Key) throws -> T { try reading.read(type, at: place(key)) }
+    func decode<T: Decodable>(_ type: T.Type, forKey key: Key) throws -> T {
+        let place = try place(key)
+        defer { reading.lastField = (record.offset, place.offset) }
+        return try reading.read(type, at: place)
+    }
 
     func decode(_ type: Int128.Type, forKey key: Key) throws -> Int128 { try reading.read(type, at: place(key)) }
     func decode(_ type: UInt128.Type, forKey key: Key) throws -> UInt128 { try reading.read(type, at: place(key)) }
@@ -93,7 +97,8 @@ struct RecordDecoder<Key: CodingKey>: RecordDecoding {
         return try name.withUTF8 { utf8 in
             let name = UnsafeRawBufferPointer(utf8)
             if let position = Payloads.position(named: name) { return try payload(at: position, isRequired) }
-            let offset = record.find(name, in: reading.input)
+            let last = reading.lastField
+            let offset = record.find(name, in: reading.input, after: last.record == record.offset ? last.value : nil)
             if offset == nil { reading.log?.noteAbsent(name, in: record.offset) }
             return offset
         }

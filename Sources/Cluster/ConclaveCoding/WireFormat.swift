@@ -98,7 +98,7 @@ package func wireBytes(of decoder: some Decoder) throws -> UnsafeRawBufferPointe
 
 /// Like `as?`, without a search at run time.
 @inline(__always)
-private func exactly<Value, Wanted>(_ value: Value, _ type: Wanted.Type) -> Wanted? {
+func exactly<Value, Wanted>(_ value: Value, _ type: Wanted.Type) -> Wanted? {
     // SAFETY: the cast is to the type that `Value` is.
     Value.self == type ? unsafeBitCast(value, to: type) : nil
 }
