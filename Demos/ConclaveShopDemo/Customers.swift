@@ -22,10 +22,16 @@ struct Customer: DurableBehavior {
     var credit = Decimal(0)
     var spent = Decimal(0)
 
+    /// A second registration changes nothing.
+    func receiveReadOnly(_ message: Message) -> Bool {
+        guard case .register(let reply) = message, since != nil else { return false }
+        reply()
+        return true
+    }
+
     mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
         switch message {
         case .register(let reply):
-            guard since == nil else { return reply() }
             since = turn.now
             // The timer waits until the send is set aside. So the send succeeds only if an operator retries it.
             try turn.send(.spend(amount: Decimal(1999) / 100), to: Self.self, key: turn.key)

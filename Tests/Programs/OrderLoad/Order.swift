@@ -42,9 +42,17 @@ struct Order<Kind: OrderKind>: DurableBehavior, Sendable {
             self = Order(number: number, lines: count)
             reply(count)
         case .change(let movesDate, let reply): reply(change(movesDate: movesDate))
+        case .count, .read: break
+        }
+    }
+
+    func receiveReadOnly(_ message: Message) -> Bool {
+        switch message {
         case .count(let reply): reply(lines.count)
         case .read(let reply): reply(self)
+        case .fill, .change: return false
         }
+        return true
     }
 }
 

@@ -8,6 +8,8 @@ package struct DurableOptions: Sendable {
 
     /// Called with the actor's name if a handler sends a message without its `Turn`. Works only in a simulation.
     package var onDirectSend: (@Sendable (String) -> Void)?
+    /// If set, each turn of `receiveReadOnly` is checked. Called with the actor's name if the state has changed.
+    package var onChangingRead: (@Sendable (String) -> Void)?
     /// An actor stays decoded for one to two times this many ticks after its last turn.
     package var idleTicks = 300
     /// The items of one inbox. It decides what commands do, so it must be the same on all servers.

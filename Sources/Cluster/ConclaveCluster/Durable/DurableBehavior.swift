@@ -75,6 +75,14 @@ public protocol DurableBehavior: Codable, SendableMetatype {
     /// It may run more than once for a message, and only one run counts. So it must act only through `turn` and the
     /// message's replies.
     mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws
+
+    /// Handles a message that only reads, and returns true. For any other, returns false without a reply.
+    ///
+    /// Each message comes here first, and reaches ``receive(_:_:)`` only after false. After true, the turn need not
+    /// encode the state to look for changes. Order, request ids and errors are those of any turn.
+    ///
+    /// It must not change an object that the state refers to. A simulation and ``TestTurn`` check that.
+    func receiveReadOnly(_ message: Message) throws -> Bool
 }
 
 extension DurableBehavior {
@@ -86,4 +94,7 @@ extension DurableBehavior {
 
     /// None.
     public static var declaredErrors: [DeclaredError] { [] }
+
+    /// Leaves all messages to ``receive(_:_:)``.
+    public func receiveReadOnly(_ message: Message) throws -> Bool { false }
 }

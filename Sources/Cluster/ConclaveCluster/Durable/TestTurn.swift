@@ -116,7 +116,15 @@ public struct TestTurn<Actor: DurableBehavior, Value: Codable> {
         let opened = try OpenedState<Actor>(nil, of: actor)
         opened.value = state
         var turn = Turn<Actor>(key: key, at: time, in: nil)
-        try opened.value.receive(message, &turn)
+        let before = try? encodeDurable(state, limit: .max)
+        if try !state.receiveReadOnly(message) {
+            try opened.value.receive(message, &turn)
+        } else if (try? encodeDurable(state, limit: .max)) != before {
+            throw ClusterError(
+                .invalid,
+                "\(actor) encodes differently after receiveReadOnly. Handle that message in receive"
+            )
+        }
         self.state = try OpenedState<Actor>(turn.isDeleted ? nil : opened.save(), of: actor).value
         isDeleted = turn.isDeleted
         cancelsJobs = turn.cancelsJobs

@@ -37,6 +37,9 @@ struct ActorWorld<Program: Sendable>: Sendable {
         options.durable.onDirectSend = { [weak simulation] actor in
             simulation?.fail("the durable actor \(actor) sent a message directly. Send it through its turn")
         }
+        options.durable.onChangingRead = { [weak simulation] actor in
+            simulation?.fail("\(actor) encodes differently after receiveReadOnly. Handle that message in receive")
+        }
         surprises = Surprises(simulation, lease: options.lease)
         surprises?.install(in: &options.durable)
         if simulation.world.isExplored { options.durable.witness = StoryWitness(world: simulation.world) }

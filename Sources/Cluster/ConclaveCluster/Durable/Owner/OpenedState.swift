@@ -9,6 +9,8 @@ final class OpenedState<Actor: DurableBehavior> {
     @exclusivity(unchecked) private var form = StoredForm<Actor>()
     /// The encoding of `init()`, if the value has taken fields from it that are not stored yet.
     @exclusivity(unchecked) private var defaults: [UInt8]?
+    /// Whether `receiveReadOnly` has handled a message since the value was last encoded.
+    @exclusivity(unchecked) private(set) var hasUncheckedReads = false
     private let actor: ActorKey
     /// False while a server of release 0.2.0 may own this actor next.
     private let areFieldsDeclared: Bool
@@ -54,11 +56,22 @@ final class OpenedState<Actor: DurableBehavior> {
         self.value = consume value
     }
 
+    /// Whether the value encodes as it did when it was opened or last saved.
+    var isUnchanged: Bool { (try? Self.encode(value, limit: baseline.count)) == baseline }
+
+    /// Like `save`, after `receiveReadOnly`. That method cannot change a value without objects.
+    func saveAfterRead() throws -> StoredState? {
+        if form.mayHoldObjects || defaults != nil { return try save() }
+        hasUncheckedReads = true
+        return nil
+    }
+
     /// Returns the state to store, or nil if the value has not changed. After an error, this object must be discarded.
     ///
     /// - Throws: `ClusterError`, with `invalid` if this build cannot decode the new state, or with `incompatible` if
     ///   the change would lose fields of another build.
     func save() throws -> StoredState? {
+        hasUncheckedReads = false
         let limit = DurableLimit.stateBytes
         let bytes = try Self.encode(value, limit: max(limit, baseline.count))
         // A default such as `UUID()` would be another one in the next turn. Order counts, because of `shuffled()`.

@@ -132,17 +132,23 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
     private func handle(_ bytes: [UInt8], _ held: inout HeldTurn, _ replies: TurnReplies, _ isUnreadable: inout Bool)
         throws
     {
-        let state = try opened.take() ?? OpenedState<Actor>(stored, of: key, fieldsOfVersion: fieldsOfVersion)
+        var state = try opened.take() ?? open()
         defer { replies.discard() }
         let message = try decode(bytes, replies, &isUnreadable)
         if let witness = cluster.parts.durable.witness { tellWitness = witness.turnBegins(message, state: state.value) }
         var turn = Turn<Actor>(key: keyText, at: time, in: cluster)
         let sends = SimulatedThread.sendCount
         defer { if SimulatedThread.sendCount != sends { cluster.parts.durable.onDirectSend?(key.description) } }
-        try state.value.receive(message, &turn)
+        let isRead = try state.value.receiveReadOnly(message)
+        if isRead {
+            if let report = cluster.parts.durable.onChangingRead, !state.isUnchanged { report(key.description) }
+        } else {
+            if hasChangedInRead(state) { state = try open() }
+            try state.value.receive(message, &turn)
+        }
 
         let outcome = CallOutcome.done(try replies.takeAnswers(of: key.kind, cluster.parts))
-        let saved = turn.isDeleted ? nil : try state.save()
+        let saved = try turn.isDeleted ? nil : isRead ? state.saveAfterRead() : state.save()
         if held.call?.request != nil { held.steps.reserveCapacity(turn.steps.count + 2) }
         if turn.cancelsJobs { held.steps.append(.cancelOwnJobs) }
         if !turn.steps.isEmpty { held.steps += turn.steps }
@@ -160,6 +166,18 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         held.lines = turn.lines
         if turn.isDeleted || saved != nil { stored = saved }
         if !turn.isDeleted { opened = state }
+    }
+
+    private func open() throws -> OpenedState<Actor> {
+        try OpenedState(stored, of: key, fieldsOfVersion: fieldsOfVersion)
+    }
+
+    /// Finds and logs a change to an object that hand-written coding hides, before it can become part of a commit.
+    private func hasChangedInRead(_ state: OpenedState<Actor>) -> Bool {
+        guard state.hasUncheckedReads, !state.isUnchanged else { return false }
+        let text = "encodes differently after receiveReadOnly. The change is discarded. Handle that message in receive"
+        cluster.parts.log(.warning, about: key, text)
+        return true
     }
 
     /// Adds what to do about an unreadable message. The cause comes last, because reasons are shortened.
