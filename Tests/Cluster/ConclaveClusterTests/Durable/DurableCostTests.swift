@@ -1,3 +1,4 @@
+import Conclave
 import ConclaveSimulation
 import ConclaveTestSupport
 import Testing
@@ -16,10 +17,17 @@ private struct Chores: DurableBehavior {
     enum Message: Codable {
         case write(Reply<Done>)
         case start(Reply<Done>)
+        case read(Reply<Done>)
         case ended
     }
 
     var changes = 0
+
+    func receiveReadOnly(_ message: Message) -> Bool {
+        guard case .read(let reply) = message else { return false }
+        reply()
+        return true
+    }
 
     mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
         changes += 1
@@ -28,7 +36,7 @@ private struct Chores: DurableBehavior {
         case .start(let reply):
             try turn.start(Chore())
             reply()
-        case .ended: break
+        case .read, .ended: break
         }
     }
 }
@@ -86,6 +94,32 @@ struct DurableCostTests {
     func turnWithRequestID() throws {
         let count = try allocations { try await $0.ask($1, requestID: "\($2)") { .write($0) } }
         #expect(count < 347)
+    }
+
+    // Counts the messages between actors, including those that an actor sends to itself.
+    @Test("one caller's ask on a lone server stays within its hand-offs", arguments: [(true, 12), (false, 7)])
+    func handOffs(writes: Bool, messages: Int) throws {
+        let simulation = Simulation(seed: 2)
+        let servers = try SimulatedActorCluster(simulation, servers: 1) { try $0.host(Chores.self) }
+        let server = servers.servers[0]
+        try simulation.advance(by: .seconds(3))
+        servers.setRunsAlone(server, true)
+        servers.kill(server)
+        try servers.restart(server)
+        try simulation.advance(by: .seconds(3))
+        let chores = try #require(servers.program(on: server))
+        let counts = try simulation.run {
+            _ = try await chores.ask("a") { .write($0) }
+            var counts: [Int] = []
+            for _ in 0..<21 {
+                let start = SimulatedThread.sendCount
+                _ = try await chores.ask("a") { writes ? .write($0) : .read($0) }
+                counts.append(Int(SimulatedThread.sendCount &- start))
+            }
+            return counts
+        }
+        // The median leaves out ticks.
+        #expect(counts.sorted()[10] == messages)
     }
 
     @Test("a job, with the turns of its start and outcome, stays within its allocations")

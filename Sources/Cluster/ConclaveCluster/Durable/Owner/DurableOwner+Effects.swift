@@ -15,7 +15,8 @@ extension DurableOwner {
         case .check(let check):
             let owner = context.myself
             let query = DurableQuery { owner.send(.checked(check.number, check.results(in: $0))) }
-            if PlantedBug.uncheckedRead.fires { return parts.readReplica(query) }
+            // The replica of a server that runs alone has each command that was ever answered.
+            if parts.runsAlone || PlantedBug.uncheckedRead.fires { return parts.readReplica(query) }
             parts.server.read(QueryCompletion<ClusterMachine>(.durable(query)) { _ in })
         case .offer(let kind, let memberEpoch, let fields):
             let owner = context.myself

@@ -124,6 +124,7 @@ struct DurableOwner: Behavior {
     mutating func batchEnded(_ context: borrowing Context<Message>) {
         readClocks()
         core.advance()
+        if core.hasOnlyOneCall && core.commits.canStart { core.startCommits() }
         performEffects(context)
         releaser.record()
         outboxes.send()

@@ -54,6 +54,9 @@ struct OwnerCore {
     /// Whether no call, due item or commit is left. A commit in flight keeps its gate busy.
     var isIdle: Bool { callCount == 0 && gates.busyCount == 0 && ready.isEmpty && waits.isEmpty }
 
+    /// Whether one call is all the work. Its commit then has no other turn to wait for.
+    var hasOnlyOneCall: Bool { callCount == 1 && gates.busyCount == 1 }
+
     /// When the next tick is needed, unless an event comes first. Nil if each tick is.
     var nextWork: (after: Nanoseconds, orAtLogTime: Microseconds?)? {
         guard isIdle, offers.areRecorded(for: owned.membership), upkeep.hasSettledClocks(owned.view) else { return nil }
