@@ -163,7 +163,7 @@ private struct Forgetful: DurableBehavior {
 
     @Test("while commits hang, the reference fills up, and later delivers what it has taken")
     func fullRouter() throws {
-        let world = try DurableWorld()
+        let world = try DurableWorld { $0.durable.keyLimitBytes = 10_500_000 }
         let server = world.running[0]
         let journals = try world.journals()
         let key = try world.key(on: server)

@@ -82,7 +82,7 @@ import Testing
         world.servers.kill(victim)
         try world.ask(world.key(on: leader), .send([.append(1)], to: order))
         try world.wait(.seconds(2)) { try world.owner(of: order) != victim }
-        #expect(try world.ask(order, .append(2), timeout: .milliseconds(4300)) == [1, 2])
+        #expect(try world.ask(order, .append(2), timeout: .milliseconds(300)) == [1, 2])
     }
 
     @Test("a send that two failed owners have held holds up no caller", .proves("durable-27"))

@@ -78,6 +78,7 @@ struct MemberStatus {
 ///
 /// A substitute first waits for the failed server, which gets its shards back when it rejoins. So the failures hit one
 /// server, and the cluster keeps its majority. If that server stays away, trap isolation protects the substitute.
+/// It also does if a caller needs the item, which ends the first wait (durable-13).
 struct TurnPlan {
     /// What the owner knows.
     struct Situation {
@@ -197,7 +198,8 @@ struct TurnPlan {
         } else if wasLost(first), firstBlame.isAccused {
             wakesAt = situation.now + situation.lease / 4
             waitsForFailedServer = true
-        } else if wasLost(first), shard.failedServer != nil, situation.ownedFor < patience {
+        } else if wasLost(first), shard.failedServer != nil, situation.ownedFor < patience, situation.awaitedSend == nil
+        {
             wakesAt = situation.now + patience - situation.ownedFor
         } else if !firstBlame.isSuspect {
             inputs = items.filter { wasLost($0) && !blame(of: $0).isSuspect }.map(attempt)

@@ -52,7 +52,7 @@ struct Literal: Equatable, Sendable {
     /// The stored values that count as equal. Nil if the text is no value of the type.
     func keys(as type: FieldType) -> ClosedRange<SortKey>? {
         guard type == .date else { return key(as: type).map { $0...$0 } }
-        guard let seconds = Self.date(text)?.timeIntervalSinceReferenceDate else { return nil }
+        guard let seconds = Date(searchText: text)?.timeIntervalSinceReferenceDate else { return nil }
         // The margin keeps rounding from reaching the next millisecond.
         let reach = Self.dateTolerance - 5e-7
         return SortKey(.double(seconds - reach))...SortKey(.double(seconds + reach))
@@ -71,27 +71,6 @@ struct Literal: Equatable, Sendable {
         case .double: Double(text).flatMap { $0.isNaN ? nil : SortKey(.double($0)) }
         case .date, .composite, .unseen, .untyped: nil
         }
-    }
-
-    /// Reads `2026-01-31`, `2026-01-31T12:00`, or these with seconds, their fraction and a zone. The default is UTC.
-    private static func date(_ text: String) -> Date? {
-        let shape = String(decoding: text.utf8.map { (0x30...0x39).contains($0) ? 0x30 : $0 }, as: UTF8.self)
-        let head = "0000-00-00T00:00:00"
-        guard shape.utf8.count <= 40,
-            [10, 16].contains(shape.utf8.count) ? head.hasPrefix(shape) : shape.hasPrefix(head)
-        else { return nil }
-        var rest = Substring(text + head.dropFirst(text.utf8.count)).dropFirst(head.utf8.count)
-        let start = (text + head.dropFirst(text.utf8.count)).prefix(head.utf8.count) + "Z"
-        let fraction = rest.first == "." ? rest.prefix { $0 == "." || $0.isASCII && $0.isNumber } : ""
-        rest.removeFirst(fraction.count)
-        guard let date = try? Date.ISO8601FormatStyle().parse(String(start)),
-            Date.ISO8601FormatStyle().format(date) == start, let seconds = Double("0" + fraction)
-        else { return nil }
-        if rest.isEmpty || rest == "Z" { return date + seconds }
-        guard shape.hasSuffix("+00:00") || shape.hasSuffix("-00:00"), rest.count == 6,
-            let hours = Double(rest.dropFirst().prefix(2)), let minutes = Double(rest.suffix(2))
-        else { return nil }
-        return date + seconds + (rest.first == "+" ? -60 : 60) * (60 * hours + minutes)
     }
 }
 
