@@ -340,6 +340,11 @@ let package = Package(
         ),
         .executableTarget(name: "CrowdLoad", dependencies: ["ConclaveInspector"], path: "Tests/Programs/CrowdLoad"),
         .executableTarget(name: "OrderLoad", dependencies: ["ConclaveCluster"], path: "Tests/Programs/OrderLoad"),
+        .executableTarget(
+            name: "InspectedBank",
+            dependencies: ["ConclaveInspector"],
+            path: "Tests/Programs/InspectedBank"
+        ),
         .executableTarget(name: "ReadmeBank", dependencies: ["ConclaveCluster"], path: "Tests/Programs/ReadmeBank"),
         .executableTarget(
             name: "Trapping",

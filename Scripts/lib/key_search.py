@@ -27,12 +27,12 @@ def find_orders(browser: Browser, inspect: Callable[..., str]) -> None:
     fill(browser, where="", idle="1ms", by="step")
     browser.click("Count")
     browser.click("shipped: ")
-    browser.read("#search .chips", r"^\d+$")
+    browser.read("#search tbody", '"shipped"')
     check(browser.evaluate("document.getElementById('where').value") == "step=shipped", "a count sets no filter")
     fill(browser, where='step = shipped item!="a b"', idle="1h")
     browser.click("Filter")
     browser.read("#search", "No key matches")
-    fill(browser, where="", idle="", by="")
+    browser.click("order")
     say("ok: the command and the page found and counted orders by their step and age")
 
 

@@ -67,7 +67,8 @@ private struct OpenedServer: Sendable {
     init(_ options: ActorClusterOptions, _ machine: ClusterMachine, in system: ActorSystem) throws {
         try options.restoreIfDue()
         if options.runsAlone {
-            let raft = try options.raftOptions()
+            var raft = try options.raftOptions()
+            raft.internals.clusterID = options.restoredCluster
             let network = RaftTransport.inMemory(RaftNetwork())
             node = try RaftNode(raft, machine: machine, storage: options.storage, transport: network, in: system)
             address = ""

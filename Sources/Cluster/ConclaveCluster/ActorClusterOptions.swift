@@ -9,7 +9,9 @@ public import RaftCore
 /// `ActorCluster.address` then reports. Restart a server with the options of its first start.
 public struct ActorClusterOptions: Sendable {
     /// The cluster's name, which must match on all servers and in their stored data; "actors" by default.
-    public var name = "actors"
+    ///
+    /// A server that runs alone with the default name also starts from storage that was restored under another name.
+    public var name = Self.defaultName
     /// This server's id, which no other current member may share.
     public var id: NodeID
     /// The addresses of all founders, including this server. A server that joins has only its own, and one that runs
@@ -183,6 +185,8 @@ public struct ActorClusterOptions: Sendable {
     public mutating func declareError<Failure: Error & Codable>(_ type: Failure.Type, as name: String) {
         remote.errors.add(type, as: name)
     }
+
+    static let defaultName = "actors"
 
     var runsAlone: Bool { mayRunAlone && peers.isEmpty }
 

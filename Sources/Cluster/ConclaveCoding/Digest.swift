@@ -104,7 +104,7 @@ extension WireBytes {
         return self[Int(field.value)] == Tag.record && end(at: Int(field.value)) == content.upperBound ? field : nil
     }
 
-    fileprivate func contentDigest(at offset: Int) -> UInt64 {
+    func contentDigest(at offset: Int) -> UInt64 {
         switch self[offset] {
         case Tag.list: return listDigest(at: offset)
         case Tag.record:

@@ -113,7 +113,10 @@ extension WireBytes {
             }
             return "[" + values.joined(separator: ",") + "]"
         default:
-            if dates != nil, let decimal = WireValue(at: offset, in: self).decimal { return decimal.description }
+            if dates != nil, let decimal = WireValue(at: offset, in: self).decimal {
+                // JSON has no such number.
+                return decimal.description == "NaN" ? quote("nan") : decimal.description
+            }
             var fields: [Field] = []
             Record(at: offset, in: self).forEachField(in: self) { field in
                 // A nil payload is written only to be counted.

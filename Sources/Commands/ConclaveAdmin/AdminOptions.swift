@@ -27,6 +27,8 @@ package struct AdminOptions: Equatable {
     /// What may be wrong with the file of the password.
     package var warning: String?
     package var json = false
+    /// Whether a backup may replace that of another cluster.
+    package var isForced = false
     var patience = Patience()
 
     package init(action: AdminAction) {

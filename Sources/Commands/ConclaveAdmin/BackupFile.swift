@@ -1,4 +1,5 @@
 package import ConclaveProgram
+import ConclaveRaft
 package import ConclaveRaftLog
 import ConclaveText
 
@@ -16,8 +17,7 @@ package func openBackup(_ path: String) throws(CommandFailure) -> SnapshotReader
         throw CommandFailure(code: .dataError, message: "\(path) is compressed with \(program). Unpack it first")
     }
     do {
-        let disk = try PosixDisk(directory: parentDirectory(of: path), createIfMissing: false, opensReadOnly: true)
-        let name = path.split(separator: "/").last.map(String.init) ?? path
+        let (disk, name) = try PosixDisk.containing(path, opensReadOnly: true)
         let reader = try SnapshotReader(copy: name, on: disk)
         try reader.verify()
         return reader
@@ -31,4 +31,19 @@ package func openBackup(_ path: String) throws(CommandFailure) -> SnapshotReader
     } catch {
         throw CommandFailure(code: .ioError, message: "cannot read the backup: \(error)")
     }
+}
+
+/// Checks a new backup. Unless it is forced, also checks that it does not replace a better one at `path`.
+package func checkBackup(_ partial: String, replacing path: String, isForced: Bool) throws(CommandFailure)
+    -> SnapshotInfo
+{
+    let backup = try openBackup(partial)
+    guard !isForced, path != "-" else { return backup.info }
+    let place: (disk: PosixDisk, name: String)
+    do { place = try PosixDisk.containing(path, opensReadOnly: true) } catch {
+        throw CommandFailure(code: .ioError, message: "cannot read the old backup: \(error)")
+    }
+    guard let objection = backup.objection(toReplacing: place.name, on: place.disk) else { return backup.info }
+    let advice = "It is kept. Pass another name, or --force to replace it"
+    throw CommandFailure(code: .errorReply, message: "\(path) \(objection). \(advice)")
 }

@@ -13,6 +13,7 @@ func saveBackup(to path: String, _ options: AdminOptions, _ write: (String) -> V
     for (place, address) in options.firstEndpoints.enumerated() {
         do throws(CommandFailure) {
             let info = try save(from: address, options, isLast: place == options.firstEndpoints.count - 1, to: path)
+            guard path != "-" else { return .success }
             let row = [path, "\(info.sizeBytes)", "\(info.position.index.rawValue)", "\(address)"]
             write(AdminTable(["saved", "bytes", "index", "endpoint"], [row]).output(json: options.json))
             return .success
@@ -36,7 +37,7 @@ private func save(from address: HostAddress, _ options: AdminOptions, isLast: Bo
     try saveFile(at: path) { (write) throws(CommandFailure) in
         try download(&source, write)
     } check: { (partial) throws(CommandFailure) in
-        info = try openBackup(partial).info
+        info = try checkBackup(partial, replacing: path, isForced: options.isForced)
     }
     guard let info else { preconditionFailure("the backup was not checked") }
     return info

@@ -17,6 +17,16 @@ final class RepairDesk: Sendable {
     /// A server keeps this many snapshots open.
     private static let backupLimit = 4
 
+    /// The cluster collects as many.
+    private static let importLimit = 4
+
+    private struct Import {
+        let kind: String
+        let replaces: Bool
+        let options: RepairQuestion.Options
+        let progress: StateImport
+    }
+
     private struct Backup {
         let request: String
         /// Nil while the snapshot is written.
@@ -26,6 +36,8 @@ final class RepairDesk: Sendable {
     private let repairs: DurableRepairs
     /// Those whose result has not been fetched, the oldest first.
     private let backups = Mutex<[Backup]>([])
+    /// Those that wait for their next part, the longest idle first.
+    private let imports = Mutex<[Import]>([])
     /// Each may hold a body and its decoded values.
     private let running = RequestLimit(4)
 
@@ -51,7 +63,6 @@ final class RepairDesk: Sendable {
 
     private func answer(_ question: RepairQuestion) async throws -> HTTPResponse {
         let timeout = Self.patience
-        let receipt: DurableRepairs.Receipt
         switch question {
         case .value(let key, let kind):
             let value = try await (kind.isJob ? repairs.job : repairs.state)(key, kind.name, timeout)
@@ -64,19 +75,44 @@ final class RepairDesk: Sendable {
                 throw HTTPRefusal.notFound("This backup is no longer open, or is shorter. Begin a new one.")
             }
             return .json(BackupPart(base64: Data(bytes).base64EncodedString()))
-        case .importPart(let body, let upload): return .json(try await add(body, to: upload))
-        case .send(let body, let key, let kind, let id):
-            receipt = try await repairs.send(Self.text(body), to: key, of: kind, requestID: id, timeout: timeout)
-        case .replace(let body, let key, let kind, let revision, let id):
+        case .importPart(let body, let upload, let options): return .json(try await add(body, to: upload, options))
+        case .send(let body, let key, let kind, let options):
+            return try await change(options) {
+                try await $0.send(Self.text(body), to: key, of: kind, requestID: options.request, timeout: timeout)
+            }
+        case .replace(let body, let key, let kind, let revision, let options):
             let value = try revision.map { (json: try Self.text(body), revision: $0) } ?? DurableRepairs.unwrap(body)
-            let replace = kind.isJob ? repairs.replaceJob : repairs.replaceState
-            receipt = try await replace(key, kind.name, value.json, value.revision, id, timeout)
-        case .delete(let key, let kind, let revision, let id):
-            receipt = try await repairs.delete(key, of: kind, revision: revision, requestID: id, timeout: timeout)
-        case .remove(let kind, let id):
-            receipt = try await (kind.isJob ? repairs.removeJobKind : repairs.removeKind)(kind.name, id, timeout)
+            return try await change(options) { repairs in
+                let replace = kind.isJob ? repairs.replaceJob : repairs.replaceState
+                return try await replace(key, kind.name, value.json, value.revision, options.request, timeout)
+            }
+        case .delete(let key, let kind, let revision, let options):
+            return try await change(options) {
+                try await $0.delete(key, of: kind, revision: revision, requestID: options.request, timeout: timeout)
+            }
+        case .remove(let kind, let options):
+            return try await change(options) {
+                try await (kind.isJob ? $0.removeJobKind : $0.removeKind)(kind.name, options.request, timeout)
+            }
         }
-        return .json(RepairReport(receipt, nextLine: nil))
+    }
+
+    private func change(
+        _ options: RepairQuestion.Options,
+        _ body: (DurableRepairs) async throws -> DurableRepairs.Receipt
+    )
+        async throws -> HTTPResponse
+    {
+        .json(RepairReport(try await body(configured(options)), options, nextLine: nil))
+    }
+
+    private func configured(_ options: RepairQuestion.Options) -> DurableRepairs {
+        var repairs = repairs
+        repairs.isDryRun = options.isDryRun
+        repairs.requiredPlanID = options.plan
+        repairs.isForced = options.isForced
+        repairs.acceptsPartialExport = options.isPartial
+        return repairs
     }
 
     private static func text(_ body: [UInt8]) throws(HTTPRefusal) -> String {
@@ -84,16 +120,52 @@ final class RepairDesk: Sendable {
         return text
     }
 
-    private func add(_ body: [UInt8], to upload: DurableRepairs.Upload) async throws -> RepairReport {
+    private func add(_ body: [UInt8], to upload: RepairQuestion.Upload, _ options: RepairQuestion.Options) async throws
+        -> RepairReport
+    {
+        var progress = try await takeImport(for: upload, options)
         let lines: [TextLine]
         do {
             lines = try TextLines.split(body, TextLimits(lineBytes: RepairQuestion.maximumBodyBytes, lines: 100_000))
         } catch {
+            await progress.abandon()
             throw ClusterError(.invalid, "line \(upload.firstLine + error.line - 1): \(error.problem)")
         }
-        let receipt = try await repairs.importPart(lines.map { Array($0.bytes) }, upload, timeout: Self.patience)
-        let isDone = upload.isLast || receipt.wasRepeated
-        return RepairReport(receipt, nextLine: isDone ? nil : upload.firstLine + lines.count)
+        let receipt = try await progress.add(lines.map { Array($0.bytes) }, isLast: upload.isLast)
+        guard !upload.isLast else { return RepairReport(receipt, options, nextLine: nil) }
+        let waiting = Import(kind: upload.kind, replaces: upload.replaces, options: options, progress: progress)
+        let evicted = imports.withLock { imports in
+            imports.append(waiting)
+            return imports.count > Self.importLimit ? imports.removeFirst() : nil
+        }
+        await evicted?.progress.abandon()
+        return RepairReport(receipt, options, nextLine: progress.nextLine)
+    }
+
+    private func takeImport(for upload: RepairQuestion.Upload, _ options: RepairQuestion.Options) async throws
+        -> StateImport
+    {
+        let earlier = imports.withLock { imports in
+            imports.firstIndex { $0.options.request == options.request && $0.kind == upload.kind }.map {
+                imports.remove(at: $0)
+            }
+        }
+        if let earlier, earlier.progress.nextLine == upload.firstLine, earlier.options == options,
+            earlier.replaces == upload.replaces
+        {
+            return earlier.progress
+        }
+        await earlier?.progress.abandon()
+        guard upload.firstLine == 1 else {
+            throw ClusterError(.conflict, "this inspector does not have the earlier lines. Begin the import again")
+        }
+        return try StateImport(
+            configured(options),
+            of: upload.kind,
+            replacing: upload.replaces,
+            requestID: options.request,
+            timeout: Self.patience
+        )
     }
 
     /// Begins a backup, or tells how far it is. A large snapshot takes longer than a request may.
@@ -121,14 +193,15 @@ final class RepairDesk: Sendable {
 }
 
 extension RepairReport {
-    fileprivate init(_ receipt: DurableRepairs.Receipt, nextLine: Int?) {
+    fileprivate init(_ receipt: DurableRepairs.Receipt, _ options: RepairQuestion.Options, nextLine: Int?) {
         self.init(
-            done: nextLine == nil,
+            done: nextLine == nil && !options.isDryRun,
             wasRepeated: receipt.wasRepeated,
             count: receipt.count,
             droppedFields: receipt.droppedFields,
             answers: receipt.answers.map { Answer(valueJSON: $0.json, error: $0.error) },
-            nextLine: nextLine
+            nextLine: nextLine,
+            plan: nextLine == nil && !receipt.wasRepeated ? receipt.plan : nil
         )
     }
 }

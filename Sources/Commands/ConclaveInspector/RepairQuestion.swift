@@ -5,14 +5,31 @@ import ConclaveHTTP
 enum RepairQuestion: Equatable, Sendable {
     static let maximumBodyBytes = 4 << 20
 
+    /// The parameters that all changes have. See `DurableRepairs`.
+    struct Options: Equatable, Sendable {
+        let request: String
+        let isDryRun: Bool
+        let plan: String?
+        let isForced: Bool
+        let isPartial: Bool
+    }
+
+    /// Where some lines belong.
+    struct Upload: Equatable, Sendable {
+        let kind: String
+        let replaces: Bool
+        let firstLine: Int
+        let isLast: Bool
+    }
+
     case value(String, kind: KindName)
-    case send([UInt8], key: String, kind: String, request: String)
+    case send([UInt8], key: String, kind: String, Options)
     /// Without a revision, the body is what `value` has answered.
-    case replace([UInt8], key: String, kind: KindName, revision: String?, request: String)
-    case delete(String, kind: String, revision: String?, request: String)
-    case remove(KindName, request: String)
+    case replace([UInt8], key: String, kind: KindName, revision: String?, Options)
+    case delete(String, kind: String, revision: String?, Options)
+    case remove(KindName, Options)
     case export(String, after: String?)
-    case importPart([UInt8], DurableRepairs.Upload)
+    case importPart([UInt8], Upload, Options)
     case backup(request: String)
     case backupPart(Int, offset: Int)
 
@@ -51,29 +68,34 @@ enum RepairQuestion: Equatable, Sendable {
             case "/api/send": ["key"]
             case "/api/replace": ["job", "key", "revision"]
             case "/api/delete": ["key", "revision"]
-            case "/api/remove": ["job"]
-            default: ["line", "more", "replace"]
+            case "/api/remove": ["job", "force"]
+            default: ["line", "more", "replace", "force", "partial"]
             }
-        let query = try HTTPQuery(request.query, allowed: ["kind"] + names + ["request"])
+        let query = try HTTPQuery(request.query, allowed: ["kind"] + names + ["request", "dry-run", "plan"])
         let kind = try query.kind()
-        let id = try query.required("request")
+        let options = Options(
+            request: try query.required("request"),
+            isDryRun: try query.number("dry-run", in: 0...1) == 1,
+            plan: query["plan"],
+            isForced: try query.number("force", in: 0...1) == 1,
+            isPartial: try query.number("partial", in: 0...1) == 1
+        )
         let body = request.bodyBytes
         switch request.path {
-        case "/api/send": return .send(body, key: try query.required("key"), kind: kind.name, request: id)
+        case "/api/send": return .send(body, key: try query.required("key"), kind: kind.name, options)
         case "/api/replace":
-            return .replace(body, key: try query.required("key"), kind: kind, revision: query["revision"], request: id)
+            return .replace(body, key: try query.required("key"), kind: kind, revision: query["revision"], options)
         case "/api/delete":
-            return .delete(try query.required("key"), kind: kind.name, revision: query["revision"], request: id)
-        case "/api/remove": return .remove(kind, request: id)
+            return .delete(try query.required("key"), kind: kind.name, revision: query["revision"], options)
+        case "/api/remove": return .remove(kind, options)
         default:
-            let upload = DurableRepairs.Upload(
+            let upload = Upload(
                 kind: kind.name,
-                requestID: id,
                 replaces: try query.number("replace", in: 0...1) == 1,
                 firstLine: try query.number("line", in: 1...1 << 40) ?? 1,
                 isLast: try query.number("more", in: 0...1) != 1
             )
-            return .importPart(body, upload)
+            return .importPart(body, upload, options)
         }
     }
 

@@ -1,3 +1,5 @@
+package import ConclaveCluster
+
 // The answers to repairs. The names of the properties are those of the JSON, and must stay.
 
 /// A state or a job, to be edited.
@@ -13,7 +15,7 @@ package struct RepairReport: Codable, Equatable, Sendable {
         package let error: String?
     }
 
-    /// False for a part of an import that is not its last.
+    /// False for a dry run, and for a part of an import that is not its last.
     package let done: Bool
     package let wasRepeated: Bool
     package let count: Int
@@ -21,6 +23,8 @@ package struct RepairReport: Codable, Equatable, Sendable {
     package let answers: [Answer]
     /// The `line` for the next part of an import.
     package let nextLine: Int?
+    /// Nil for a repetition, before the last part of an import, and from release 0.4.0.
+    package let plan: DurableRepairs.Plan?
 }
 
 /// Both are nil until the snapshot is written.

@@ -7,10 +7,12 @@ package struct FileOwnership: Equatable {
     private let mode: UInt32
 
     /// Nil if there is no such file.
-    package init?(of path: String) {
-        guard let status = try? FileStatus(of: path) else { return nil }
-        user = status.user
-        group = status.group
+    ///
+    /// - Parameter other: a file whose owner and group count instead.
+    package init?(of path: String, ownedLike other: String? = nil) {
+        guard let status = try? FileStatus(of: path), let owner = try? FileStatus(of: other ?? path) else { return nil }
+        user = owner.user
+        group = owner.group
         mode = status.permissions
     }
 

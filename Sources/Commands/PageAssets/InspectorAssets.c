@@ -37,6 +37,12 @@ static const unsigned char attention_js[] = {
 static const unsigned char repair_js[] = {
 #embed "Inspector/repair.js" suffix(, 0)
 };
+static const unsigned char json_js[] = {
+#embed "Inspector/json.js" suffix(, 0)
+};
+static const unsigned char dialog_js[] = {
+#embed "Inspector/dialog.js" suffix(, 0)
+};
 static const unsigned char parts_js[] = {
 #embed "Inspector/parts.js" suffix(, 0)
 };
@@ -53,6 +59,8 @@ const unsigned char *conclave_inspector_asset(const char *path) {
     if (strcmp(path, "/situation.js") == 0) return situation_js;
     if (strcmp(path, "/attention.js") == 0) return attention_js;
     if (strcmp(path, "/repair.js") == 0) return repair_js;
+    if (strcmp(path, "/json.js") == 0) return json_js;
+    if (strcmp(path, "/dialog.js") == 0) return dialog_js;
     if (strcmp(path, "/parts.js") == 0) return parts_js;
     int is_shared = strcmp(path, "/icon.svg") == 0 || strcmp(path, "/page.css") == 0 || strcmp(path, "/dom.js") == 0;
     return is_shared ? conclave_page_asset(path) : NULL;

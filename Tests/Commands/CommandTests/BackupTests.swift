@@ -93,10 +93,24 @@ import Testing
         }
         var options = AdminOptions(action: .saveBackup(path: file))
         options.endpoints = addresses
+        options.isForced = true
         options.patience.secondsByServer = [addresses[0]: 1, addresses[1]: 3600]
         let code = try await onOwnThread { [options, file] in try saveBackup(to: file, options) { _ in } }
         #expect(code == .success)
         #expect(try DataDirectory.list(path).count == 1)
+        await cluster.shutdown()
+    }
+
+    @Test("the backup of another cluster is replaced only by force")
+    func otherCluster() async throws {
+        let cluster = try TestCluster.ofStore(1)
+        let endpoints = [cluster.clientAddress(await cluster.settledLeader())]
+        let old = try openBackup(file).info
+        let refused = await cluster.conclave("snapshot", "save", file, endpoints: endpoints)
+        #expect(try refused.error.contains("another cluster") && openBackup(file).info == old)
+        #expect(await cluster.conclave("snapshot", "save", file, "--force", endpoints: endpoints).error.isEmpty)
+        #expect(await cluster.conclave("snapshot", "save", file, endpoints: endpoints).error.isEmpty)
+        #expect(try openBackup(file).info != old && DataDirectory.list(path).count == 1)
         await cluster.shutdown()
     }
 

@@ -104,8 +104,9 @@ struct InspectTests {
             InspectText.key(try decode(key)), InspectText.setAside(try decode(#"{"rows":[\#(item)]}"#)),
             InspectText.keys(try decode(#"{"rows":[\#(odd)],"next":\#(odd)}"#)),
         ]
-        #expect(texts.map { $0.count(where: \.isNewline) } == [5, 2, 3])
-        #expect(texts[2].hasSuffix(#"--after=$'\u001b[2J\n\u202e'"# + "\n"))
+        #expect(texts.map { $0.count(where: \.isNewline) } == [5, 2, 1])
+        let page: ReportPage<String> = try decode(#"{"rows":[],"next":\#(odd)}"#)
+        #expect(page.hints.hasSuffix(#"--after=$'\u001b[2J\n\u202e'"# + "\n"))
         #expect(texts.allSatisfy { $0.contains(#"\u001b[2J\n\u202e"#) && !$0.contains("\u{1B}") })
     }
 

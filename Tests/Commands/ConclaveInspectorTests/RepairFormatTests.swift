@@ -93,7 +93,11 @@ struct RepairFormatTests {
         for round in 0..<testSize(quick: 1000, full: 10_000) {
             _ = try? StateLine.entry(damaged(lines[round % 2], &random), line: 1, of: actor.kind, type: Till.self)
             let command = DurableCommand.repair(
-                Repair(request: try .init("\(round)", for: []), change: changes[round % 5])
+                Repair(
+                    request: try .init("\(round)", for: []),
+                    change: changes[round % 5],
+                    planned: round % 3 == 0 ? .init(basis: 0) : nil
+                )
             )
             #expect(try DurableCommand.decode(command.encoded[...]).0 == command)
             guard let (other, time) = try? DurableCommand.decode(damaged(command.encoded, &random)[...]) else {

@@ -13,6 +13,9 @@ struct Till: DurableBehavior, Sendable, Equatable {
         case stamp(amount: Decimal)
         case refuse(Reply<Done>, inReply: Bool)
         case remind
+        case remindLater
+        /// Changes only a till that is new.
+        case openAndBill
         case bill(cents: Int)
         case billed(JobOutcome<Int>)
     }
@@ -37,6 +40,10 @@ struct Till: DurableBehavior, Sendable, Equatable {
             guard inReply else { throw Refusal() }
             reply(throwing: Refusal())
         case .remind: try turn.startTimer("remind", every: .seconds(1), send: .stamp(amount: 1))
+        case .remindLater: try turn.startTimer("later", every: .seconds(3600), send: .stamp(amount: 1))
+        case .openAndBill:
+            total = max(total, 1)
+            try turn.start(OldBill(cents: 1))
         case .bill(let cents): try turn.start(OldBill(cents: cents))
         case .billed(let outcome): bills.append(outcome)
         }

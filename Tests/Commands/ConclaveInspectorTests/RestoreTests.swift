@@ -63,6 +63,35 @@ struct RestoreTests {
         #expect(try renamed.restoreIfDue())
     }
 
+    @Test(
+        "a backup replaces only its own cluster's, and removes abandoned parts",
+        .proves("durable-33")
+    )
+    func betterBackup() async throws {
+        let files = FileManager.default
+        try files.createDirectory(atPath: root, withIntermediateDirectories: true)
+        defer { try? files.removeItem(atPath: root) }
+        let backup = root + "/backup"
+        try Data().write(to: URL(filePath: backup + ".partial-1f"))
+        for _ in 0..<2 { _ = try await add(7, ActorClusterOptions(directory: root + "/old"), backup: backup) }
+        let good = files.contents(atPath: backup)
+
+        let system = ActorSystem("shop", workers: 2, failureOutput: .none)
+        let cluster = try await ActorCluster(directory: root + "/empty", in: system)
+        // Its log becomes the longer one.
+        for _ in 0..<50 { _ = try await cluster.host(Till.self).ask("b", timeout: patience) { .add(1, $0) } }
+        let error = await #expect(throws: RaftNodeError.self) {
+            try await cluster.saveBackup(to: backup, timeout: patience)
+        }
+        await system.shutdown()
+        #expect(error?.description.contains("another cluster") == true && files.contents(atPath: backup) == good)
+        #expect(try files.contentsOfDirectory(atPath: root).sorted() == ["backup", "empty", "old"])
+
+        let alone = ActorClusterOptions(directory: root + "/new")
+        try alone.storage.restore(backup: backup, cluster: "shop-2", id: NodeID(1))
+        #expect(try await add(1, alone) == 15)
+    }
+
     @Test("a founder that has never restored does not do so under its old name", .proves("durable-33"))
     func lostDisk() async throws {
         let files = FileManager.default

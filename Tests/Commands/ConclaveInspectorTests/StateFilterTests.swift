@@ -32,6 +32,24 @@ struct StateFilterTests {
         return WireValue.read(try encodeDurable(Sample())) { condition.test($0).isMet }
     }
 
+    @Test("one text may have several conditions, and other syntax is refused")
+    func lists() throws {
+        func filter(_ texts: [String]) throws -> KeyFilter {
+            try KeyFilter(kind: KindName("k", isJob: false), conditions: texts)
+        }
+        let lists = [
+            "a=b c>3": ["a=b", "c>3"], " a != b AND c >= 3": ["a!=b", "c>=3"], "a=New York": ["a=New York"],
+            #"a["x y"]="b \" c=d" e=f"#: [#"a["x y"]="b \" c=d""#, "e=f"], "a=b== c=d": ["a=b==", "c=d"],
+        ]
+        for (text, parts) in lists {
+            let expected = try parts.map { try StateCondition($0) }
+            #expect(try filter([text]).conditions == expected, "\(text)")
+        }
+        for text in ["a=b or a=c", "a='b'", "a<>b", "a=>3", "a=b,c=d", "a=b, c=d", "a=b&&c=d", "a=New York c=d"] {
+            #expect(throws: ClusterError.self, "\(text)") { try filter([text]) }
+        }
+    }
+
     @Test("a condition compares each sort of value as its owner would")
     func conditions() throws {
         let met = [

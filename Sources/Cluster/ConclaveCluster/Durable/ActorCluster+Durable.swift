@@ -145,7 +145,8 @@ extension ActorCluster {
     /// and a new `name`. Its fencing tokens are higher than the old cluster's.
     ///
     /// - Parameters:
-    ///   - path: a regular file or a new name. The file is replaced only by a complete backup.
+    ///   - path: a regular file or a new name. The file is replaced only by a complete backup, and never if it is
+    ///     the backup of another cluster, or has later data. Move such a file away first.
     ///   - timeout: how long to wait for a majority.
     /// - Throws: `NotDone` without a majority; `RaftNodeError` if the file cannot be written; `CancellationError`.
     public func saveBackup(to path: String, timeout: Duration = .seconds(10)) async throws {

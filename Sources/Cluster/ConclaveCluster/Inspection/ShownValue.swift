@@ -26,9 +26,11 @@ package struct ShownValue: Sendable {
     }
 
     /// - Parameter stored: the bytes to show in place of the value, if the two differ.
-    fileprivate init?(_ value: some Encodable, stored: [UInt8]?) {
+    fileprivate init?(_ value: some Encodable, stored: [UInt8]?, isOrdered: Bool = true) {
         let found = FoundDates()
-        let typed = try? TypedJSON.text(of: value) { date, text in found.dates.withLock { $0[text] = date } }
+        let typed = try? TypedJSON.text(of: value, isOrdered: isOrdered) { date, text in
+            found.dates.withLock { $0[text] = date }
+        }
         guard let typed else { return nil }
         let dates = found.dates.withLock { $0 }
         json = stored.map { DurableDirectory.json($0, dates: Self.places(of: dates, in: typed)) } ?? typed
@@ -92,7 +94,8 @@ struct StoredCheckpoint {
 
     init(_ value: some Encodable, bytes: [UInt8]) {
         self.bytes = bytes
-        guard bytes.contains(Self.tagOfDouble), let shown = ShownValue(value, stored: nil), shown.hasDates,
+        guard bytes.contains(Self.tagOfDouble), let shown = ShownValue(value, stored: nil, isOrdered: false),
+            shown.hasDates,
             bytes.count + shown.json.utf8.count + 16 <= JobLimit.checkpointBytes
         else { return }
         text = Array(shown.json.utf8)

@@ -1,4 +1,5 @@
 import ConclaveRaft
+import ConclaveRaftLog
 import ConclaveText
 import RaftCore
 
@@ -13,8 +14,11 @@ extension ActorClusterOptions {
     ///
     /// A server may lose its disk long after the restore. A second restore would then start a second cluster of this
     /// name, with old data. So a file beside the backup lists the names that are in use.
+    ///
+    /// - Parameter unrecorded: is called if that file cannot be written. A start must then fail, because it repeats
+    ///   without an operator.
     @discardableResult
-    package func restoreIfDue() throws -> Bool {
+    package func restoreIfDue(unrecorded: (ClusterError) throws -> Void = { throw $0 }) throws -> Bool {
         guard let backup = restoreFrom, !storage.hasData, try raftOptions().members == [id] else { return false }
         let record = try RestoreRecord(of: backup)
         guard !record.contains(name) else {
@@ -25,10 +29,38 @@ extension ActorClusterOptions {
         guard FileManager.default.fileExists(atPath: backup) else {
             throw ClusterError(.invalid, "the storage is empty, and the backup \(backup) does not exist")
         }
-        try record.write(adding: nil)
+        try Self.requireActors(in: backup)
+        var isRecorded = true
+        do { try record.write(adding: nil) } catch {
+            try unrecorded(error)
+            isRecorded = false
+        }
         try storage.restore(backup: backup, cluster: name, id: id)
-        try record.write(adding: name)
+        if isRecorded { try record.write(adding: name) }
         return true
+    }
+
+    /// The cluster of restored storage, for a server that runs alone and has not chosen a name. It has no peers that a
+    /// name would have to keep away.
+    var restoredCluster: ClusterID? {
+        guard runsAlone, name == Self.defaultName, (try? storage.restoreTime()) != nil,
+            let disk = try? PosixDisk(directory: storage.location, createIfMissing: false, opensReadOnly: true)
+        else { return nil }
+        return (try? WriteAheadLog.identity(on: disk))?.cluster
+    }
+
+    private static func requireActors(in backup: String) throws(ClusterError) {
+        var splitter = SnapshotSplitter(DurableTable.Settings())
+        do {
+            let (disk, name) = try PosixDisk.containing(backup, opensReadOnly: true)
+            try SnapshotReader(copy: name, on: disk).readState { try splitter.take($0) }
+            _ = try splitter.finish()
+        } catch {
+            // The restore itself reports a damaged file.
+            guard error is UnreadableClusterData else { return }
+            let advice = "Restore the key-value store with 'conclave cluster --restore'"
+            throw ClusterError(.invalid, "\(backup) is no backup of actors, or is from a later release. \(advice)")
+        }
     }
 
     /// Call this when the storage has opened under `name`. Other servers may run under that name, or a crash may have

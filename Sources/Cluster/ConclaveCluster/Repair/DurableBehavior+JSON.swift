@@ -25,7 +25,7 @@ extension DurableBehavior {
         }
         guard let value, let json = try? TypedJSON.text(of: value) else { return nil }
         guard mustBeExact else { return json }
-        guard !hasOtherFields, let copy = try? TypedJSON.read(Self.self, from: json),
+        guard !hasOtherFields, let copy = try? TypedJSON.read(Self.self, from: json, dates: .refused),
             let digest = try? WireFormat.contentDigest(of: value)
         else { return nil }
         return (try? WireFormat.contentDigest(of: copy)) == digest ? json : nil
@@ -35,10 +35,10 @@ extension DurableBehavior {
     ///
     /// - Parameter writer: the version of the build that has exported it. As for stored state, missing fields then come
     ///   from `init()`, and a lower version may lose fields.
-    static func state(importing tree: JSONTree, writer: UInt64?) throws -> StoredState {
+    static func state(importing tree: JSONTree, writer: UInt64?, dates: NumericDates) throws -> StoredState {
         let own = UInt64(clamping: version)
         guard writer ?? 0 <= own else { throw higherVersion(writer ?? 0) }
-        let value = try TypedJSON.decode(Self.self, from: tree, mayDrop: writer ?? own < own) {
+        let value = try TypedJSON.decode(Self.self, from: tree, mayDrop: writer ?? own < own, dates: dates) {
             writer == nil ? nil : try? JSONTree(parsing: Array(TypedJSON.text(of: Self()).utf8))
         }
         return try stored(value)
@@ -55,16 +55,19 @@ extension DurableBehavior {
         fieldsOfVersion: Set<UInt64>
     ) throws -> (state: StoredState, isFresh: Bool) {
         guard old.version <= UInt64(clamping: version) else { throw higherVersion(old.version) }
+        let dates = NumericDates(in: old.bytes)
         guard mayOpen, let opened = try? OpenedState<Self>(old, of: actor, fieldsOfVersion: fieldsOfVersion) else {
-            return (try stored(TypedJSON.decode(Self.self, from: tree)), true)
+            return (try stored(TypedJSON.decode(Self.self, from: tree, dates: dates)), true)
         }
-        do { opened.value = try TypedJSON.decode(Self.self, from: tree) } catch {
+        let edited: Self
+        do { edited = try TypedJSON.decode(Self.self, from: tree, dates: dates) } catch {
             // The inspector shows the stored form if the type has other fields than the state.
             guard let shown = try? JSONTree(parsing: Array(DurableDirectory.json(old.bytes).utf8)),
                 let typed = try? JSONTree(parsing: Array(TypedJSON.text(of: opened.value).utf8))
             else { throw error }
-            opened.value = try TypedJSON.decode(Self.self, from: tree.carried(from: shown, to: typed))
+            edited = try TypedJSON.decode(Self.self, from: tree.carried(from: shown, to: typed), dates: dates)
         }
+        opened.value = try TypedJSON.keepingUnedited(of: opened.value, in: edited)
         return (try opened.save() ?? old, false)
     }
 
@@ -73,7 +76,11 @@ extension DurableBehavior {
         defer { replies.discard() }
         let message = try TypedJSON.decode(Message.self, from: tree, replies: replies)
         let (bytes, readers) = try replies.encode(message, limit: limit)
-        let arguments = comparesRetriedArguments ? argumentDigest(of: message) : 0
+        var arguments = argumentDigest(of: message)
+        // With a field such as `let id = UUID()`, only the JSON tells a repetition from another message.
+        if try arguments != argumentDigest(of: TypedJSON.decode(Message.self, from: tree, replies: replies)) {
+            arguments = argumentDigest(of: tree.text)
+        }
         let digest = MessageDigest(caseName: caseDigest(of: bytes), arguments: arguments)
         return PreparedMessage(bytes: bytes, digest: digest, readers: readers)
     }
@@ -97,16 +104,42 @@ extension DurableBehavior {
 struct JobJSON: Sendable {
     /// Nil if the type cannot read the job.
     let text: @Sendable ([UInt8]) -> String?
-    let stored: @Sendable (JSONTree) throws -> (bytes: [UInt8], cancellation: [UInt8])
+    /// `mayOpen` says whether the type reads `old`.
+    let stored: @Sendable (JSONTree, _ old: [UInt8], _ mayOpen: Bool) throws -> (bytes: [UInt8], cancellation: [UInt8])
 
     init<Input, Value, Message>(_ kind: JobKind<Input, Value, Message>, limitBytes: Int) {
         text = {
             try? TypedJSON.text(of: WireFormat.decodeWhole(Input.self, from: $0, context: nil, encodingContext: nil))
         }
-        stored = { tree in
-            let input = try TypedJSON.decode(Input.self, from: tree)
+        stored = { tree, old, mayOpen in
+            var input = try TypedJSON.decode(Input.self, from: tree, dates: NumericDates(in: old))
+            if mayOpen {
+                let original = try WireFormat.decodeWhole(Input.self, from: old, context: nil, encodingContext: nil)
+                input = try TypedJSON.keepingUnedited(of: original, in: input)
+            }
             let bytes = try encodeStored(input, as: "a job", limit: limitBytes)
             return (bytes, kind.preparesCancellation ? (try? encodeStored(kind.message(input, .cancelled))) ?? [] : [])
         }
+    }
+}
+
+extension TypedJSON {
+    /// Gives the fields that were not edited their exact values again. JSON does not show all of some values, such as
+    /// the base of a URL.
+    fileprivate static func keepingUnedited<Value: Codable>(of original: Value, in edited: Value) throws -> Value {
+        let shown = try text(of: original)
+        // A type that changes its own JSON when it is decoded does so in each turn too. The plan lists those fields.
+        guard let copy = try? read(Value.self, from: shown), try text(of: copy) == shown,
+            try WireFormat.contentDigest(of: copy) != WireFormat.contentDigest(of: original)
+        else { return edited }
+        let forms = try [original, copy, edited].map { try encodeDurable($0, limit: .max) }
+        let bytes = try WireFormat.restoring(forms[0], copiedAs: forms[1], in: forms[2])
+        guard let merged = try? bytes.withUnsafeBytes({ try WireFormat.decode(Value.self, from: $0, context: nil) }),
+            try text(of: merged) == text(of: edited)
+        else {
+            let problem = "JSON does not show all of this value, so the edit would change other fields too"
+            throw ClusterError(.invalid, "\(problem). Send a message instead")
+        }
+        return merged
     }
 }

@@ -105,6 +105,10 @@ extension DurableRepairs {
     /// Takes `{"revision":"…","value":…}` apart.
     package static func unwrap(_ json: [UInt8]) throws -> (json: String, revision: String) {
         let tree = try JSONTree(parsing: json)
+        // The answer of the route, which `get --json` prints.
+        if tree.members?.count == 2, let revision = tree["revision"]?.string, let value = tree["valueJSON"]?.string {
+            return (value, revision)
+        }
         guard tree.members?.count == 2, let revision = tree["revision"]?.string, let value = tree["value"] else {
             throw ClusterError(.invalid, #"pass the revision, or JSON of the form {"revision":"…","value":…}"#)
         }
@@ -116,23 +120,53 @@ extension DurableRepairs {
         return trees[0].paths(lostIn: trees[1])
     }
 
+    // MARK: Planning
+
+    /// Compares the JSON of the type if that shows both values exactly, and otherwise the stored forms.
+    static func differences(from old: (bytes: [UInt8], typed: String?), to new: (bytes: [UInt8], typed: String?))
+        -> [JSONDifference]
+    {
+        if let before = old.typed, let after = new.typed { return JSONDifference.all(from: before, to: after) }
+        return JSONDifference.all(from: DurableDirectory.json(old.bytes), to: DurableDirectory.json(new.bytes))
+    }
+
+    /// False in a dry run. Throws if the caller requires another plan.
+    func mayCommit(_ plan: Plan) throws(ClusterError) -> Bool {
+        guard requiredPlanID ?? plan.id == plan.id else {
+            throw ClusterError(
+                .conflict,
+                "the data or the request has changed since that plan was made. Make a new one"
+            )
+        }
+        return !isDryRun
+    }
+
     // MARK: Logging
 
     /// The line comes before the commit, so that no change is made without one.
-    func log(_ request: Repair.Request, _ action: String, of actor: ActorKey, old: String, new: JSONTree? = nil) {
+    func log(
+        _ request: Repair.Request,
+        _ action: String,
+        _ plan: Plan,
+        of actor: ActorKey,
+        old: String,
+        new: JSONTree? = nil
+    ) {
         let fields = ["key": actor.key.text, "new": new?.text].compactMapValues { $0 }
-        log(request, action, kind: actor.kind, old: old, fields)
+        log(request, action, plan, kind: actor.kind, old: old, fields)
     }
 
     func log(
         _ request: Repair.Request,
         _ action: String,
+        _ plan: Plan,
         kind: ClusterName,
         old: String,
         _ more: [String: String] = [:]
     ) {
         let fields = more.merging(["kind": kind.text, "request": request.id.text]) { $1 }
-        let text = "the repair \(request.id) \(action). The old value: \(Self.safe(old))"
+        let steps = plan.lines.joined(separator: "; ")
+        let text = "the repair \(request.id) \(action). The steps: \(steps). The old value: \(Self.safe(old))"
         cluster.parts.system.publishAndPrintWhole(cluster.parts.logLine(.warning, text, fields))
     }
 
@@ -146,22 +180,17 @@ extension DurableRepairs {
 
     // MARK: Committing
 
-    func commit(_ change: Repair.Change, _ request: Repair.Request, mayGrow: Bool, _ timeout: Duration) async throws
-        -> Receipt
-    {
+    /// Returns `receipt`, unless an earlier call has made the change.
+    func commit(_ repair: Repair, as receipt: Receipt, _ timeout: Duration) async throws -> Receipt {
         do {
-            let answer = try await submit(Repair(request: request, change: change, mayGrow: mayGrow), timeout)
-            if case .delete(let actor, _, _) = change, !answer.oldState.isEmpty {
-                log(
-                    request,
-                    "has deleted a later state of \(actor)",
-                    of: actor,
-                    old: DurableDirectory.json(answer.oldState)
-                )
+            let answer = try await submit(repair, timeout)
+            if case .delete(let actor, _, _) = repair.change, !answer.oldState.isEmpty {
+                let old = DurableDirectory.json(answer.oldState)
+                log(repair.request, "has deleted a later state of \(actor)", receipt.plan, of: actor, old: old)
             }
-            return try answer.receipt(for: change)
+            return try answer.receipt(for: repair.change).wasRepeated ? Receipt(wasRepeated: true) : receipt
         } catch {
-            throw logged(error, request)
+            throw logged(error, repair.request)
         }
     }
 
@@ -197,22 +226,22 @@ extension DurableRepairs {
 }
 
 /// The first old values of a change of many keys, for the log.
-struct OldValues {
+struct OldValues: Sendable {
     private static let limit = 100
     private static let limitBytes = 1 << 20
 
     private(set) var count = 0
-    private var first = Lowest<(key: ClusterName, bytes: [UInt8])>(limit: limit) { $0.key < $1.key }
+    private var first: [(key: ClusterName, bytes: [UInt8])] = []
 
     mutating func add(_ bytes: [UInt8], of key: ClusterName) {
         count += 1
-        first.add((key, bytes))
+        if first.count < Self.limit { first.append((key, bytes)) }
     }
 
     /// An object with the stored form of each key.
     var json: String {
         var size = 0
-        let shown = first.sorted.prefix { value in
+        let shown = first.sorted { $0.key < $1.key }.prefix { value in
             defer { size += value.bytes.count }
             return size < Self.limitBytes
         }
@@ -243,7 +272,7 @@ extension Repair.Request {
 }
 
 extension RepairAnswer {
-    fileprivate static let idTaken = ClusterError(.invalid, "another repair has used this request id. Choose a new one")
+    static let idTaken = ClusterError(.invalid, "another repair has used this request id. Choose a new one")
 
     /// Throws unless the change is made.
     func receipt(for change: Repair.Change) throws(ClusterError) -> DurableRepairs.Receipt {

@@ -16,8 +16,9 @@ extension ActorCluster {
 /// JSON is decoded by the type that this server has passed to `host`, `reference(to:)` or `run`, with trap isolation on
 /// Linux. It has at most 4 MiB. JSON with a field that the type would not keep is refused.
 ///
-/// Each change is one commit. Before it, this server logs a warning with the old value, and with the operator's JSON
-/// in the field `new`. Turns that have not been committed run again with the new state, and watchers see it.
+/// Each change makes a ``Plan``, and commits it only if the values that it changes are still those that it has read.
+/// Before that one commit, this server logs a warning with the plan and the old value, and with the operator's JSON in
+/// the field `new`. Turns that have not been committed run again with the new state, and watchers see it.
 ///
 /// Each change takes a request id of 1 to 200 bytes. After `ClusterError` with `outcomeUnknown`, repeat the call with
 /// the same id, on any server: it takes effect at most once. The cluster knows the ids of its last 1,000 repairs. A
@@ -45,7 +46,7 @@ public struct DurableRepairs: Sendable {
     public struct Receipt: Hashable, Sendable {
         /// Whether an earlier call with this request id has made the change. The other properties are then empty.
         ///
-        /// A repeated message gets its first answers instead, while the actor keeps them.
+        /// A repeated message still gets its first answers, while the actor keeps them.
         public internal(set) var wasRepeated = false
         /// The number of states or jobs that were replaced, removed or imported.
         public internal(set) var count = 0
@@ -53,6 +54,8 @@ public struct DurableRepairs: Sendable {
         public internal(set) var droppedFields: [String] = []
         /// What the handler has done with each reply of a message.
         public internal(set) var answers: [Answer] = []
+        /// What the change has done, or would do in a dry run.
+        public internal(set) var plan = Plan()
     }
 
     /// What a handler has done with one reply.
@@ -62,6 +65,15 @@ public struct DurableRepairs: Sendable {
         /// The text of the error that the handler has passed to the reply, or that it has not replied.
         public let error: String?
     }
+
+    /// Whether a change only makes its checks and returns its plan; false by default. It uses up no request id.
+    public var isDryRun = false
+    /// The ``Plan/id`` of a dry run; nil by default. A change with any other plan fails with `conflict`.
+    public var requiredPlanID: String?
+    /// Whether a removal may drop waiting messages, and an import may undo changes since its export; false by default.
+    public var isForced = false
+    /// Whether an import takes an export that lacks its last line; false by default.
+    public var acceptsPartialExport = false
 
     let cluster: ActorCluster
 
@@ -80,6 +92,9 @@ public struct DurableRepairs: Sendable {
     /// A message has the form `{"pay":{"_0":5,"to":"bob"}}`, where `_0` is a first payload without a label. Leave out
     /// its replies. It also works while a server of release 0.3.0 is a member.
     ///
+    /// The plan has only the message, because the handler decides what changes. Another message with the same request
+    /// id and key is refused.
+    ///
     /// - Throws: also what an ask throws if the handler has thrown. Nothing has changed then.
     @discardableResult
     public func send(
@@ -96,12 +111,24 @@ public struct DurableRepairs: Sendable {
         let message = try await decode(request.digest, timeout) { [parts = cluster.parts] in
             try type.message(from: tree, limit: parts.durable.messageLimitBytes, root: parts.root)
         }
-        let old = try await read(timeout) { $0.state(of: actor) }
-        let oldJSON = await loggedJSON(of: old, actor.kind, timeout)
-        log(request, "sends \(tree.text.excerpt) to \(actor)", of: actor, old: oldJSON, new: tree)
         // The program's own request ids must not answer for an operator's.
         let id = try ClusterName("operator/" + requestID)
-        var receipt = Receipt()
+        let (old, earlier) = try await read(timeout) { ($0.state(of: actor), $0.find(id, of: actor)?.digest) }
+        guard earlier?.difference(to: message.digest) == nil else { throw RepairAnswer.idTaken }
+        var receipt = Receipt(wasRepeated: earlier != nil)
+        if !receipt.wasRepeated {
+            receipt.plan.add(
+                .sendMessage,
+                actor.key,
+                name: old == nil ? "to a key without a state" : nil,
+                new: tree.text
+            )
+            receipt.plan.identify(request, old == nil ? 0 : 1)
+            guard try mayCommit(receipt.plan) else { return receipt }
+            let oldJSON = await loggedJSON(of: old, actor.kind, timeout)
+            log(request, "sends \(tree.text.excerpt) to \(actor)", receipt.plan, of: actor, old: oldJSON, new: tree)
+        }
+        guard !isDryRun else { return receipt }
         do {
             let answers = try await cluster.operatorFront.ask(timeout: timeout) {
                 OperatorFront.Message(actor: actor, requestID: id, message: message, reply: $0)
@@ -144,47 +171,17 @@ public struct DurableRepairs: Sendable {
         let (new, isFresh) = try await decode(request.digest, timeout) {
             try type.state(from: tree, replacing: old, mayOpen: mayOpen, of: actor, fieldsOfVersion: fields)
         }
-        let oldJSON = await loggedJSON(of: old, actor.kind, timeout)
-        log(request, "replaces the state of \(actor)", of: actor, old: oldJSON, new: tree)
+        var receipt = Receipt(count: 1, droppedFields: isFresh ? Self.fields(of: old.bytes, lostIn: new.bytes) : [])
+        let typed = try await typedJSON(of: old, kind: actor.kind, mustBeExact: true, timeout)
+        let newTyped = try await typedJSON(of: new, kind: actor.kind, mustBeExact: true, timeout)
+        receipt.plan.add(Self.differences(from: (old.bytes, typed), to: (new.bytes, newTyped)), of: actor.key)
+        receipt.plan.identify(request)
+        guard try mayCommit(receipt.plan) else { return receipt }
+        let oldJSON = typed ?? DurableDirectory.json(old.bytes)
+        log(request, "replaces the state of \(actor)", receipt.plan, of: actor, old: oldJSON, new: tree)
         let change = Repair.Change.replace(actor, new, revision: old.bytes.revision)
-        var receipt = try await commit(change, request, mayGrow: new.bytes.count > old.bytes.count, timeout)
-        if isFresh, !receipt.wasRepeated { receipt.droppedFields = Self.fields(of: old.bytes, lostIn: new.bytes) }
-        return receipt
-    }
-
-    /// Deletes a key as ``Turn/delete()`` does: it removes the state and the timers, and cancels the key's jobs.
-    ///
-    /// Messages that wait or were set aside stay. Like the outcomes of those jobs, they may store the key again. With a
-    /// revision, the state must still have it. It needs no type.
-    @discardableResult
-    public func delete(
-        _ key: String,
-        of kind: String,
-        revision: String? = nil,
-        requestID: String,
-        timeout: Duration = .seconds(10)
-    ) async throws -> Receipt {
-        let actor = try ActorKey(kind: Self.kindOfActors(kind), key: ClusterName(key, as: "a key"))
-        let request = try Repair.Request(requestID, for: ["delete", kind, key])
-        let found = try await read(unlessDone: request, timeout) {
-            ($0.state(of: actor), $0.inbox(of: actor)?.timers.count ?? 0)
-        }
-        guard let (old, timerCount) = found else { return Receipt(wasRepeated: true) }
-        guard old != nil || timerCount > 0 else { throw Self.noState(actor) }
-        guard revision == nil || revision == old?.bytes.revisionText else { throw Self.changed }
-        let oldJSON = await loggedJSON(of: old, actor.kind, timeout)
-        log(request, "deletes \(actor), which has \(timerCount) timers", of: actor, old: oldJSON)
-        let change = Repair.Change.delete(actor, revision: old?.bytes.revision ?? 0, isForced: revision == nil)
-        return try await commit(change, request, mayGrow: false, timeout)
-    }
-
-    /// Removes all states, messages, timers and request ids of a kind, and its name.
-    ///
-    /// It is refused while a server hosts the kind, or while its actors have jobs. The log has the first 100 states.
-    @discardableResult
-    public func removeKind(_ kind: String, requestID: String, timeout: Duration = .seconds(10)) async throws -> Receipt
-    {
-        try await remove(Self.kindOfActors(kind), requestID: requestID, timeout)
+        let repair = Repair(request: request, change: change, mayGrow: new.bytes.count > old.bytes.count)
+        return try await commit(repair, as: receipt, timeout)
     }
 
     // MARK: Jobs
@@ -224,42 +221,24 @@ public struct DurableRepairs: Sendable {
         // The inspector's report of a job has a revision that also covers its status.
         let shown = Array(record.json(among: found.runners, time: found.time).utf8)
         guard [old.bytes.revisionText, shown.revisionText].contains(revision) else { throw Self.changed }
-        let (bytes, cancellation) = try await decode(request.digest, timeout) { try coder.stored(tree) }
         let (oldJSON, isTyped) = await self.json(ofJob: old.bytes, id.kind, timeout)
-        log(request, "replaces the job \(id)", of: id, old: oldJSON, new: tree)
+        let (bytes, cancellation) = try await decode(request.digest, timeout) {
+            try coder.stored(tree, old.bytes, isTyped)
+        }
         let new = StoredJob(id, bytes: bytes, trace: old.trace, cancellation: cancellation)
         let change = Repair.Change.replaceJob(new, revision: old.bytes.revision)
-        var receipt = try await commit(change, request, mayGrow: new.sizeBytes > old.sizeBytes, timeout)
-        if !isTyped, !receipt.wasRepeated { receipt.droppedFields = Self.fields(of: old.bytes, lostIn: bytes) }
-        return receipt
-    }
-
-    /// Ends all jobs of a kind. It is refused while a server runs the kind. The log has the first 100 jobs.
-    ///
-    /// Each starter gets the outcome `cancelled`, unless ``DurableJob/preparesCancellation`` was false. It then gets
-    /// none.
-    @discardableResult
-    public func removeJobKind(_ kind: String, requestID: String, timeout: Duration = .seconds(10)) async throws
-        -> Receipt
-    {
-        try await remove(ClusterName(ofJob: kind), requestID: requestID, timeout)
-    }
-
-    private func remove(_ kind: ClusterName, requestID: String, _ timeout: Duration) async throws -> Receipt {
-        let request = try Repair.Request(requestID, for: ["remove", kind.text])
-        let found = try await read(unlessDone: request, timeout) { [parts = cluster.parts] table in
-            (
-                table.obstacle(toRemoving: kind, parts.replicaView.content.ownership), table.states(of: kind),
-                table.jobs.records.filter { $0.key.kind == kind }
-            )
+        guard record.claim == nil, !record.isFinished else {
+            return try RepairAnswer(result: .inUse).receipt(for: change)
         }
-        guard let (obstacle, states, jobs) = found else { return Receipt(wasRepeated: true) }
-        if let obstacle { return try obstacle.receipt(for: .removeKind(kind)) }
-        var old = OldValues()
-        for shard in states { for (key, state) in shard { old.add(state.bytes, of: key) } }
-        for shard in jobs.values { for (key, record) in shard { old.add(record.job.stored.bytes, of: key) } }
-        log(request, "removes the kind \(kind) with \(old.count) keys", kind: kind, old: old.json)
-        return try await commit(.removeKind(kind), request, mayGrow: false, timeout)
+        var receipt = Receipt(count: 1, droppedFields: isTyped ? [] : Self.fields(of: old.bytes, lostIn: bytes))
+        let newJSON = await self.json(ofJob: bytes, id.kind, timeout).text
+        receipt.plan.add(Self.differences(from: (old.bytes, isTyped ? oldJSON : nil), to: (bytes, newJSON)), of: id.key)
+        receipt.plan.add(record.isCancelled ? .cancelJob : .runJob, id.key)
+        receipt.plan.identify(request)
+        guard try mayCommit(receipt.plan) else { return receipt }
+        log(request, "replaces the job \(id)", receipt.plan, of: id, old: oldJSON, new: tree)
+        let repair = Repair(request: request, change: change, mayGrow: new.sizeBytes > old.sizeBytes)
+        return try await commit(repair, as: receipt, timeout)
     }
 }
 

@@ -7,19 +7,36 @@ import ConclaveText
     import Foundation
 #endif
 
-/// One line of an export: `{"key":"17","version":0,"state":{…}}`.
+/// One line of an export: `{"key":"17","version":0,"revision":"9f…","state":{…}}`.
 ///
 /// If the type's JSON would lose anything, `state` is the stored form, and the line also has `kind` and `stored`. That
 /// is the stored state in Base64, which an import takes as it is.
-enum StateLine {
-    private static let names = ["key", "version", "state", "kind", "stored"]
+///
+/// The first and the last of several lines have `"export":"begins"` and `"export":"ends"`. So an import notices a
+/// truncated file, and each line is still one key.
+struct StateLine: Sendable {
+    enum Mark: String { case begins, ends }
+
+    /// The last line, if the remaining keys were deleted during the export.
+    static let bareEnd = #"{"export":"ends"}"#
+    private static let names = ["key", "version", "revision", "export", "state", "kind", "stored"]
+
+    var entry: ImportPart.Entry?
+    /// Of the state that was exported.
+    var revision: String?
+    var mark: Mark?
 
     /// With a type, it runs the program's code.
-    static func text(of state: StoredState, _ actor: ActorKey, type: (any DurableBehavior.Type)?) -> String {
+    static func text(of state: StoredState, _ actor: ActorKey, type: (any DurableBehavior.Type)?, mark: Mark? = nil)
+        -> String
+    {
+        let origin =
+            #""revision":"\#(state.bytes.revisionText)""# + (mark.map { #","export":"\#($0.rawValue)""# } ?? "")
         if let type, let json = type.json(of: state, mustBeExact: true) {
-            return #"{"key":\#(actor.key),"version":\#(type.version),"state":\#(DurableRepairs.safe(json))}"#
+            return #"{"key":\#(actor.key),"version":\#(type.version),\#(origin),"state":\#(DurableRepairs.safe(json))}"#
         }
-        let head = #"{"key":\#(actor.key),"version":\#(state.version),"state":\#(storedForm(state.bytes) ?? "null")"#
+        let form = storedForm(state.bytes) ?? "null"
+        let head = #"{"key":\#(actor.key),"version":\#(state.version),\#(origin),"state":\#(form)"#
         return head + #","kind":\#(actor.kind),"stored":"\#(Data(state.bytes).base64EncodedString())"}"#
     }
 
@@ -31,7 +48,7 @@ enum StateLine {
         type: (any DurableBehavior.Type)?,
         replaces: Bool = false
     ) throws
-        -> ImportPart.Entry?
+        -> StateLine?
     {
         guard !bytes.allSatisfy({ $0 == 0x20 || $0 == 0x09 || $0 == 0x0D }) else { return nil }
         let form = #"Each line must be one object, such as {"key":"17","state":{…}}"#
@@ -40,6 +57,11 @@ enum StateLine {
         if let other = tree.members?.first(where: { !names.contains($0.name) }) {
             throw ClusterError(.invalid, "a line has no field '\(other.name.excerpt)'. \(form)")
         }
+        var result = StateLine(revision: tree["revision"]?.string, mark: tree["export"]?.string.flatMap(Mark.init))
+        guard result.revision != nil || tree["revision"] == nil, result.mark != nil || tree["export"] == nil else {
+            throw ClusterError(.invalid, "'revision' or 'export' is not what an export writes")
+        }
+        if result.mark == .ends, tree.members?.count == 1 { return result }
         guard let text = tree["key"]?.string else { throw ClusterError(.invalid, "no string 'key' is there. \(form)") }
         guard let json = tree["state"] else { throw ClusterError(.invalid, "no 'state' is there. \(form)") }
         let key = try ClusterName(text, as: "a key")
@@ -57,12 +79,17 @@ enum StateLine {
             if replaces, let type, type.json(of: state, mustBeExact: false) == nil {
                 throw ClusterError(.incompatible, "this server's type cannot read the state, so it may replace none")
             }
-            return ImportPart.Entry(key: key, line: line, state: state)
+            result.entry = ImportPart.Entry(key: key, line: line, state: state)
+            return result
         }
         guard let type else {
             throw ClusterError(.notFound, "this server has no type for the kind \(kind). Ask one that hosts it")
         }
-        return ImportPart.Entry(key: key, line: line, state: try type.state(importing: json, writer: version))
+        let isOldExport = version != nil && result.revision == nil
+        let dates: NumericDates = tree["kind"] != nil ? .all : isOldExport ? .withoutText : .refused
+        let state = try type.state(importing: json, writer: version, dates: dates)
+        result.entry = ImportPart.Entry(key: key, line: line, state: state)
+        return result
     }
 
     private static func state(_ stored: JSONTree, shownAs json: JSONTree, version: UInt64?) throws -> StoredState {

@@ -16,6 +16,7 @@ enum TypedJSON {
     static func text(
         of value: some Encodable,
         replies: JSONReplies? = nil,
+        isOrdered: Bool = true,
         onDate: (@Sendable (Date, String) -> Void)? = nil
     ) throws -> String {
         let encoder = JSONEncoder()
@@ -32,7 +33,10 @@ enum TypedJSON {
             try text.encode(to: encoder)
         }
         encoder.userInfo[.repliesInJSON] = replies
-        return String(decoding: try encoder.encode(value), as: UTF8.self)
+        let json = String(decoding: try encoder.encode(value), as: UTF8.self)
+        // Foundation writes a Decimal that is not a number as a bare word, which is no JSON.
+        if json.utf8.contains(UInt8(ascii: "N")), json.contains("NaN") { _ = try JSONTree(parsing: Array(json.utf8)) }
+        return isOrdered ? ordered(json, of: value) : json
     }
 
     /// Decodes JSON, and refuses it if the type ignores one of its fields.
@@ -46,13 +50,21 @@ enum TypedJSON {
         from tree: JSONTree,
         replies: JSONReplies? = nil,
         mayDrop: Bool = false,
+        dates: NumericDates = .refused,
         defaults: () -> JSONTree? = { nil }
     ) throws(ClusterError) -> Value {
         var completed = tree
         var lastMissing: DecodingError?
         for _ in 0...additionLimit {
             let value: Value
-            do { value = try read(type, from: completed.text, replies: replies) } catch {
+            do { value = try read(type, from: completed.text, replies: replies, dates: dates) } catch {
+                let unfit = completed.unfitNumber(causing: error) {
+                    _ = try read(type, from: $0.text, replies: replies)
+                }
+                if let (path, number) = unfit {
+                    let advice = "Its type takes no fraction, or has a smaller range"
+                    throw ClusterError(.invalid, "the field '\(path.excerpt)' cannot hold \(number.excerpt). \(advice)")
+                }
                 guard case DecodingError.keyNotFound(let key, let context) = error else {
                     // The null that stood in for a reply has met another type.
                     let isAdded = replies != nil && lastMissing?.path == (error as? DecodingError)?.path
@@ -72,7 +84,12 @@ enum TypedJSON {
     }
 
     /// Decodes JSON without further checks.
-    static func read<Value: Decodable>(_ type: Value.Type, from text: String, replies: JSONReplies? = nil) throws
+    static func read<Value: Decodable>(
+        _ type: Value.Type,
+        from text: String,
+        replies: JSONReplies? = nil,
+        dates: NumericDates = .all
+    ) throws
         -> Value
     {
         let decoder = JSONDecoder()
@@ -82,7 +99,12 @@ enum TypedJSON {
             nan: "nan"
         )
         decoder.dateDecodingStrategy = .custom { decoder in
-            guard let text = try? String(from: decoder) else { return try Date(from: decoder) }
+            guard let text = try? String(from: decoder) else {
+                let date = try Date(from: decoder)
+                if dates.allows(date) { return date }
+                let problem = #"a number names no date. Write one like "2026-01-31T12:00:00Z""#
+                throw DecodingError.dataCorrupted(.init(codingPath: decoder.codingPath, debugDescription: problem))
+            }
             guard let date = Date(exactText: text) else {
                 let problem = "'\(text.excerpt)' is not a date with a time zone, such as 2026-01-31T12:00:00Z"
                 throw DecodingError.dataCorrupted(.init(codingPath: decoder.codingPath, debugDescription: problem))
@@ -101,7 +123,7 @@ enum TypedJSON {
         throws(ClusterError)
     {
         let kept: String
-        do { kept = try text(of: value, replies: replies) } catch { throw refusal(error) }
+        do { kept = try text(of: value, replies: replies, isOrdered: false) } catch { throw refusal(error) }
         let lost = tree.paths(lostIn: try JSONTree(parsing: Array(kept.utf8)))
         guard !lost.isEmpty else { return }
         let names = lost.map { "'\($0.excerpt)'" }.joined(separator: ", ")
@@ -137,7 +159,7 @@ extension DecodingError {
     }
 
     /// Such as `items[2].price`.
-    fileprivate var path: String {
+    var path: String {
         let keys: [any CodingKey] =
             switch self {
             case .keyNotFound(let key, let context): context.codingPath + [key]

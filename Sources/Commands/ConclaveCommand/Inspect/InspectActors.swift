@@ -34,10 +34,7 @@ extension InspectText {
         var text = summary(tree) + urgent(tree) + "\n"
         if let count = tree.matches { text += "found \(count)\n" }
         if !rows.isEmpty { text += AdminTable(actorColumns, rows).text }
-        if let count = tree.collapsed, count > 0 {
-            text += "\n\(count) actors of Conclave itself are collapsed. To see them, add --library\n"
-        }
-        return text + more(tree.next)
+        return text
     }
 
     static func summary(_ tree: TreeReport) -> String {

@@ -17,8 +17,10 @@ extension StatusReport {
 
 /// Prints the output of `conclave inspect`. Neither the output nor a failure has invisible characters.
 func printInspection(_ options: InspectOptions) async throws {
+    var hints = ""
     do {
-        StandardStreams.writeOutput(try await runInspect(options).visibleLines)
+        StandardStreams.writeOutput(try await runInspect(options, hints: &hints).visibleLines)
+        if !hints.isEmpty { StandardStreams.writeError(hints.visibleLines) }
     } catch let report as ReportWithoutMajority {
         StandardStreams.writeOutput(report.output.visibleLines)
         throw CommandFailure(code: .unavailable, message: "this server has no majority. Start the other servers")

@@ -20,8 +20,10 @@ struct InspectRepair: Equatable {
         }
     }
 
+    private static let changes: [Verb] = [.send, .replace, .delete, .remove, .import]
     private static let verbsOfOptions: KeyValuePairs<String, [Verb]> = [
-        "--revision": [.replace, .delete], "--request-id": [.send, .replace, .delete, .remove, .import],
+        "--revision": [.replace, .delete], "--request-id": changes, "--dry-run": changes, "--plan": changes,
+        "--force": [.remove, .import, .backup], "--partial": [.import],
         "--replace": [.import], "--name": [.restore], "--id": [.restore],
     ]
 
@@ -32,6 +34,10 @@ struct InspectRepair: Equatable {
     let revision: String?
     let requestID: String?
     let replaces: Bool
+    let isDryRun: Bool
+    let plan: String?
+    let isForced: Bool
+    let isPartial: Bool
     /// Of the restored cluster.
     let name: String
     let serverID: Int
@@ -56,6 +62,10 @@ struct InspectRepair: Equatable {
         revision = arguments.values["--revision"]
         requestID = arguments.values["--request-id"]
         replaces = arguments.has("--replace")
+        isDryRun = arguments.has("--dry-run")
+        plan = arguments.values["--plan"]
+        isForced = arguments.has("--force")
+        isPartial = arguments.has("--partial")
         name = arguments.values["--name"] ?? ""
         serverID = try arguments.integer("--id", in: 1...Int.max) ?? 1
     }
@@ -63,7 +73,12 @@ struct InspectRepair: Equatable {
     /// The path and the query of a request about the kind, and about the key if the verb has one.
     func target(_ path: String, _ more: KeyValuePairs<String, String?> = [:]) -> String {
         let key = verb.usage.contains("KEY") ? words[1] : nil
-        let parts = [HTTPQuery.text([isJob ? "job" : "kind": words[0], "key": key]), HTTPQuery.text(more)]
+        // An inspector of release 0.4.0 refuses these, so it never takes a dry run for a change.
+        let options = HTTPQuery.text([
+            "dry-run": isDryRun ? "1" : nil, "plan": plan, "force": isForced ? "1" : nil,
+            "partial": isPartial ? "1" : nil,
+        ])
+        let parts = [HTTPQuery.text([isJob ? "job" : "kind": words[0], "key": key]), HTTPQuery.text(more), options]
         return "/api/\(path)?" + parts.filter { !$0.isEmpty }.joined(separator: "&")
     }
 }

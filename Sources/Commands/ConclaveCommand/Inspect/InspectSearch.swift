@@ -55,7 +55,7 @@ struct InspectSearch: Equatable {
     }
 
     /// Returns the output.
-    func run(_ options: InspectOptions, _ client: InspectorClient) throws -> String {
+    func run(_ options: InspectOptions, _ client: InspectorClient, hints: inout String) throws -> String {
         if isCount {
             var report = CountReport()
             repeat {
@@ -73,6 +73,7 @@ struct InspectSearch: Equatable {
         } while report.next != nil && report.rows.count < limit
         report.rows.sort { $0.utf8.lexicographicallyPrecedes($1.utf8) }
         let page = ReportPage(rows: report.rows, next: report.next)
+        if !options.json { hints += page.hints }
         return try output(report, InspectText.keys(page), unknownAge: report.unknownAge, options)
     }
 

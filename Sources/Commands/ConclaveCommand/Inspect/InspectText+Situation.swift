@@ -22,14 +22,11 @@ extension InspectText {
     /// The table of an actor's jobs, or of the job that the report is about.
     static func jobTable(of report: KeyReport) -> String {
         let rows = report.job.map { [$0] } ?? report.jobs?.rows ?? []
-        guard !rows.isEmpty else { return "" }
-        guard report.jobs?.next != nil else { return "\n" + table(rows) }
-        let total = report.jobs?.total ?? 0
-        return "\n" + table(rows) + "\n\(rows.count) of \(total) jobs. For all: conclave inspect jobs KIND KEY\n"
+        return rows.isEmpty ? "" : "\n" + table(rows)
     }
 
     static func pendingJobs(_ page: ReportPage<PendingJobReport>) -> String {
-        page.rows.isEmpty ? "this key waits for no job\n" : table(page.rows) + more(page.next)
+        page.rows.isEmpty ? "this key waits for no job\n" : table(page.rows)
     }
 
     private static func table(_ jobs: [PendingJobReport]) -> String {

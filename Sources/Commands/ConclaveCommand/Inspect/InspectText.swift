@@ -6,17 +6,12 @@ import ConclaveText
 /// An inspector's reports for a terminal. `AdminTable` escapes its cells; other text is escaped here.
 enum InspectText {
     static func overview(_ status: StatusReport, _ tree: TreeReport, _ page: ReportPage<KindReport>?) -> String {
-        let kinds = page?.rows ?? []
         var text = "\(status.system.printable): " + summary(tree)
         text += "\(status.restarts) restarts, \(status.failures) failures, \(status.deadLetters) dead letters\n"
         text += urgent(tree)
         guard let report = status.cluster else { return text }
         text += "\n" + cluster(report)
-        if let page, !kinds.isEmpty { text += "\n" + self.kinds(page) }
-        if kinds.contains(where: { $0.setAside > 0 }) {
-            text += "\nMessages were set aside: conclave inspect set-aside\n"
-        }
-        if kinds.contains(where: { $0.failingJobs > 0 }) { text += "\nJobs are failing: conclave inspect jobs\n" }
+        if let page, !page.rows.isEmpty { text += "\n" + kinds(page) }
         return text
     }
 
@@ -48,7 +43,7 @@ enum InspectText {
                 + [kind.isJob ? "\(kind.failingJobs)" : "", shares.isEmpty ? "NO server hosts it" : shares]
         }
         return AdminTable(["kind", "keys", "waiting", "timers", "set aside", "failing", "keys by server"], rows).text
-            + indexes(page.rows) + age(page)
+            + indexes(page.rows)
     }
 
     private static func indexes(_ kinds: [KindReport]) -> String {
@@ -64,7 +59,7 @@ enum InspectText {
     // MARK: Durable actors
 
     static func keys(_ page: ReportPage<String>) -> String {
-        page.rows.map { $0.visibleKey + "\n" }.joined() + more(page.next)
+        page.rows.map { $0.visibleKey + "\n" }.joined()
     }
 
     static func key(_ report: KeyReport) -> String {
@@ -82,34 +77,28 @@ enum InspectText {
             return ["\(item.id)", place, due, item.failures?.description ?? "", message(item), item.reason ?? ""]
         }
         return text + "\n" + AdminTable(["id", "inbox", "due", "failures", "message", "error"], rows).text
-            + more(report.inbox.next)
     }
 
     static func setAside(_ page: ReportPage<MessageReport>) -> String {
-        guard !page.rows.isEmpty else { return "no message is set aside\n" + age(page) }
+        guard !page.rows.isEmpty else { return "no message is set aside\n" }
         let rows = page.rows.map {
             ["\($0.id)", label($0.kind, isJob: $0.isJob), $0.key.visibleKey, message($0), $0.reason ?? ""]
         }
-        return AdminTable(["id", "kind", "key", "message", "error"], rows).text + age(page) + more(page.next)
+        return AdminTable(["id", "kind", "key", "message", "error"], rows).text
     }
 
     static func jobs(_ page: ReportPage<JobFailureReport>) -> String {
-        guard !page.rows.isEmpty else { return "no job is failing\n" + age(page) }
+        guard !page.rows.isEmpty else { return "no job is failing\n" }
         let rows = page.rows.map { job in
             let next =
                 job.runsOn.map { "runs on server \($0)" } ?? job.dueInSeconds.map(due) ?? job.state?.rawValue ?? ""
             let starter = "\(job.starterKind) \(job.starterKey.visibleKey)"
             return [job.kind, job.key, starter, "\(job.attempts)", job.isCancelled ? "cancelled" : next, job.error]
         }
-        return AdminTable(["kind", "key", "started by", "attempts", "next", "error"], rows).text + age(page)
-            + more(page.next)
+        return AdminTable(["kind", "key", "started by", "attempts", "next", "error"], rows).text
     }
 
     private static func label(_ kind: String, isJob: Bool) -> String { isJob ? "\(kind) (job)" : kind }
-
-    private static func age<Row>(_ page: ReportPage<Row>) -> String {
-        page.ageSeconds.flatMap { $0 >= 2 ? "(read \(time($0)) ago)\n" : nil } ?? ""
-    }
 
     private static func message(_ item: MessageReport) -> String { item.messageJSON ?? "(\(item.bytes) bytes)" }
 

@@ -2,11 +2,12 @@ import ConclaveCluster
 import ConclaveInspector
 import ConclaveProgram
 
-/// Returns the output of `conclave inspect`.
-func runInspect(_ options: InspectOptions) async throws -> String {
+/// Returns the output of `conclave inspect`, and adds the text for standard error to `hints`.
+func runInspect(_ options: InspectOptions, hints: inout String) async throws -> String {
     let client = InspectorClient(address: options.address, password: options.password, prefix: options.prefix)
     func show<Report: Decodable>(isChange: Bool = false, _ text: (Report) throws -> String) throws -> String {
         let (report, json) = try client.ask(options.target, for: Report.self, isChange: isChange)
+        if !options.json { hints += (report as? any HintedReport)?.hints ?? "" }
         return options.json ? json : try text(report)
     }
     func change(_ text: String) throws -> String { try show(isChange: true) { (_: [String: Bool]) in text + "\n" } }
@@ -23,6 +24,7 @@ func runInspect(_ options: InspectOptions) async throws -> String {
         let isReadable = status.value.cluster?.hasMajority == true
         let kinds = isReadable ? try client.ask("/api/kinds", for: ReportPage<KindReport>.self) : nil
         guard options.json else {
+            hints += kinds.map { $0.value.hints + $0.value.troubleHints } ?? ""
             return try status.value.checked(InspectText.overview(status.value, tree.value, kinds?.value))
         }
         let parts = [status.json, tree.json, kinds?.json ?? "null"].map { $0.filter { $0 != "\n" } }
@@ -42,7 +44,7 @@ func runInspect(_ options: InspectOptions) async throws -> String {
         }
         return try status.checked(options.json ? json : InspectText.cluster(cluster))
     case .kinds: return try show(InspectText.kinds)
-    case .keys, .count: return try options.search?.run(options, client) ?? show(InspectText.keys)
+    case .keys, .count: return try options.search?.run(options, client, hints: &hints) ?? show(InspectText.keys)
     case .jobsOfKey: return try show(InspectText.pendingJobs)
     case .show: return try show(InspectText.key)
     case .setAside: return try show(InspectText.setAside)

@@ -4,7 +4,6 @@ import ConclaveInspector
 import ConclaveProgram
 import ConclaveSystem
 import ConclaveText
-import RaftCore
 
 #if canImport(FoundationEssentials)
     import FoundationEssentials
@@ -50,7 +49,7 @@ struct RepairRun {
         case .export: return try export(to: words.dropFirst().first)
         case .import: return try importLines(of: InputFile(words[1]))
         case .backup: return try backup(to: words[0])
-        case .restore: return try restore(words[0], into: words[1])
+        case .restore: return try runRestore(repair, isJSON: isJSON)
         }
     }
 
@@ -70,7 +69,7 @@ struct RepairRun {
     }
 
     private func post(_ target: String, _ body: [UInt8]) throws(CommandFailure) -> (value: RepairReport, json: String) {
-        do { return try client.ask(target, for: RepairReport.self, isChange: true, body: body) } catch {
+        do { return try client.ask(target, for: RepairReport.self, isChange: !repair.isDryRun, body: body) } catch {
             guard error.code == .unknownOutcome else { throw error }
             let advice = "Repeat the command with --request-id \(requestID.printable). It then acts at most once"
             throw CommandFailure(code: error.code, message: "\(error.message)\n\(advice)")
@@ -80,14 +79,15 @@ struct RepairRun {
     private func output(_ answer: (value: RepairReport, json: String), _ summary: (Int) -> String) -> String {
         guard !isJSON else { return answer.json }
         let report = answer.value
-        var lines = [report.wasRepeated ? "an earlier request with this id has made the change" : summary(report.count)]
+        let result = repair.isDryRun ? "a dry run: nothing has changed" : summary(report.count)
+        var lines = [report.wasRepeated ? "an earlier request with this id has made the change" : result]
         lines += report.answers.map { $0.valueJSON.map { "answer: \($0)" } ?? "no answer: \($0.error ?? "")" }
-        if !report.droppedFields.isEmpty {
+        if !report.droppedFields.isEmpty, !repair.isDryRun {
             lines.append(
                 "these fields of the unreadable value are gone: " + report.droppedFields.joined(separator: ", ")
             )
         }
-        return lines.map { $0.printable + "\n" }.joined()
+        return lines.map { $0.printable + "\n" }.joined() + (report.plan.map { "\($0)\n" } ?? "")
     }
 
     // MARK: Transfers
@@ -143,7 +143,7 @@ struct RepairRun {
             )
             do {
                 let answer = try post(target, part.bytes)
-                if answer.value.done { return output(answer) { "imported \($0) keys" } }
+                if answer.value.nextLine == nil { return output(answer) { "imported \($0) keys" } }
             } catch {
                 guard error.code == .errorReply else { throw error }
                 throw CommandFailure(code: .errorReply, message: "\(file.name): \(error.message) Nothing has changed")
@@ -169,8 +169,9 @@ struct RepairRun {
                 size += bytes.count
             }
         } check: { (partial) throws(CommandFailure) in
-            _ = try openBackup(partial)
+            _ = try checkBackup(partial, replacing: path, isForced: repair.isForced)
         }
+        guard path != "-" else { return "" }
         return isJSON ? #"{"bytes":\#(size)}"# + "\n" : "saved \(size) bytes to \(path.printable)\n"
     }
 
@@ -183,24 +184,5 @@ struct RepairRun {
             SystemThread.sleep(for: .milliseconds(50))
         }
         throw CommandFailure(code: .unavailable, message: "the server has written no snapshot within ten minutes")
-    }
-
-    /// It needs no inspector.
-    private func restore(_ file: String, into directory: String) throws(CommandFailure) -> String {
-        _ = try openBackup(file)
-        let id = NodeID(UInt64(repair.serverID))
-        var options = ActorClusterOptions(id: id, peers: [id: "127.0.0.1:0"], directory: directory)
-        options.name = repair.name
-        options.restoreFrom = file
-        let isRestored: Bool
-        do { isRestored = try options.restoreIfDue() } catch {
-            throw CommandFailure(code: error is ClusterError ? .errorReply : .ioError, message: "\(error)".printable)
-        }
-        guard isRestored else {
-            let message = "\(directory.printable) has data, which is never replaced. Choose an empty directory"
-            throw CommandFailure(code: .errorReply, message: message)
-        }
-        let text = "restored. Start \(id) on \(directory), with the cluster name \(repair.name.jsonQuoted)"
-        return isJSON ? #"{"done":true}"# + "\n" : text.printable + "\n"
     }
 }

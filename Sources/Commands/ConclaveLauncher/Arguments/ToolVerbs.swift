@@ -145,6 +145,10 @@ enum ToolVerbs {
         OptionSpec(name: "--revision", placeholder: "REV", help: "for replace, delete: the one that was read"),
         OptionSpec(name: "--request-id", placeholder: "ID", help: "a change acts once for its id (default: new)"),
         OptionSpec(name: "--replace", help: "for import: keys that have a state may get another"),
+        OptionSpec(name: "--partial", help: "for import: take an export that lacks its last line"),
+        OptionSpec(name: "--dry-run", help: "for send, replace, delete, remove, import: only print the plan"),
+        OptionSpec(name: "--plan", placeholder: "ID", help: "for the same: refuse any other plan than this one"),
+        OptionSpec(name: "--force", help: "for remove, import, backup: accept the loss that a refusal names"),
         OptionSpec(name: "--name", placeholder: "NAME", help: "for restore: the name of the new cluster"),
         OptionSpec(name: "--id", placeholder: "N", help: "for restore: the id of its server (default 1)"),
         OptionSpec(name: "--json", help: "print the inspector's JSON"),
@@ -177,11 +181,12 @@ enum ToolVerbs {
           cancel KIND KEY       cancel a job
           send KIND KEY JSON    send a message, such as '{"pay":{"cents":5}}', and print its answers
           replace KIND KEY JSON replace a state by what get has printed, or by a bare state with --revision
-          delete KIND KEY       remove a key's state and timers, and cancel its jobs
+          delete KIND KEY       remove a key's state, timers and jobs
           remove KIND           remove a kind that no server runs
           import KIND FILE      store all states of an export, or none
 
-        For JSON, you may also pass @FILE, or - for standard input. Put -- before a key that begins with a dash.
+        For JSON, you may also pass @FILE. For JSON or FILE, - is standard input or output. Hints go to
+        standard error. Put -- before a key that begins with a dash.
 
         Exit codes: 0 done, 1 refused, with the reason, 4 a change may or may not have been made, 64 invalid
         arguments, 65 a file is damaged or not text, 69 no inspector answers, or it cannot do this now,

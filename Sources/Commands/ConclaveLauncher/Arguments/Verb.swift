@@ -82,7 +82,11 @@ package enum Verb: String, CaseIterable {
         case .add: [OptionSpec(name: "--learner", help: "no vote until it is promoted")] + Self.adminOptions + [help]
         case .status:
             [OptionSpec(name: "--watch", help: "refresh every second, until Ctrl-C")] + Self.adminOptions + [help]
-        case .members, .remove, .promote, .demote, .change, .transfer, .snapshot, .health, .hash:
+        case .snapshot:
+            [OptionSpec(name: "--force", help: "for save: replace another cluster's backup")] + Self.adminOptions + [
+                help
+            ]
+        case .members, .remove, .promote, .demote, .change, .transfer, .health, .hash:
             Self.adminOptions + [help]
         }
     }

@@ -8,6 +8,7 @@ extension AdminOptions {
     init(_ verb: Verb, _ arguments: ScannedArguments) throws(UsageError) {
         self.init(action: try AdminAction(verb, arguments))
         json = arguments.has("--json")
+        isForced = verb == .snapshot && arguments.has("--force")
         host = try arguments.host("--host") ?? host
         let passwordFile = try SecretFile("--password-file", in: arguments)
         password = passwordFile?.secret

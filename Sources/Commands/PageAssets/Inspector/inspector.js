@@ -31,7 +31,7 @@ const actors = new Actors(data => {
   if (data) tiles.takeTree(data);
   draw();
 });
-const durableSources = [kinds, attention.messages, attention.jobs, keys.list, keys.detail];
+const durableSources = [kinds, attention.messages, attention.jobs, keys.search, keys.detail];
 
 function health() {
   if (status.error) return pill("bad", "Disconnected");
@@ -80,6 +80,7 @@ function draw() {
   for (const [id, view] of Object.entries(views)) render(document.getElementById(id), view);
   document.body.classList.toggle("offline", Boolean(status.error));
   document.body.classList.toggle("clustered", Boolean(cluster));
+  document.body.classList.toggle("keyed", Boolean(cluster) && keys.showsKey);
   document.body.classList.toggle("stale", cluster?.hasMajority === false);
 }
 

@@ -23,7 +23,17 @@ export const kindID = (name, isJob) => (isJob ? JOB + name : name);
 /** How requests and the page's address name a `kindID`. */
 export const kindParameter = id => (id.startsWith(JOB) ? { job: id.slice(JOB.length) } : { kind: id });
 export const kindLabel = id => (id.startsWith(JOB) ? `job: ${id.slice(JOB.length)}` : id);
-export const keyAddress = (id, key) => `#${new URLSearchParams({ ...kindParameter(id), key })}`;
+
+/** The `kindID`, the filter and the key in the page's address. */
+export function readAddress() {
+  const { kind, job, ...rest } = Object.fromEntries(new URLSearchParams(location.hash.slice(1)));
+  return { ...rest, kind: kindID(job ?? kind, job !== undefined) };
+}
+
+export const address = ({ kind, ...rest }) =>
+  `#${new URLSearchParams(Object.entries({ ...kindParameter(kind), ...rest }).filter(([, value]) => value))}`;
+/** It keeps the filter, unless the key is of another kind. */
+export const keyAddress = (kind, key) => address({ ...(readAddress().kind === kind && readAddress()), kind, key });
 export const age = seconds => (seconds >= 2 ? ` · read ${span(seconds)} ago` : "");
 
 export function span(seconds) {
@@ -50,11 +60,11 @@ export function bar(parts) {
 export async function request(path, parameters = {}, method = "GET", body = undefined) {
   // Relative to the page, which a proxy may serve below a prefix. Without the user name and password, which `fetch`
   // refuses in an address.
-  const address = new URL(`api/${path}`, location.origin + location.pathname);
-  address.search = new URLSearchParams(Object.entries(parameters)
+  const url = new URL(`api/${path}`, location.origin + location.pathname);
+  url.search = new URLSearchParams(Object.entries(parameters)
     .flatMap(([name, value]) => [value ?? []].flat().map(each => [name, each])));
   const signal = AbortSignal.timeout(path === "status" ? 5000 : 12_000);
-  const response = await fetch(address, { method, signal, body }).catch(() => {
+  const response = await fetch(url, { method, signal, body }).catch(() => {
     const advice = method === "GET" ? "" : " The change may have been made. Press the same button again.";
     throw new Error(`The inspector does not answer.${advice}`);
   });

@@ -1,58 +1,13 @@
-// Corrects keys and jobs, and moves data in and out. A dialog asks before each change.
+// Corrects keys and jobs, and moves data in and out. A dialog shows the plan of each change, and then asks.
 
-import { button, count, element, render } from "./dom.js";
-import { alert, hint, kindLabel, kindParameter, request, text, visible } from "./parts.js";
+import { ask, newID } from "./dialog.js";
+import { button, count, element } from "./dom.js";
+import { indented } from "./json.js";
+import { kindLabel, kindParameter, request } from "./parts.js";
 
 const PART_BYTES = 128 << 10;
-const newID = () => crypto.getRandomValues(new BigUint64Array(1))[0].toString(16);
 const post = (path, parameters, body) => request(path, parameters, "POST", body);
-
-/** One value in each line. `JSON.stringify` would round large integers and decimals. */
-function indented(json) {
-  let depth = 0;
-  const line = step => `\n${"  ".repeat(depth += step)}`;
-  return json.replace(/"(?:[^"\\]|\\.)*"|\{\}|\[\]|[{}[\],:]/g, token =>
-    (token.length > 1 ? token : token === ":" ? ": " : "}]".includes(token) ? line(-1) + token
-      : token + line(token === "," ? 0 : 1)));
-}
-
-/**
- * Asks, and then calls `act` with the dialog's fields and a request id. It shows what `act` returns or throws.
- *
- * The id stays the same, so a second click after an unknown outcome acts at most once.
- */
-function ask({ title, words, fields = [], label, tone = "primary", act }) {
-  const dialog = document.body.appendChild(document.createElement("dialog"));
-  const [head, form, foot] = [0, 1, 2].map(() => dialog.appendChild(document.createElement("div")));
-  const id = newID();
-  let [isBusy, error, result] = [false];
-  const run = async () => {
-    [isBusy, error] = [true, undefined];
-    draw();
-    const values = Object.fromEntries([...form.querySelectorAll("[name]")].map(field => [field.name, field]));
-    result = await act(values, id, note => draw(note)).catch(failure => { error = failure.message; });
-    isBusy = false;
-    draw();
-  };
-  const draw = note => {
-    form.hidden = Boolean(result);
-    render(foot, alert(error), note && hint(note),
-      result?.map(line => element("p", { role: "status" }, text(line))),
-      element("p", { class: "row actions" },
-        button(result ? "Close" : "Go back", !isBusy && (() => dialog.close())),
-        !result && button(label, !isBusy && run, { class: tone })));
-  };
-  dialog.ariaLabel = visible(title.join(" "));
-  dialog.oncancel = event => { if (isBusy) event.preventDefault(); };
-  dialog.onclose = () => dialog.remove();
-  render(head, element("h3", {}, title.flatMap(part => [text(part), " "])), hint(words));
-  render(form, fields);
-  draw();
-  dialog.showModal();
-}
-
-const editor = (value, placeholder) =>
-  element("textarea", { name: "json", "aria-label": "JSON", rows: 12, spellcheck: "false", value, placeholder });
+const checkbox = (name, words) => element("label", {}, element("input", { name, type: "checkbox" }), ` ${words}`);
 
 /** The lines that tell what a change has done. */
 const outcome = (summary, { wasRepeated, answers, droppedFields }) => [
@@ -73,9 +28,9 @@ function send(kind, key) {
   ask({
     title: ["Send a message to", kind, key], label: "Send it",
     words: "Name the case and its payloads. _0 is a first payload without a label. Leave out replies.",
-    fields: editor("", '{"pay": {"_0": 5, "to": "bob"}}'),
-    act: async ({ json }, id) =>
-      outcome("The message is handled.", await post("send", { kind, key, request: id }, json.value)),
+    editor: { placeholder: '{"pay": {"_0": 5, "to": "bob"}}' },
+    act: ({ draft, parameters }) => post("send", { kind, key, ...parameters }, draft.json),
+    outcome: report => outcome("The message is handled.", report),
   });
 }
 
@@ -85,37 +40,39 @@ async function edit(kind, key) {
   ask({
     title: ["Correct", kindLabel(kind), key], label: "Replace it",
     words: message ?? "This fails if the value changes meanwhile. The log gets the old value.",
-    fields: !message && editor(indented(valueJSON)),
-    act: async ({ json }, id) => {
+    editor: message ? undefined : { original: indented(valueJSON), revision },
+    act: ({ draft, parameters }) => {
       if (message) throw new Error("Go back, and try again.");
-      return outcome("It is replaced.", await post("replace", { ...target, revision, request: id }, json.value));
+      return post("replace", { ...target, revision: draft.revision, ...parameters }, draft.json);
     },
+    outcome: report => outcome("It is replaced.", report),
   });
 }
 
 function remove(kind, key, revision) {
   ask({
-    title: ["Delete", kind, key], label: "Delete for good", tone: "bad",
-    words: "This removes the state that you see and the timers, and cancels the key's jobs. Waiting messages stay.",
-    act: async (_, id) => outcome("The key is deleted.", await post("delete", { kind, key, revision, request: id })),
+    title: ["Delete", kind, key], label: "Delete for good", tone: "bad", plansAtOnce: true,
+    words: "This removes the state that you see, and the key's timers and jobs.",
+    act: ({ parameters }) => post("delete", { kind, key, revision, ...parameters }),
+    outcome: report => outcome("The key is deleted.", report),
   });
 }
 
 function retire(kind) {
   ask({
-    title: ["Remove the kind", kindLabel(kind)], label: "Remove for good", tone: "bad",
+    title: ["Remove the kind", kindLabel(kind)], label: "Remove for good", tone: "bad", plansAtOnce: true,
     words: "This removes all that the kind has stored. It fails while a server runs the kind.",
-    act: async (_, id) => {
-      const report = await post("remove", { ...kindParameter(kind), request: id });
-      return outcome(`The kind is removed, with ${count(report.count, "key")}.`, report);
-    },
+    inputs: checkbox("force", "Force it: drop messages that wait"),
+    act: ({ form, parameters }) =>
+      post("remove", { ...kindParameter(kind), force: Number(form.force.checked), ...parameters }),
+    outcome: report => outcome(`The kind is removed, with ${count(report.count, "key")}.`, report),
   });
 }
 
 function exportKind(kind) {
   ask({
     title: ["Export", kind], label: "Save the file", words: "Each line has the state of one key.",
-    act: async (_, __, tell) => {
+    act: async ({ tell }) => {
       const lines = [];
       let after;
       do {
@@ -139,19 +96,22 @@ async function utf8(file) {
 function importKind(kind) {
   ask({
     title: ["Import into", kind], label: "Import it", words: "All lines of the file are stored together, or none.",
-    fields: [
+    inputs: [
       element("p", {}, element("input", { name: "file", type: "file", "aria-label": "File" })),
-      element("label", {}, element("input", { name: "replace", type: "checkbox" }), " Replace states that exist"),
+      checkbox("replace", "Replace states that exist"),
+      checkbox("force", "Force it: also undo changes since the export"),
+      checkbox("partial", "Accept a part of an export"),
     ],
-    act: async ({ file, replace }, id, tell) => {
+    outcome: report => outcome(`Imported ${count(report.count, "key")}.`, report),
+    act: async ({ form: { file, ...boxes }, parameters, tell }) => {
+      const flags = Object.fromEntries(Object.values(boxes).map(box => [box.name, Number(box.checked)]));
       if (!file.files[0]) throw new Error("Choose a file.");
       const bytes = await utf8(file.files[0]);
       for (let start = 0, line = 1; ;) {
         const end = bytes.indexOf(10, start + PART_BYTES) + 1 || bytes.length;
         const more = Number(end < bytes.length);
-        const parameters = { kind, line, more, replace: Number(replace.checked), request: id };
-        const report = await post("import", parameters, bytes.subarray(start, end));
-        if (report.done) return outcome(`Imported ${count(report.count, "key")}.`, report);
+        const report = await post("import", { kind, line, more, ...flags, ...parameters }, bytes.subarray(start, end));
+        if (!more) return report;
         [start, line] = [end, report.nextLine];
         tell(count(line - 1, "line"));
       }
@@ -163,7 +123,7 @@ function backUp() {
   ask({
     title: ["Back up the cluster"], label: "Save the file",
     words: "The file has all states, messages, timers and jobs.",
-    act: async (_, __, tell) => {
+    act: async ({ tell }) => {
       const [name, parts] = [newID(), []];
       let backup;
       while (!(backup = await post("backup", { request: name })).id) await new Promise(wake => setTimeout(wake, 100));

@@ -5,6 +5,17 @@ import { due, hint, keyLink, kindID, pill, span, text } from "./parts.js";
 
 const ago = ({ date, secondsAgo }) => element("time", { datetime: date, title: date }, `${span(secondsAgo)} ago`);
 
+/** What keeps a key from making progress, in a few words each. */
+export function troubles({ owner, inbox, job, jobs }) {
+  const allJobs = job ? [job] : jobs?.rows ?? [];
+  return [
+    inbox.rows.some(item => item.place === "setAside") && "message set aside",
+    inbox.rows.some(item => item.failures > 0) && "failing message",
+    allJobs.some(each => each.error !== undefined || each.state === "unreadable") && "failing job",
+    !job && !owner && "on no server",
+  ].filter(Boolean);
+}
+
 export function historyView({ job, lastTurn, lastTurnBefore, lastError }) {
   return element("div", { class: "history" },
     job && hint("Started by ",

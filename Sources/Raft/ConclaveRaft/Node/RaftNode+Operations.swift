@@ -1,4 +1,5 @@
-import ConclaveRaftLog
+package import ConclaveRaftLog
+import ConclaveSystem
 import Dispatch
 public import RaftCore
 
@@ -39,7 +40,7 @@ extension RaftNode {
     /// Saves the state to a file, with every command that any node acknowledged before the call.
     ///
     /// The cluster keeps running. The file is replaced only by a complete, checked and synced backup, which only its
-    /// owner can read. See
+    /// owner can read. A backup of another cluster, or one with later data, is never replaced: move it away first. See
     /// `RaftStorage.restore(backup:cluster:id:)`.
     ///
     /// - Parameters:
@@ -117,7 +118,8 @@ extension AdminError {
 /// A backup under a temporary name.
 private final class PartialBackup: Sendable {
     private let disk: PosixDisk
-    private let file: DiskFile
+    private let file: PartialFile
+    private let path: String
     private let name: String
 
     init(replacing path: String) throws {
@@ -126,22 +128,27 @@ private final class PartialBackup: Sendable {
             throw Unusable("\(path) is not a regular file. Pass the name of a file")
         }
         (disk, name) = try PosixDisk.containing(path, opensReadOnly: false)
-        file = try disk.createPrivate("\(name).partial-\(String(UInt64.random(in: .min ... .max), radix: 16))")
+        do { file = try PartialFile(for: path) } catch { throw Unusable("\(path) cannot be created: \(error)") }
+        self.path = path
     }
 
-    deinit { disk.close(file) }
-
-    func discard() { try? disk.remove(file.name) }
+    func discard() { file.discard() }
 
     func write(_ chunk: [UInt8], at offset: Int) throws {
-        try chunk.withUnsafeBytes { try disk.write(file, at: offset, $0) }
+        do { try chunk.withUnsafeBytes { try file.descriptor.writeAll($0, at: offset) } } catch {
+            throw Unusable("\(path) cannot be written: \(error)")
+        }
     }
 
     func finish() throws -> LogIndex {
-        try disk.sync(file)
-        let reader = try SnapshotReader(copy: file.name, on: disk)
+        try file.descriptor.sync()
+        let partialName = try PosixDisk.containing(file.path, opensReadOnly: true).name
+        let reader = try SnapshotReader(copy: partialName, on: disk)
         try reader.verify()
-        try disk.rename(file.name, to: name)
+        if let objection = reader.objection(toReplacing: name, on: disk) {
+            throw Unusable("\(path) \(objection). It is kept. Move it away, or pass another name")
+        }
+        try disk.rename(partialName, to: name)
         try disk.syncDirectory()
         return reader.info.position.index
     }
@@ -149,7 +156,7 @@ private final class PartialBackup: Sendable {
 
 extension PosixDisk {
     /// Opens the directory of a file, and returns the file's name in it.
-    static func containing(_ path: String, opensReadOnly: Bool) throws -> (disk: PosixDisk, name: String) {
+    package static func containing(_ path: String, opensReadOnly: Bool) throws -> (disk: PosixDisk, name: String) {
         let bytes = Array(path.utf8)
         let start = bytes.lastIndex(of: UInt8(ascii: "/")).map { $0 + 1 } ?? 0
         guard start < bytes.count, !bytes.contains(0) else { throw Unusable("'\(path)' does not name a file") }

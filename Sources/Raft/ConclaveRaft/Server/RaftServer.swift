@@ -67,7 +67,8 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
         let options = configuration.options.withinMemory
         let files = log.snapshotFiles
         let state = try Self.restoredState(machine, recovered, from: files, configuration)
-        let core = try Self.restoredCore(configuration, options, recovered, state.configuration, seed: seed)
+        let members = recovered.snapshot == nil ? configuration.founders : state.configuration
+        let core = try Self.restoredCore(configuration, options, recovered, members, seed: seed)
         log.stateBytes = state.memoryBytes
         beganEmpty = core.lastIndex == .zero
         if configuration.runsAlone { try CannotRunAlone.check(core, recovered, location: disk.location) }
@@ -117,7 +118,12 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
         _ configuration: RaftServerConfiguration
     ) throws -> AppliedState<Machine> {
         guard let snapshot = recovered.snapshot else {
-            return AppliedState(machine: machine, configuration: configuration.founders)
+            var members = configuration.founders
+            // A backup must name its data directory, also if the program ends before a heartbeat logs that.
+            if configuration.runsAlone, members.voters == [configuration.id], let own = configuration.own {
+                members = Configuration(voters: members.voters, records: [own])
+            }
+            return AppliedState(machine: machine, configuration: members)
         }
         return try AppliedState(machine, snapshot: snapshot, from: files)
     }

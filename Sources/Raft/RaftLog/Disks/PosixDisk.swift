@@ -129,21 +129,15 @@ package final class PosixDisk: Disk {
 }
 
 extension PosixDisk {
-    /// Creates a file that only its owner can read. Fails if the name exists.
-    package func createPrivate(_ name: String) throws(DiskError) -> DiskFile {
-        try openFile(name, [.readWrite, .createNew], .create, permissions: 0o600)
-    }
-
     private func openFile(
         _ name: String,
         _ options: FileDescriptor.OpenOptions,
-        _ operation: DiskError.Operation,
-        permissions: UInt32? = nil
+        _ operation: DiskError.Operation
     ) throws(DiskError) -> DiskFile {
         let file = try perform(
             operation,
             name,
-            FileDescriptor.open(name, options, permissions: permissions ?? self.permissions, in: directory)
+            FileDescriptor.open(name, options, permissions: permissions, in: directory)
         )
         return DiskFile(number: file.rawValue, name: name)
     }

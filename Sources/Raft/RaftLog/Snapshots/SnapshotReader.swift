@@ -73,6 +73,12 @@ package final class SnapshotReader {
         return (SnapshotInfo(position: position, sizeBytes: size, checksum: checksum), seed, trailer, ends)
     }
 
+    /// The cluster that has written the file.
+    var cluster: ClusterID {
+        let header = UnsafeRawBufferPointer(ends.bytes)
+        return ClusterID(high: header.integer(at: 16), low: header.integer(at: 24))
+    }
+
     /// Calls `body` with each chunk of the state machine's state, after checking it. The memory is valid only during
     /// the call. Throws `LogError.snapshotDamaged`, possibly after some chunks, and the errors of `body`.
     package func readState(_ body: (UnsafeRawBufferPointer) throws -> Void) throws {

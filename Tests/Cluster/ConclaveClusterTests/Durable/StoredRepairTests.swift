@@ -36,6 +36,29 @@ import Testing
         try lines.joined().write(to: file, atomically: true, encoding: .utf8)
     }
 
+    @Test("a guard keeps its stored form, and the table refuses another basis")
+    func guards() throws {
+        var log = try JobMachine()
+        try log.commit("a", [.save(StoredState(version: 0, bytes: [1]))])
+        guard case .repair(var repair) = try importing("a", as: "i", line: 1, isLast: true),
+            case .importPart(var part) = repair.change
+        else { throw UnreadableClusterData() }
+        part.replaces = true
+        repair = Repair(request: repair.request, change: .importPart(part))
+        let basis: UInt64 = 197_354_082_402_594_550
+        for (planned, result) in [(basis + 1, RepairAnswer.Result.changed), (basis, .done)] {
+            repair.planned = Repair.Guard(basis: planned, content: 7)
+            #expect(
+                try log.apply(.repair(repair))
+                    == .committed(RepairAnswer(result: result, number: result == .done ? 1 : 0).encoded)
+            )
+        }
+        #expect(
+            Data(DurableCommand.repair(repair).encoded).base64EncodedString()
+                == "AyoAAAAAAAAAAAFpJSMihOSc8ssG9m6UCH4kvQIHAAAAAAAAAAUBawEBAQEBYQEAAQQ="
+        )
+    }
+
     @Test("the stored snapshot and the stored log give the same states, errors and repairs", arguments: [true, false])
     func opens(fromSnapshot: Bool) throws {
         if !FileManager.default.fileExists(atPath: file.path) {

@@ -199,7 +199,7 @@ extension DurableCommand {
             begin(intervention == .retry ? .retryJob : .cancelJob)
             writer.put(job)
         case .repair(let repair):
-            begin(repair.mayGrow ? .repairWithGrowth : .repair)
+            begin(repair.mayGrow ? .repairWithGrowth : .repair, version: repair.planned == nil ? .v2 : .v3)
             writer.put(repair)
         }
         return writer.bytes
@@ -225,7 +225,7 @@ extension DurableCommand {
             case .upkeep: try from.upkeep(version)
             case .jobs, .jobsWithGrowth: try .jobs(from.jobBatch(version))
             case .retryJob, .cancelJob: try .intervene(code == .retryJob ? .retry : .cancel, inJob: from.jobID())
-            case .repair, .repairWithGrowth: try .repair(from.repair(mayGrow: code == .repairWithGrowth))
+            case .repair, .repairWithGrowth: try .repair(from.repair(mayGrow: code == .repairWithGrowth, version))
             }
         try from.require(from.isAtEnd && time & ~LogTime.steadyFlag <= DurableLimit.number)
         return (command, time)

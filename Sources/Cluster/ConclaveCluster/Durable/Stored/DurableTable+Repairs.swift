@@ -8,7 +8,8 @@ extension DurableTable {
     {
         var firstKey: ClusterName?
         if case .importPart(let part) = repair.change, part.lines.lowerBound == 1 { firstKey = part.entries.first?.key }
-        if let result = repairs.earlierResult(of: repair.request, firstKey: firstKey) {
+        let file = repair.planned?.content ?? firstKey?.bytes.revision
+        if let result = repairs.earlierResult(of: repair.request, file: file) {
             return RepairAnswer(result: result)
         }
         let answer: RepairAnswer
@@ -19,13 +20,16 @@ extension DurableTable {
             renewEpoch(of: actor.shard)
             answer = RepairAnswer(result: .done, number: 1)
         case .delete(let actor, let revision, let isForced):
-            answer = delete(actor, revision: revision, isForced: isForced, at: now, ownership, &output)
+            answer = delete(actor, revision: revision, isForced: isForced, repair.planned, at: now, ownership, &output)
         case .replaceJob(let job, let revision): answer = replace(job, revision: revision)
         case .removeKind(let kind):
+            if let planned = repair.planned, planned.basis != basis(ofRemoving: kind).value {
+                return RepairAnswer(result: .changed)
+            }
             while !oldJobShards.isEmpty { reviewJobs(at: now, ownership) }
             answer =
                 kind.isKindOfJob ? removeJobs(of: kind, ownership, &output) : removeActors(of: kind, ownership, &output)
-        case .importPart(let part): return add(part, of: repair.request, at: now, ownership, &output)
+        case .importPart(let part): return add(part, of: repair.request, repair.planned, at: now, ownership, &output)
         }
         if answer.result == .done { repairs.remember(repair.request) }
         return answer
@@ -38,19 +42,29 @@ extension DurableTable {
         map.kinds[shard.kind]?.shards[shard.index].epoch = epoch
     }
 
-    /// Does what `Turn.delete()` does.
+    /// Without a guard, it does what `Turn.delete()` does.
     private mutating func delete(
         _ actor: ActorKey,
         revision: UInt64,
         isForced: Bool,
+        _ planned: Repair.Guard?,
         at now: Microseconds,
         _ ownership: Ownership,
         _ output: inout Output
     ) -> RepairAnswer {
         let old = state(of: actor)?.bytes
         guard old != nil || inbox(of: actor)?.timers.isEmpty == false else { return RepairAnswer(result: .absent) }
-        let isExpected = old?.revision == revision
+        let isExpected = old?.revision == revision || planned != nil && old == nil && revision == 0
         guard isExpected || isForced else { return RepairAnswer(result: .changed) }
+        if let planned {
+            let belongings = belongings(of: actor)
+            guard belongings.basis.value == planned.basis else { return RepairAnswer(result: .changed) }
+            // An outcome would run on a blank state, and store the key again.
+            for job in belongings.jobs { jobs.discard(job.id) }
+            changeInbox(of: actor) { inbox in
+                for item in belongings.outcomes { _ = inbox.remove(item.id) ?? inbox.removeSetAside(item.id) }
+            }
+        }
         for step in [CommitStep.cancelOwnJobs, .delete] {
             apply(step, to: actor, trace: [], at: now, ownership, &output)
         }
@@ -147,6 +161,7 @@ extension DurableTable {
     private mutating func add(
         _ part: ImportPart,
         of request: Repair.Request,
+        _ planned: Repair.Guard?,
         at now: Microseconds,
         _ ownership: Ownership,
         _ output: inout Output
@@ -176,6 +191,9 @@ extension DurableTable {
             if all.nextLine > 1 { repairs.keep(all) }
             return answer
         }
+        if let planned, planned.basis != basis(ofImporting: all.entries.values, into: part.kind).value {
+            return RepairAnswer(result: .changed)
+        }
         var changedShards = Set<ShardID>()
         for entry in all.entries.values {
             let actor = ActorKey(kind: part.kind, key: entry.key)
@@ -183,7 +201,8 @@ extension DurableTable {
             changedShards.insert(actor.shard)
         }
         for shard in changedShards.sorted() { renewEpoch(of: shard) }
-        repairs.remember(request, firstKey: all.entries.values.min { $0.line < $1.line }?.key.bytes.revision ?? 0)
+        let firstKey = all.entries.values.min { $0.line < $1.line }?.key
+        repairs.remember(request, file: planned?.content ?? firstKey?.bytes.revision ?? 0)
         return answer
     }
 }

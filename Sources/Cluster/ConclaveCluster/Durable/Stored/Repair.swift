@@ -18,10 +18,19 @@ struct Repair: Equatable, Sendable {
         case importPart(ImportPart)
     }
 
+    /// Binds a change to its plan. It needs `StoredVersion.checksPlans`.
+    struct Guard: Equatable, Sendable {
+        /// See `RepairBasis`. The table refuses the change if it finds another.
+        let basis: UInt64
+        /// For an import, a digest of all its lines. It tells another file from a repetition.
+        var content: UInt64 = 0
+    }
+
     let request: Request
     let change: Change
     /// Whether a cluster that is short of space refuses it.
     var mayGrow = false
+    var planned: Guard?
 }
 
 /// Some lines of an import. The table collects them, and stores all states with the last part.
@@ -120,6 +129,11 @@ extension FieldWriter {
 
     mutating func put(_ repair: Repair) {
         put(repair.request)
+        if let planned = repair.planned {
+            put(byte: 6)
+            put(planned.basis)
+            put(planned.content)
+        }
         switch repair.change {
         case .replace(let actor, let state, let revision):
             put(byte: 1)
@@ -159,10 +173,16 @@ extension FieldReader {
         try ImportPart.Entry(key: name(), line: short(), state: state())
     }
 
-    mutating func repair(mayGrow: Bool) throws(UnreadableClusterData) -> Repair {
+    mutating func repair(mayGrow: Bool, _ version: StoredVersion) throws(UnreadableClusterData) -> Repair {
         let request = try repairRequest()
+        var code = try byte()
+        var planned: Repair.Guard?
+        if code == 6, version.checksPlans {
+            planned = try Repair.Guard(basis: number(), content: number())
+            code = try byte()
+        }
         let change: Repair.Change =
-            switch try byte() {
+            switch code {
             case 1: try .replace(actor(), state(), revision: number())
             case 2: try .delete(actor(), revision: number(), isForced: count(atMost: 1) == 1)
             case 3: try .replaceJob(job(), revision: number())
@@ -170,7 +190,7 @@ extension FieldReader {
             case 5: try .importPart(importPart())
             default: throw UnreadableClusterData()
             }
-        return Repair(request: request, change: change, mayGrow: mayGrow)
+        return Repair(request: request, change: change, mayGrow: mayGrow, planned: planned)
     }
 
     private mutating func importPart() throws(UnreadableClusterData) -> ImportPart {

@@ -20,8 +20,8 @@ struct RepairTable: Sendable {
         }
     }
 
-    /// The oldest first. An import has a digest of its first key, and other repairs have 0.
-    private var done: [(request: Repair.Request, firstKey: UInt64)] = []
+    /// The oldest first. An import has a digest of its lines, or without a guard of its first key. Others have 0.
+    private var done: [(request: Repair.Request, file: UInt64)] = []
     /// The one that has been idle for longest comes first.
     private(set) var imports: [Import] = []
 
@@ -32,16 +32,16 @@ struct RepairTable: Sendable {
 
     /// Nil if no repair with this id was made.
     ///
-    /// - Parameter firstKey: for the first part of an import. It tells another file from a repetition.
-    func earlierResult(of request: Repair.Request, firstKey: ClusterName? = nil) -> RepairAnswer.Result? {
+    /// - Parameter file: for an import. It tells another file from a repetition.
+    func earlierResult(of request: Repair.Request, file: UInt64? = nil) -> RepairAnswer.Result? {
         guard let earlier = done.last(where: { $0.request.id == request.id }) else { return nil }
-        let isOtherFile = firstKey.map { $0.bytes.revision != earlier.firstKey } == true
+        let isOtherFile = file.map { $0 != earlier.file } == true
         return earlier.request.digest != request.digest || isOtherFile ? .idTaken : .repeated
     }
 
-    mutating func remember(_ request: Repair.Request, firstKey: UInt64 = 0) {
+    mutating func remember(_ request: Repair.Request, file: UInt64 = 0) {
         if done.count == RepairLimit.requests { done.removeFirst() }
-        done.append((request, firstKey))
+        done.append((request, file))
     }
 
     mutating func removeExpired(at now: Microseconds) { while now >= expiresAt ?? .max { imports.removeFirst() } }
@@ -62,11 +62,11 @@ extension RepairTable {
 
     /// Calls `record` for each record, with the function that writes it.
     func write(_ record: ((inout FieldWriter) -> Void) throws -> Void) rethrows {
-        for (request, firstKey) in done {
+        for (request, file) in done {
             try record {
                 $0.put(byte: 30)
                 $0.put(request)
-                $0.put(firstKey)
+                $0.put(file)
             }
         }
         for unfinished in imports {
@@ -88,7 +88,7 @@ extension RepairTable {
 
     mutating func readRecord(_ code: UInt8, _ from: inout FieldReader) throws(UnreadableClusterData) {
         switch code {
-        case 30: remember(try from.repairRequest(), firstKey: try from.number())
+        case 30: remember(try from.repairRequest(), file: try from.number())
         case 31:
             var unfinished = try Import(request: from.repairRequest(), kind: from.name())
             unfinished.nextLine = try from.short()

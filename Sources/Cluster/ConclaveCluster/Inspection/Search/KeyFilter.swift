@@ -24,6 +24,9 @@ package struct KeyFilter: Equatable, Sendable {
     package init(kind: KindName, prefix: String = "", conditions: [String] = [], idle: String? = nil)
         throws(ClusterError)
     {
+        let conditions = try conditions.map { text throws(ClusterError) in try ConditionList.split(text) }.flatMap {
+            $0
+        }
         guard conditions.count <= Self.conditionLimit else {
             throw ClusterError(.invalid, "a filter has at most \(Self.conditionLimit) conditions")
         }

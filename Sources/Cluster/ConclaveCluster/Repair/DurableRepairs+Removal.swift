@@ -1,0 +1,123 @@
+import Conclave
+
+// Deleting a key, and removing a kind.
+extension DurableRepairs {
+    /// How often a deletion without a revision makes its plan, if the key's timers or jobs keep changing.
+    private static let deletionAttempts = 8
+
+    /// Deletes a key: its state, its timers, its jobs and their outcomes. An attempt that runs is cancelled.
+    ///
+    /// Other messages that wait or were set aside stay, and may store the key again. The plan lists them. With a
+    /// revision, the state must still have it. It needs no type.
+    ///
+    /// While a server of release 0.4.0 is a member, the key gets the outcomes of its jobs, as after ``Turn/delete()``.
+    @discardableResult
+    public func delete(
+        _ key: String,
+        of kind: String,
+        revision: String? = nil,
+        requestID: String,
+        timeout: Duration = .seconds(10)
+    ) async throws -> Receipt {
+        let actor = try ActorKey(kind: Self.kindOfActors(kind), key: ClusterName(key, as: "a key"))
+        let request = try Repair.Request(requestID, for: ["delete", kind, key])
+        for _ in 1..<Self.deletionAttempts where revision == nil && requiredPlanID == nil {
+            do { return try await delete(actor, revision: nil, request, timeout) } catch let error as ClusterError {
+                guard error.reason == .conflict else { throw error }
+            }
+        }
+        return try await delete(actor, revision: revision, request, timeout)
+    }
+
+    /// Removes all states, messages, timers and request ids of a kind, and its name.
+    ///
+    /// It is refused while a server hosts the kind, or while its actors have jobs. Without ``isForced``, it is also
+    /// refused if messages of other turns wait or were set aside. The log has the first 100 states.
+    @discardableResult
+    public func removeKind(_ kind: String, requestID: String, timeout: Duration = .seconds(10)) async throws -> Receipt
+    {
+        try await remove(Self.kindOfActors(kind), requestID: requestID, timeout)
+    }
+
+    /// Ends all jobs of a kind. It is refused while a server runs the kind. The log has the first 100 jobs.
+    ///
+    /// Each starter gets the outcome `cancelled`, unless ``DurableJob/preparesCancellation`` was false. It then gets
+    /// none.
+    @discardableResult
+    public func removeJobKind(_ kind: String, requestID: String, timeout: Duration = .seconds(10)) async throws
+        -> Receipt
+    {
+        try await remove(ClusterName(ofJob: kind), requestID: requestID, timeout)
+    }
+
+    private func delete(_ actor: ActorKey, revision: String?, _ request: Repair.Request, _ timeout: Duration)
+        async throws -> Receipt
+    {
+        let found = try await read(unlessDone: request, timeout) {
+            ($0.state(of: actor), $0.belongings(of: actor), $0.map.version.checksPlans)
+        }
+        guard let (old, belongings, checksPlans) = found else { return Receipt(wasRepeated: true) }
+        guard old != nil || belongings.timers.contains(where: \.reason.isEmpty) else { throw Self.noState(actor) }
+        guard revision == nil || revision == old?.bytes.revisionText else { throw Self.changed }
+        var plan = Plan()
+        plan.add(.removeKey, actor.key)
+        for item in belongings.timers { plan.add(.removeTimer, item, of: actor.key) }
+        for job in belongings.jobs { plan.add(checksPlans ? .removeJob : .cancelJob, job) }
+        for item in belongings.outcomes { plan.add(checksPlans ? .removeMessage : .keepMessage, item, of: actor.key) }
+        for item in belongings.keptMessages { plan.add(.keepMessage, item, of: actor.key) }
+        for job in belongings.keptJobs { plan.add(.keepJob, job) }
+        let basis = belongings.basis.value
+        plan.identify(request, basis, old?.bytes.revision ?? 0, checksPlans ? 1 : 0)
+        let receipt = Receipt(count: 1, plan: plan)
+        guard try mayCommit(plan) else { return receipt }
+        let oldJSON = await loggedJSON(of: old, actor.kind, timeout)
+        log(request, "deletes \(actor), which has \(belongings.timers.count) timers", plan, of: actor, old: oldJSON)
+        // The table of release 0.4.0 has no revision for a missing state.
+        let takesAnyState = revision == nil && requiredPlanID == nil || old == nil && !checksPlans
+        let change = Repair.Change.delete(actor, revision: old?.bytes.revision ?? 0, isForced: takesAnyState)
+        let repair = Repair(request: request, change: change, planned: checksPlans ? .init(basis: basis) : nil)
+        return try await commit(repair, as: receipt, timeout)
+    }
+
+    private func remove(_ kind: ClusterName, requestID: String, _ timeout: Duration) async throws -> Receipt {
+        let request = try Repair.Request(requestID, for: ["remove", kind.text])
+        let found = try await read(unlessDone: request, timeout) { [parts = cluster.parts] table in
+            (table.obstacle(toRemoving: kind, parts.replicaView.content.ownership), table)
+        }
+        guard let (obstacle, table) = found else { return Receipt(wasRepeated: true) }
+        if let obstacle { return try obstacle.receipt(for: .removeKind(kind)) }
+        var plan = Plan()
+        var old = OldValues()
+        var sends = 0
+        for content in (0..<ShardID.count).compactMap({ table.shards[ShardID(kind: kind, index: $0)] }) {
+            for (key, state) in content.states.sorted(by: { $0.key < $1.key }) {
+                plan.add(.removeKey, key)
+                old.add(state.bytes, of: key)
+            }
+            for (key, inbox) in content.inboxes.sorted(by: { $0.key < $1.key }) {
+                let items = inbox.allItems
+                for item in items { plan.add(item.timer == nil ? .removeMessage : .removeTimer, item, of: key) }
+                sends += items.count { $0.timer == nil && $0.job == nil }
+            }
+        }
+        guard sends == 0 || isForced || kind.isKindOfJob else {
+            let advice = "Host the kind until they are handled, or force the removal (--force) to drop them"
+            throw ClusterError(.conflict, "\(sends) messages for this kind wait or were set aside. \(advice)")
+        }
+        for job in table.jobs(endingWith: kind) {
+            plan.add(kind.isKindOfJob && !job.stored.cancellation.isEmpty ? .cancelJob : .removeJob, job)
+            if kind.isKindOfJob { old.add(job.stored.bytes, of: job.id.key) }
+        }
+        let basis = table.basis(ofRemoving: kind).value
+        let planned = table.map.version.checksPlans ? Repair.Guard(basis: basis) : nil
+        plan.identify(request, basis)
+        let receipt = Receipt(count: old.count, plan: plan)
+        guard try mayCommit(plan) else { return receipt }
+        log(request, "removes the kind \(kind) with \(old.count) keys", plan, kind: kind, old: old.json)
+        return try await commit(
+            Repair(request: request, change: .removeKind(kind), planned: planned),
+            as: receipt,
+            timeout
+        )
+    }
+}

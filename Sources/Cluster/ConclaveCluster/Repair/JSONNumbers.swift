@@ -1,0 +1,92 @@
+#if canImport(FoundationEssentials)
+    import FoundationEssentials
+#else
+    import Foundation
+#endif
+
+/// Which numbers in an operator's JSON may stand for dates. The stored form has a date as its seconds since 2001, but
+/// other systems count from 1970, and in other units.
+enum NumericDates: Sendable {
+    /// The JSON is the stored form, or this server has written it.
+    case all
+    /// An export of release 0.4.0 has a number for each date that no text gives exactly.
+    case withoutText
+    case among(Set<Double>)
+
+    static let refused = among([])
+
+    /// Those of a stored value, which the operator has seen.
+    init(in stored: [UInt8]) {
+        let tree = try? JSONTree(parsing: Array(DurableDirectory.json(stored).utf8))
+        self = .among(Set(tree?.numbers.compactMap { Double($0) } ?? []))
+    }
+
+    func allows(_ date: Date) -> Bool {
+        switch self {
+        case .all: true
+        case .withoutText: date.exactText == nil
+        case .among(let seconds): seconds.contains(date.timeIntervalSinceReferenceDate)
+        }
+    }
+}
+
+extension JSONTree {
+    /// As they are written, in their order.
+    var numbers: [String] {
+        var found: [String] = []
+        _ = replacingNumbers { word, _ in
+            found.append(word)
+            return word
+        }
+        return found
+    }
+
+    /// - Parameter replacement: gets each number and its path, in their order.
+    func replacingNumbers(at path: [String] = [], _ replacement: (String, [String]) -> String) -> JSONTree {
+        switch self {
+        case .word("true"), .word("false"), .word("null"), .string: self
+        case .word(let number): .word(replacement(number, path))
+        case .array(let elements):
+            .array(elements.enumerated().map { $1.replacingNumbers(at: path + ["[\($0)]"], replacement) })
+        case .object(let members):
+            .object(members.map { ($0, $1.replacingNumbers(at: path + [path.isEmpty ? "" : ".", $0], replacement)) })
+        }
+    }
+
+    /// Finds the number that does not fit its field, because Foundation's error for that has no path.
+    ///
+    /// It replaces the later numbers by 1, and searches for the first one that must stay for the error to remain.
+    func unfitNumber(causing error: any Error, _ decode: (JSONTree) throws -> Void) -> (path: String, number: String)? {
+        func hasNoPath(_ error: any Error) -> Bool {
+            if case DecodingError.dataCorrupted(let context) = error { context.codingPath.isEmpty } else { false }
+        }
+        func names(_ path: String) -> [Substring] { path.split(whereSeparator: ".[]".contains) }
+        guard hasNoPath(error) else { return nil }
+        // The fields that refuse a 1, as an enum with raw values may. Their own numbers fit.
+        var kept: Set<[Substring]> = []
+        var found: (path: String, number: String)?
+        var range = -1..<numbers.count
+        for _ in 0..<Self.trialLimit where !range.isEmpty {
+            let middle = range.lowerBound + range.count / 2
+            var index = -1
+            var candidate: (path: String, number: String)?
+            let trial = replacingNumbers { number, path in
+                index += 1
+                if index == middle { candidate = (path.joined(), number) }
+                return index <= middle || Int8(number) ?? -1 >= 0 || kept.contains(names(path.joined())) ? number : "1"
+            }
+            do { try decode(trial) } catch {
+                if hasNoPath(error) {
+                    found = candidate
+                    range = range.lowerBound..<middle
+                    continue
+                }
+                if let path = (error as? DecodingError)?.path, kept.insert(names(path)).inserted { continue }
+            }
+            range = middle + 1..<range.upperBound
+        }
+        return range.isEmpty ? found : nil
+    }
+
+    private static var trialLimit: Int { 64 }
+}

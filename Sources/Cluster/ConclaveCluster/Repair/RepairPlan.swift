@@ -1,0 +1,101 @@
+import ConclaveText
+
+extension DurableRepairs {
+    /// What a change will do, or has done. Its description has one line for each step, and then the counts.
+    public struct Plan: Hashable, Codable, Sendable, CustomStringConvertible {
+        // The names of the properties are those of the inspector's JSON, and must stay.
+
+        /// One effect of a change.
+        public struct Step: Hashable, Codable, Sendable {
+            /// Such as `add key`, `change field`, `remove timer` or `keep message`. Later releases may add actions.
+            public let action: String
+            /// The key of the actor, or of the job that is corrected.
+            public let key: String
+            /// A field's path, a timer's name, or a job's kind and key.
+            public let name: String?
+            /// The value before the change, as JSON that is cut after 200 bytes.
+            public let old: String?
+            /// The value after the change, in the same form.
+            public let new: String?
+        }
+
+        enum Action: String {
+            case addKey = "add key", changeKey = "change key", removeKey = "remove key"
+            case changeField = "change field"
+            case sendMessage = "send message", removeMessage = "remove message", keepMessage = "keep message"
+            case removeTimer = "remove timer"
+            case runJob = "run job", cancelJob = "cancel job", removeJob = "remove job", keepJob = "keep job"
+        }
+
+        static let stepLimit = 100
+        private static let valueLimitBytes = 200
+
+        /// Names the request and the stored values that it changes. See ``DurableRepairs/requiredPlanID``.
+        public private(set) var id = ""
+        /// The first 100 steps of each action.
+        public private(set) var steps: [Step] = []
+        /// The number of all steps, by their action.
+        public private(set) var counts: [String: Int] = [:]
+
+        /// Text that is safe for a terminal.
+        public var description: String { lines.joined(separator: "\n") }
+
+        var lines: [String] {
+            let listed = steps.map { step in
+                let values =
+                    step.action == Action.changeField.rawValue
+                    ? "\(step.old ?? "nothing") -> \(step.new ?? "nothing")" : step.new ?? step.old
+                return [step.key.jsonQuoted + ":", step.action, step.name, values].compactMap { $0 }.joined(
+                    separator: " "
+                )
+            }
+            let totals = counts.sorted { $0.key < $1.key }.map { action, count in
+                action.replacing(" ", with: " \(count) ") + (count == 1 ? "" : "s")
+            }
+            let summary = "plan \(id): " + (totals.isEmpty ? "no change" : totals.joined(separator: ", "))
+            let mayReturn = count(.removeKey) > 0 && count(.keepMessage) + count(.keepJob) + count(.cancelJob) > 0
+            let warnings = mayReturn ? ["a kept message, or the outcome of a job, may store the key again"] : []
+            return (listed + [summary] + warnings).map(\.printable)
+        }
+
+        func count(_ action: Action) -> Int { counts[action.rawValue] ?? 0 }
+
+        mutating func add(
+            _ action: Action,
+            _ key: ClusterName,
+            name: String? = nil,
+            old: @autoclosure () -> String? = nil,
+            new: @autoclosure () -> String? = nil
+        ) {
+            counts[action.rawValue, default: 0] += 1
+            guard count(action) <= Self.stepLimit else { return }
+            func cut(_ text: String?) -> String? { text?.printable(limitBytes: Self.valueLimitBytes) }
+            steps.append(
+                Step(action: action.rawValue, key: key.text, name: cut(name), old: cut(old()), new: cut(new()))
+            )
+        }
+
+        mutating func add(_ differences: [JSONDifference], of key: ClusterName) {
+            for field in differences { add(.changeField, key, name: field.path, old: field.old, new: field.new) }
+        }
+
+        mutating func add(_ action: Action, _ item: InboxItem, of key: ClusterName) {
+            add(action, key, name: item.timer?.text, old: DurableDirectory.json(item.message))
+        }
+
+        mutating func add(_ action: Action, _ job: StartedJob) {
+            let kind = String(decoding: job.id.kind.bytes.dropFirst(ClusterName.jobPrefix.utf8.count), as: UTF8.self)
+            add(
+                action,
+                job.starter.key,
+                name: "\(kind) \(job.id.key.text)",
+                old: DurableDirectory.json(job.stored.bytes)
+            )
+        }
+
+        /// - Parameter digests: of the stored values that the request's own digest does not cover.
+        mutating func identify(_ request: Repair.Request, _ digests: UInt64...) {
+            id = String(digests.reduce(request.digest) { $0.mixed &+ $1 }.mixed, radix: 16)
+        }
+    }
+}

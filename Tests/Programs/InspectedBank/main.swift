@@ -1,0 +1,22 @@
+// Opens the data of the README's bank in the same way, and keeps an inspector open for Scripts/recipes.
+import ConclaveInspector
+import Foundation
+
+struct Account: DurableBehavior {
+    static let kind = "account"
+    enum Message: Codable { case credit(Int) }
+    var balance = 100
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) {
+        switch message {
+        case .credit(let amount): balance += amount
+        }
+    }
+}
+
+let system = ActorSystem("bank")
+let cluster = try await ActorCluster(directory: "bank-data", in: system)
+_ = try cluster.host(Account.self)
+let inspector = try Inspector.start(on: .loopback(port: 0), in: system, cluster: cluster, allowsChanges: true)
+FileHandle.standardOutput.write(Data("inspector at http://127.0.0.1:\(inspector.address.port)/\n".utf8))
+try await Task.sleep(for: .seconds(1800))
