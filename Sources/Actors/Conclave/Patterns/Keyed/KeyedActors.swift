@@ -148,7 +148,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         guard case .bounded(let capacity, let overflow) = options.mailbox, capacity < .max,
             overflow == .rejectNewest || overflow == .dropNewest
         else { return }
-        let offers = OfferLedger<Key> { count, _, _ in count < capacity }
+        let offers = OfferLedger<Key>(capacity: capacity)
         context.myself.checkOffers { key, _ in offers.reserve(for: key) }
     }
 
