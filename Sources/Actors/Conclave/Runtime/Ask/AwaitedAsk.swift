@@ -2,21 +2,17 @@ internal import Synchronization
 
 /// A task's ask. If the task lends its thread or spins, the ask can be settled without suspending it.
 @usableFromInline
-final class AwaitedAsk: AskPromise, @unchecked Sendable {
+class AwaitedAsk: AskPromise, @unchecked Sendable {
     // SAFETY: `continuation` and `globalPriority` are written before `beginAwaiting`, and read by the thread that
-    // settles the ask. Only the asking task uses `handlerWait`. It writes `isFromActor` and `timeoutBeforeTimer` before
-    // another thread knows the ask. No two accesses overlap, so none needs an exclusivity check.
+    // settles the ask. The asking task writes `isFromActor` and `timeoutBeforeTimer` before another thread knows the
+    // ask. No two accesses overlap, so none needs an exclusivity check.
     @exclusivity(unchecked) private var continuation: UnsafeContinuation<Void, Never>?
     /// The priority of the suspended task. Nil unless a `ResumeQueue` may resume it.
-    @exclusivity(unchecked) private(set) var globalPriority: TaskPriority?
+    @exclusivity(unchecked) private(set) final var globalPriority: TaskPriority?
     /// The asking task runs as an actor's code.
-    @exclusivity(unchecked) @usableFromInline private(set) var isFromActor = false
-    /// Set if the ask may be a part of a cycle.
-    @exclusivity(unchecked) @usableFromInline var handlerWait: HandlerWait?
-    /// The same, for the timer's thread. Guarded by the lock of `HandlerWait`'s table.
-    @exclusivity(unchecked) var listedWait: HandlerWait?
+    @exclusivity(unchecked) @usableFromInline private(set) final var isFromActor = false
     /// The timeout. Its timer is added only when the task is suspended.
-    @exclusivity(unchecked) @usableFromInline var timeoutBeforeTimer = Duration.zero
+    @exclusivity(unchecked) @usableFromInline final var timeoutBeforeTimer = Duration.zero
 
     /// - Throws: `AskError.selfCall`, or `CancellationError` if the task is already cancelled.
     @usableFromInline
@@ -27,13 +23,23 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
         // The actor's mailbox waits for its handler.
         if handler?.executor.header == target { throw AskError.selfCall }
         if Task.isCancelled { throw CancellationError() }
-        let promise = AwaitedAsk(asking: asked)
+        let promise: AwaitedAsk =
+            if let handler, handler.executor.abandonedCode == nil {
+                HandlerWait(asking: asked, from: handler)
+            } else {
+                AwaitedAsk(asking: asked)
+            }
         promise.isFromActor = handler != nil || ThreadState.current.pointee.current != nil
-        if let handler, handler.executor.abandonedCode == nil { promise.handlerWait = HandlerWait(handler, promise) }
         return promise
     }
 
-    override func fire() { end(throwing: (isFromActor ? HandlerWait.cycle(at: self) : nil) ?? AskError.timeout) }
+    /// Not nil if the ask may be a part of a cycle.
+    @usableFromInline var handlerWait: HandlerWait? { nil }
+
+    /// Called by the asker after the ask is settled.
+    func leaveAsker() {}
+
+    override func fire() { end(throwing: AskError.timeout) }
 
     override func conclude(isAwaited: Bool) {
         // A task that is not suspended yet withdraws its request itself.
@@ -55,7 +61,7 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
     ///   - send: sends the request, unless the ask is already settled. Unless the task spins, the cancellation
     ///     handler, the timer and `allowWaiting` are in place by then.
     @usableFromInline @inline(never)
-    nonisolated(nonsending) func wait(isSent: Bool, _ send: (AwaitedAsk) -> Void) async {
+    nonisolated(nonsending) final func wait(isSent: Bool, _ send: (AwaitedAsk) -> Void) async {
         let start = asked.now
         let spins = !isSent && !isFromActor && maySpin(at: start)
         // Read before the send, because this request may make the actor wait. Relaxed: a hint.
@@ -96,12 +102,12 @@ final class AwaitedAsk: AskPromise, @unchecked Sendable {
     ///
     /// Never inlined: the task may resume on another thread, and the compiler must not reuse the old thread's state.
     @inlinable @inline(never)
-    func take<Value>(_ type: Value.Type) throws -> Value { NodePool.take(Value.self, try takeValue()) }
+    final func take<Value>(_ type: Value.Type) throws -> Value { NodePool.take(Value.self, try takeValue()) }
 
     @usableFromInline
-    func takeValue() throws -> NodePointer {
+    final func takeValue() throws -> NodePointer {
         precondition(isConcluded, "the outcome of an ask was read before it was settled")
-        if isFromActor { handlerWait.take()?.end() }
+        if isFromActor { leaveAsker() }
         return try takeOutcome()
     }
 }

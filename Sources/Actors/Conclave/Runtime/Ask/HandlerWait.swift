@@ -8,112 +8,140 @@ internal import Synchronization
 
 /// An ask by an asynchronous handler or hook, or by one of its child tasks.
 @usableFromInline
-final class HandlerWait: @unchecked Sendable {
-    // SAFETY: the lock of `table` guards the variables.
-    private struct Table {
-        /// By actor: the ask that its handler awaits.
-        var ofHandlers: [ObjectIdentifier: HandlerWait] = [:]
-        /// By actor. The handler may cancel a child task and return, so these asks make no cycle certain.
-        var ofChildTasks: [ObjectIdentifier: WaitingLine<HandlerWait>] = [:]
-    }
+final class HandlerWait: AwaitedAsk, @unchecked Sendable {
+    // SAFETY: the asker's `waitsLock` guards the variables. No thread holds two such locks.
+
+    /// A wait, and the actor that had its request when a search passed it.
+    private typealias Edge = (wait: HandlerWait, target: ActorCell)
 
     private let asker: ActorCell
-    private let promise: AwaitedAsk
-    private let isInChildTask: Bool
-    /// The actor that has the request. Nil while the request is on its way to a keyed actor.
-    private var target: ActorCell?
-    private var place: WaitingLine<HandlerWait>.Ticket = 0
+    /// The actor that has the request. Nil before the request is sent, and after `leaveAsker`.
+    @exclusivity(unchecked) private var target: ActorCell?
+    @exclusivity(unchecked) var placeAtAsker: WaitingLine<HandlerWait>.Ticket = 0
+    let isInChildTask: Bool
     /// The ask has timed out in a cycle. It stays a part of it for others that time out before its task resumes.
-    private var hasTimedOut = false
-    /// Code other than the target's next handlers may have the token. Relaxed: the asker or the target sets the flag
-    /// before it takes the lock for an ask of its own, and only then does it matter.
+    @exclusivity(unchecked) private var hasTimedOut = false
+    /// The ask may end although its target waits: other code may have the token, or the ask is about to fail.
+    /// Relaxed: a thread that sets the flag takes a lock before the flag matters, and so does a thread that reads it.
     private let mayBeAnswered = Atomic<Bool>(false)
 
-    /// One table for the process, because a cycle may span systems.
-    private static let table = Guarded(Table())
+    /// Taken only after a cycle was found, so that just one of its asks fails. A cycle may span systems.
+    private static let cycleLock = SpinLock()
 
-    init(_ task: HandlerTask, _ promise: AwaitedAsk) {
+    init(asking asked: borrowing ActorCell, from task: HandlerTask) {
         asker = task.actor
-        self.promise = promise
         isInChildTask = task.isChild
+        super.init(asking: asked)
     }
+
+    @usableFromInline override var handlerWait: HandlerWait? { self }
+
+    override func fire() { end(throwing: cycleAtTimeout() ?? AskError.timeout) }
 
     /// Sends the request, unless it closes a cycle. A supervisor that forwards it checks that instead.
     @usableFromInline
-    func send(_ request: NodePointer) {
-        if !request.dropIfInCycle(at: promise.asked) { promise.send(request) }
-    }
-
-    /// Notes that the request goes to `cell`. Returns true if that closes a certain cycle, and the ask has failed.
-    fileprivate func failIfInCycle(at cell: ActorCell) -> Bool {
-        let cycle: [HandlerWait]? = Self.table.withLock { table in
-            // The asker settles the ask before it takes this lock in `end`, so no entry stays behind.
-            guard promise.isPending else { return nil }
-            promise.listedWait = self
-            target = cell
-            if cell === asker, !mayBeAnswered.load(ordering: .relaxed) { return [self] }
-            guard isInChildTask else {
-                table.ofHandlers[ObjectIdentifier(asker)] = self
-                return certainCycle(in: table)
-            }
-            if place == 0 { place = table.ofChildTasks[ObjectIdentifier(asker), default: WaitingLine()].join(self) }
-            return nil
-        }
-        return cycle.map { promise.end(throwing: AskCycle(actors: $0.map(\.asker.path))) } ?? false
-    }
+    func sendUnlessInCycle(_ request: NodePointer) { if !request.dropIfInCycle(at: asked) { send(request) } }
 
     /// Called before the target's handler gets the request, or if the token may not be in the request.
     @usableFromInline
     func noteTokenOut() { mayBeAnswered.store(true, ordering: .relaxed) }
 
-    /// Called by the asker after the ask is settled.
-    func end() {
-        let id = ObjectIdentifier(asker)
-        Self.table.withLock { table in
-            promise.listedWait = nil
-            if table.ofHandlers[id] === self { table.ofHandlers[id] = nil }
-            if place != 0, table.ofChildTasks[id]?.leave(place) != nil, table.ofChildTasks[id]?.isEmpty == true {
-                table.ofChildTasks[id] = nil
-            }
+    override func leaveAsker() {
+        // The target is released outside of the lock.
+        _ = asker.withWaits { waits in
+            waits.remove(self)
+            // Relaxed: a thread that reads the old value takes the lock and finds no ask.
+            if waits.isEmpty { asker.hasWaits.store(false, ordering: .relaxed) }
+            return target.take()
         }
     }
 
-    /// Asks can be settled meanwhile, but never the reverse. So a cycle that is found was whole at the start.
-    private func certainCycle(in table: Table) -> [HandlerWait]? {
-        var cycle: [HandlerWait] = []
-        var wait = self
-        // The path may lead into another cycle.
-        while cycle.count < table.ofHandlers.count {
-            guard !wait.mayBeAnswered.load(ordering: .relaxed), let target = wait.target,
-                let next = table.ofHandlers[ObjectIdentifier(target)], next.promise.isPending
-            else { return nil }
-            cycle.append(wait)
-            if next === self { return cycle }
-            wait = next
+    /// Notes that the request goes to `cell`. Returns true if that closes a certain cycle, and the ask has failed.
+    fileprivate func failIfInCycle(at cell: ActorCell) -> Bool {
+        asker.withWaits { waits in
+            // The ask is settled before `leaveAsker` takes this lock, so no entry stays behind.
+            guard isPending else { return }
+            target = cell
+            waits.insert(self)
+            // Sequentially consistent: see `hasWaits`.
+            asker.hasWaits.store(true, ordering: .sequentiallyConsistent)
+        }
+        guard needsTarget, cell === asker || (!isInChildTask && followHandlers(from: cell) { _ in }),
+            let cycle = claimCycle(at: cell)
+        else { return false }
+        return end(throwing: AskCycle(actors: cycle.map(\.wait.asker.path)))
+    }
+
+    /// Whether only a later handler of the target can answer. Once false, it stays false.
+    private var needsTarget: Bool { isPending && !mayBeAnswered.load(ordering: .relaxed) }
+
+    /// The caller holds the asker's lock.
+    private var edge: Edge? { target.map { (self, $0) } }
+
+    /// The caller holds the asker's lock.
+    private var countsAtTimeout: Bool { isPending || hasTimedOut }
+
+    /// Returns true if the waits of handlers lead from `start` to the asker.
+    private func followHandlers(from start: ActorCell, _ visit: (Edge) -> Void) -> Bool {
+        var cell = start
+        // The path may lead into another cycle. It then returns to the mark, as in Brent's algorithm.
+        var mark = ObjectIdentifier(start)
+        var steps = 0
+        while cell !== asker {
+            guard let edge = cell.readWaits({ $0.ofHandler?.edge }), edge.wait.needsTarget,
+                ObjectIdentifier(edge.target) != mark
+            else { return false }
+            visit(edge)
+            cell = edge.target
+            steps += 1
+            if steps.nonzeroBitCount == 1 { mark = ObjectIdentifier(cell) }
+        }
+        return true
+    }
+
+    /// Returns the certain cycle that this ask must break, if there is one.
+    private func claimCycle(at cell: ActorCell) -> [Edge]? {
+        var cycle: [Edge] = [(self, cell)]
+        guard followHandlers(from: cell, { cycle.append($0) }) else { return nil }
+        Self.cycleLock.lock()
+        defer { Self.cycleLock.unlock() }
+        guard Self.isWhole(cycle, \.needsTarget) else { return nil }
+        mayBeAnswered.store(true, ordering: .relaxed)
+        return cycle
+    }
+
+    /// A search reads one actor at a time. A wait never begins again, so if all still hold, they have held together.
+    private static func isWhole(_ cycle: [Edge], _ holds: (HandlerWait) -> Bool) -> Bool {
+        cycle.allSatisfy { wait, target in wait.asker.withWaits { _ in wait.target === target && holds(wait) } }
+    }
+
+    /// The error for an ask that is timing out, if its target awaits its asker, directly or through other handlers.
+    private func cycleAtTimeout() -> AskCycle? {
+        // Searches again only if a wait has ended meanwhile, because child tasks may form a second cycle.
+        while isPending, let cycle = shortestCycle() {
+            guard Self.isWhole(cycle, \.countsAtTimeout) else { continue }
+            asker.withWaits { _ in hasTimedOut = true }
+            return AskCycle(actors: cycle.map(\.wait.asker.path))
         }
         return nil
     }
 
-    /// The error for an ask that is timing out, if its target awaits its asker, directly or through other handlers.
-    static func cycle(at promise: AwaitedAsk) -> AskCycle? {
-        let cycle: [HandlerWait]? = table.withLock { table in
-            guard promise.isPending, let first = promise.listedWait else { return nil }
-            // A breadth-first search. `from` is the position of the wait that leads to this one.
-            var found = [(wait: first, from: -1)]
-            var seen = Set<ObjectIdentifier>()
-            var next = 0
-            while next < found.count, found[next].wait.target !== first.asker {
-                if let id = found[next].wait.target.map(ObjectIdentifier.init), seen.insert(id).inserted {
-                    let waits = [table.ofHandlers[id]].compactMap(\.self) + (table.ofChildTasks[id]?.all ?? [])
-                    found += waits.filter { $0.promise.isPending || $0.hasTimedOut }.map { ($0, next) }
-                }
-                next += 1
+    private func shortestCycle() -> [Edge]? {
+        guard let first = asker.withWaits({ _ in edge }) else { return nil }
+        // A breadth-first search. `from` is the position of the wait that leads to this one.
+        var found = [(edge: first, from: -1)]
+        var seen = Set<ObjectIdentifier>()
+        var next = 0
+        while next < found.count, found[next].edge.target !== asker {
+            let cell = found[next].edge.target
+            if seen.insert(ObjectIdentifier(cell)).inserted {
+                let edges = cell.readWaits { $0.all.filter(\.countsAtTimeout).compactMap(\.edge) } ?? []
+                found += edges.map { ($0, next) }
             }
-            guard next < found.count else { return nil }
-            first.hasTimedOut = true
-            return sequence(first: next) { $0 == 0 ? nil : found[$0].from }.map { found[$0].wait }.reversed()
+            next += 1
         }
-        return cycle.map { AskCycle(actors: $0.map(\.asker.path)) }
+        guard next < found.count else { return nil }
+        return sequence(first: next) { $0 == 0 ? nil : found[$0].from }.map { found[$0].edge }.reversed()
     }
 }
 
@@ -123,7 +151,7 @@ extension ActorRef {
     func sendFromHandler<Value>(_ promise: AwaitedAsk, _ request: (Reply<Value>) -> sending Message) {
         let wait = promise.handlerWait
         let node = makeRequest(promise, awaitedBy: wait, request)
-        if let wait { wait.send(node) } else { promise.send(node) }
+        if let wait { wait.sendUnlessInCycle(node) } else { promise.send(node) }
     }
 }
 

@@ -43,6 +43,9 @@ final class ActorCell: @unchecked Sendable {
     @exclusivity(unchecked) var ownsName = false
     /// Set while the actor takes only system mail, which then needs no node in the mailbox: see `push`.
     let takesOnlySystemMail = Atomic<Bool>(false)
+    /// Whether `relations.waits` has an ask. Changed under its lock. An asker sets its own flag and then reads others,
+    /// both sequentially consistent. So at least one ask of a cycle sees all the others.
+    let hasWaits = Atomic<Bool>(false)
     /// The parent has been notified that it need not wait for this actor any longer.
     @exclusivity(unchecked) var isGone = false
     /// The signals of `sendEndOfMail` behind which mail is lost, until the incarnation that reaches one is over.

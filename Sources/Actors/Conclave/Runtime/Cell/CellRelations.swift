@@ -1,7 +1,7 @@
 internal import Dispatch
 internal import Synchronization
 
-/// Guarded by the actor's scheduling right, except the child table, which has its own lock.
+/// Guarded by the actor's scheduling right, except the child table and `waits`, which have their own locks.
 ///
 /// The fields that each job of a handler uses have no exclusivity checks: see `ActorCell`. They share no struct,
 /// because accesses to two of them would then overlap.
@@ -45,6 +45,8 @@ final class CellRelations {
     @exclusivity(unchecked) var answersBeforeStop: Int?
     /// Asks whose tokens the current handler has dropped without an answer.
     @exclusivity(unchecked) var droppedAsks: [AskPromise] = []
+    @exclusivity(unchecked) var waits = HandlerWaits()
+    let waitsLock = SpinLock()
 
     // MARK: Running handlers
 

@@ -37,12 +37,12 @@ struct Lifecycle {
     private(set) var phase = Phase.starting
     /// `SpawnOptions.onFailure` has chosen `stop`.
     private(set) var isRestartRefused = false
+    /// The parent ordered this exit, so it is not reported to the parent as a failure.
+    private(set) var isEndOrdered = false
     /// The number of the incarnation, from 1. Failed starts count too.
     private(set) var incarnation: UInt32 = 1
     /// Why the incarnation or actor is ending. Nil until then.
     private(set) var endReason: ExitReason?
-    /// The parent ordered this exit, so it is not reported to the parent as a failure.
-    private(set) var isEndOrdered = false
     /// The incarnation stopped itself in `started`, like a process whose `init` returns `ignore` in OTP.
     private(set) var isIgnored = false
     /// No incarnation follows: the parent has ordered the end of the actor, or its first start failed.

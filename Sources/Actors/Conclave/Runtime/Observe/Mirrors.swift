@@ -16,7 +16,6 @@ extension TimerEntry: Unreflected {}
 extension TimerService: Unreflected {}
 extension Watch: Unreflected {}
 extension MessageWork: Unreflected {}
-extension HandlerWait: Unreflected {}
 extension RoomTicket: Unreflected {}
 
 extension DispatchScheduler: CustomReflectable {
