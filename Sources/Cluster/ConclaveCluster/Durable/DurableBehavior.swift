@@ -78,8 +78,8 @@ public protocol DurableBehavior: Codable, SendableMetatype {
 
     /// Handles a message that only reads, and returns true. For any other, returns false without a reply.
     ///
-    /// Each message comes here first, and reaches ``receive(_:_:)`` only after false. After true, the turn need not
-    /// encode the state to look for changes. Order, request ids and errors are those of any turn.
+    /// Each message comes here first, and reaches ``receive(_:_:)`` only if this method returns false. Otherwise the
+    /// turn need not encode the state to look for changes. Order, request ids and errors are those of any turn.
     ///
     /// It must not change an object that the state refers to. A simulation and ``TestTurn`` check that.
     func receiveReadOnly(_ message: Message) throws -> Bool

@@ -141,7 +141,7 @@ private struct RouterWorld {
 }
 
 @Suite struct RouterCoreTests {
-    @Test("under random events, each call ends once, in order, and the budget returns to zero", .proves("durable-12"))
+    @Test("under random events, calls end once and in order, and the budget returns to zero", .proves("durable-12"))
     func randomEvents() throws {
         for seed in testSeeds(count: 40) {
             var random = TestRandom(seed: seed)
@@ -202,7 +202,7 @@ private struct RouterWorld {
         #expect(accepted - world.inFlightCount == 128)
     }
 
-    @Test("full keys leave a reserve for 40 more hung keys, and a full server pauses only their kind")
+    @Test("the reserve holds 40 hung keys, and a full server pauses only their kind")
     func reserve() throws {
         var world = try RouterWorld()
         let message = [UInt8](repeating: 0, count: 1 << 20)

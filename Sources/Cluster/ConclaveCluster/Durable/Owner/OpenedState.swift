@@ -57,7 +57,7 @@ final class OpenedState<Actor: DurableBehavior> {
     }
 
     /// Whether the value encodes as it did when it was opened or last saved.
-    var isUnchanged: Bool { (try? Self.encode(value, limit: baseline.count)) == baseline }
+    var isUnchanged: Bool { (try? Self.encode(value, limit: max(DurableLimit.stateBytes, baseline.count))) == baseline }
 
     /// Like `save`, after `receiveReadOnly`. That method cannot change a value without objects.
     func saveAfterRead() throws -> StoredState? {
