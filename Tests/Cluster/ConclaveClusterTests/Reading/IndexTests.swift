@@ -54,6 +54,14 @@ private struct LoudBill: DurableBehavior {
     func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
 }
 
+private struct TaggedBill: DurableBehavior {
+    static let kind = "bill"
+    static let version = 1
+    var id = UUID()
+
+    func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
+}
+
 extension DurableIndex.Page {
     fileprivate var keys: [String] { entries.map(\.key) }
 }
@@ -190,6 +198,38 @@ private func refusal(_ call: () async throws -> Any) async -> ClusterError? {
             _ = try await bills.ask("1") { .set(OldBill(name: "bob"), $0) }
             #expect(try await [index.count("ann"), index.count("bob"), index.count()] == [1, 1, 2])
         }
+    }
+
+    @Test("a default that varies, or too many traps, fail the query", .proves("read-4"))
+    func unusableStates() throws {
+        let world = try DurableWorld()
+        let bills = try world.cluster(NodeID(1)).host(OldBill.self)
+        let tagged = try world.cluster(NodeID(2))
+        let loud = try world.cluster(NodeID(3))
+        let kind = try ClusterName("bill")
+        let trapped = (0..<StateConverter.trapLimit).map { StoredState(version: 0, bytes: [UInt8($0)]) }
+        loud.parts.trappedStates.withLock { $0[kind] = trapped }
+        try world.simulation.run {
+            _ = try await bills.ask("1") { .set(OldBill(name: "ann"), $0) }
+            let varying = await refusal { try await tagged.index(TaggedBill.self, by: "id").count() }
+            #expect(varying?.description.contains("constant default") == true)
+            let trapping = await refusal { try await loud.index(LoudBill.self, by: "name").count() }
+            #expect(trapping?.reason == .limit)
+        }
+    }
+
+    @Test("a page continues behind a key with more entries than it may skip under the lock")
+    func manyEntries() throws {
+        let world = try DurableWorld(servers: 1)
+        let cluster = try world.cluster(NodeID(1))
+        let bills = try cluster.host(OldBill.self)
+        let lines = (0..<ReadLimit.skippedEntries + 9).map { OldBill.Line(weight: Double($0)) }
+        let keys = try world.simulation.run {
+            _ = try await bills.ask("1") { .set(OldBill(lines: lines), $0) }
+            _ = try await bills.ask("2") { .set(OldBill(lines: [.init(weight: 1e6)]), $0) }
+            return try await cluster.index(OldBill.self, by: "lines.weight").find().keys
+        }
+        #expect(keys == ["1", "2"])
     }
 
     @Test("wrong fields and arguments are refused, and long text is listed", .proves("read-4"))

@@ -12,6 +12,7 @@ private struct Order: DurableBehavior {
     enum Message: Codable { case fill(Int, Reply<Done>) }
     struct Line: Codable { let wait: Duration, step: Step }
     var step = Step.new, size = Size.small, total = 0, patience = Duration.zero, lines = [Line](), placed: Date?
+    var id = UUID(uuidString: "E621E1F8-C36C-495A-93FC-0C247A3E6E5F"), token = "E621E1F8-C36C-495A-93FC-0C247A3E6E5F"
 
     mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) {
         guard case .fill(let number, let reply) = message else { return }
@@ -28,6 +29,23 @@ private struct RankedOrder: DurableBehavior {
     static let kind = "order"
     static let version = 1
     var rank = 3
+
+    func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
+}
+
+/// It renames the cases of `step`, and makes `size` a number.
+private struct RenamedOrder: DurableBehavior {
+    static let kind = "order"
+    static let version = 1
+    enum Step: Codable { case paying, sent }
+    var step = Step.paying, size = 0
+
+    init() {}
+
+    init(from decoder: any Decoder) throws {
+        let old = try decoder.container(keyedBy: CodingKeys.self).decode(Order.Step.self, forKey: .step)
+        step = old == .charging ? .paying : .sent
+    }
 
     func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
 }
@@ -62,7 +80,27 @@ private struct RankedOrder: DurableBehavior {
             "patience>soon", "lines.step!=nwe", "lines=1",
         ]
         for text in texts { #expect(throws: ClusterError.self, "\(text)") { try find(text) } }
-        #expect(throws: ClusterError.self) { try find("step!=shiped", on: 3) }
+    }
+
+    @Test("a server without the type accepts a case that no state has")
+    func withoutType() throws {
+        #expect(try find("step=new", on: 3) == "")
+        #expect(try find("step!=new", on: 3) == "012345")
+    }
+
+    @Test("a value that only older states can hold is found in its stored form")
+    func storedForms() throws {
+        _ = try world.cluster(NodeID(3)).reference(to: RenamedOrder.self)
+        for text in ["step=charging", "step=paying", "step=charging size=small"] {
+            #expect(try find(text, on: 3) == "024", "\(text)")
+        }
+        #expect(throws: ClusterError.self) { try find("step=chargin", on: 3) }
+    }
+
+    @Test("a UUID is ordered as text, and text may hold a UUID")
+    func identifiers() throws {
+        #expect(try find("id>=8 token=\(Order().token.lowercased())") == "012345")
+        #expect(try find("id<8") == "")
     }
 
     @Test("a filter sees the default of a new field, and the fields of another build")
@@ -87,7 +125,7 @@ private struct RankedOrder: DurableBehavior {
         ]
         for (text, keys) in expected { #expect(try find(text) == keys, "\(text)") }
         var narrow = try filter("step=shipped placed<2026-01-05")
-        try narrow.bind(to: StateConverter(Order.self, paths: narrow.fields.map(\.path)))
+        narrow.bind(to: try StateConverter(Order.self, paths: narrow.fields.map(\.path)))
         let readStates = try world.directory { [narrow] directory in
             var reader = ShardReader(try ClusterName("order"), onlyStates: true, in: directory, timeout: .seconds(9))
             reader.filter = narrow

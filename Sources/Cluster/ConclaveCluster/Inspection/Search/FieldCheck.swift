@@ -14,10 +14,11 @@ struct FieldCheck {
 
         var path: StatePath { field.path }
 
-        func isConfirmed(by content: WireValue.Content) -> Bool {
+        func isConfirmed(by content: WireValue.Content, isPlain: Bool) -> Bool {
             guard let condition else { return Literal.text(of: content) != nil }
-            let isCase = if case .enumCase = content { true } else { field.hasCase != nil }
-            return isCase && !condition.value.isNull ? condition.admits(content) : condition.isComparable(with: content)
+            guard condition.misfit != nil else { return condition.isComparable(with: content) }
+            if field.hasCase != nil, condition.relation == .equal { return condition.admits(content) }
+            return !isPlain && condition.isComparable(with: content)
         }
     }
 
@@ -33,15 +34,13 @@ struct FieldCheck {
         unfit = cursor.unfit
     }
 
-    /// Takes the types that the filter knows by now. Runs the program's code.
+    /// Takes the types that the filter knows by now.
     mutating func confirm(byTypesOf filter: KeyFilter) {
         for (index, field) in filter.fields.enumerated() where field.type.isKnown {
             let condition = filter.conditions.dropFirst(index).first
             fields[index].field = field
             fields[index].condition = condition
-            let isConfirmed = condition.map {
-                $0.value.isNull || $0.relation != .equal || field.hasCase?($0.value.text) != false
-            }
+            let isConfirmed = condition.map { $0.misfit == nil }
             if isConfirmed ?? (field.type != .composite) { unconfirmed &= ~(1 << index) }
         }
     }
@@ -52,10 +51,11 @@ struct FieldCheck {
             var hasValue = false
             var fits = false
             var example: String?
+            let isPlain = field.field.forEachValue(in: state) { _ in }
             field.field.forEachValue(in: state) { content in
                 hasValue = true
                 example = example ?? Literal.text(of: content)
-                if field.isConfirmed(by: content) { fits = true }
+                if field.isConfirmed(by: content, isPlain: isPlain) { fits = true }
             }
             let isFound = field.path.exists(in: state)
             if fits || isFound && !hasValue && field.condition?.value.isNull != false {
@@ -72,9 +72,7 @@ struct FieldCheck {
     /// Call this after the last state. A field that the type declares may be nil or empty in all states.
     func finish(kind: String, declared: [UInt64: Set<UInt64>]) throws(ClusterError) {
         for (index, field) in fields.enumerated() where unconfirmed & 1 << index != 0 {
-            if field.field.hasCase != nil, let value = field.condition?.value.text {
-                throw ClusterError(.invalid, field.field.unknownCase(value).description + field.hint)
-            }
+            if let misfit = field.condition?.misfit { throw ClusterError(.invalid, misfit.description + field.hint) }
             let name = "'\(field.path.text.excerpt)'"
             var problem = "no state of \(kind.jsonQuoted) has the field \(name)"
             if unfit & 1 << index != 0 {

@@ -24,6 +24,7 @@ extension KeyFilter {
         for path in index.definition.paths {
             let fitting = conditions.filter {
                 $0.path.steps == path.steps && $0.field.type.isKnown && !$0.isNegated
+                    && !$0.readsStoredForm && $0.forms.first == $0.forms.last
                     && $0.forms.first.map { IndexEntry.admits($0.upperBound) } == true
             }
             if let equal = fitting.first(where: { $0.relation == .equal && $0.field.type != .date }) {

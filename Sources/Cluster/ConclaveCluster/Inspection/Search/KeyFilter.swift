@@ -48,10 +48,10 @@ package struct KeyFilter: Equatable, Sendable {
         topNames.append(path.topName)
     }
 
-    /// Takes the types of `fields`. Throws with `invalid` for a value that does not fit its type.
-    mutating func bind(to converter: StateConverter) throws(ClusterError) {
+    /// Takes the types of `fields`. Runs the program's code.
+    mutating func bind(to converter: StateConverter) {
         let typed = converter.fields
-        for index in conditions.indices { try conditions[index].bind(to: typed[index]) }
+        for index in conditions.indices { conditions[index].bind(to: typed[index]) }
         if counted != nil { counted = typed.last }
         version = typed.contains { $0.type != .untyped } ? converter.version : nil
     }
@@ -97,7 +97,7 @@ package struct KeyFilter: Equatable, Sendable {
 
     private func matches(_ state: StoredState, converted: [UInt8]) -> Bool {
         conditions.allSatisfy { condition in
-            let bytes = condition.field.type == .untyped ? state.bytes : converted
+            let bytes = condition.readsStoredForm ? state.bytes : converted
             return WireValue.read(bytes, fields: topNames) { condition.test($0).isMet } == true
         }
     }

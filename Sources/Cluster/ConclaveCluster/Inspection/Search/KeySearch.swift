@@ -141,7 +141,7 @@ package struct KeySearch {
     private mutating func convert(_ states: [KeyedState]) async throws -> [[UInt8]] {
         guard let converter, !states.isEmpty else { return [] }
         let outcomes = try await converter.convert(states, for: .inspection, directory.parts)
-        try filter.bind(to: converter)
+        if !converter.fields.elementsEqual(filter.fields, by: { $0.type == $1.type }) { try await bind(to: converter) }
         return zip(states, outcomes).map { (try? $1.get()) ?? $0.state.bytes }
     }
 
@@ -168,7 +168,7 @@ package struct KeySearch {
         var check = FieldCheck(filter, at: cursor)
         cursor.unconfirmed = check.unconfirmed
         guard check.unconfirmed != 0 else { return true }
-        try await confirmByTypes(&check)
+        check.confirm(byTypesOf: filter)
         var reader = try makeReader(onlyStates: true)
         // A later part has seen a state.
         var hasStates = cursor.shard > 0
@@ -177,7 +177,7 @@ package struct KeySearch {
             let samples = shard.states.filter { _, state in unseen.contains { $0.hasValue(in: state) } }
             if !samples.isEmpty {
                 _ = try await convert(samples.map { ($0.key, $0.value) })
-                try await confirmByTypes(&check)
+                check.confirm(byTypesOf: filter)
             }
             for state in shard.states.values {
                 hasStates = true
@@ -199,17 +199,20 @@ package struct KeySearch {
         let kind = try ClusterName(filter.kind.stored(), as: "a kind")
         let paths = filter.fields.map(\.path)
         guard !paths.isEmpty, let type = directory.parts.stateTypes.withLock({ $0[kind] }) else { return }
-        let converter = try await isolated { try StateConverter(type, paths: paths) }
-        try filter.bind(to: converter)
-        self.converter = converter
+        do {
+            let converter = try await isolated { try StateConverter(type, paths: paths) }
+            try await bind(to: converter)
+            self.converter = converter
+        } catch let error as ClusterError where error.reason == .limit || error.reason == .invalid {
+            directory.parts.log(.warning, "a filter reads the states of \(kind) in their stored form: \(error)")
+        }
     }
 
-    private func confirmByTypes(_ check: inout FieldCheck) async throws {
-        guard converter != nil else { return }
-        check = try await isolated { [filter, check] in
-            var check = check
-            check.confirm(byTypesOf: filter)
-            return check
+    private mutating func bind(to converter: StateConverter) async throws {
+        filter = try await isolated { [filter] in
+            var filter = filter
+            filter.bind(to: converter)
+            return filter
         }
     }
 

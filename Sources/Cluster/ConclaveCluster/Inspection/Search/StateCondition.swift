@@ -15,6 +15,8 @@ struct StateCondition: Equatable, Sendable {
     /// What the value stands for. Without the field's type it has several forms, and the stored value chooses.
     private(set) var forms: [ClosedRange<SortKey>] = []
     private var ranges: [SortRange] = []
+    /// Why this server's type cannot hold the value. A state of another build may still have it.
+    private(set) var misfit: ClusterError?
 
     init(_ text: String) throws(ClusterError) {
         var rest = Array(text.utf8)[...]
@@ -29,21 +31,34 @@ struct StateCondition: Equatable, Sendable {
         if value.isNull, relation != .equal {
             throw ClusterError(.invalid, "null has no order. Compare it with = or !=")
         }
-        try bind(to: field)
+        bind(to: field)
     }
 
     var path: StatePath { field.path }
 
-    /// Reads the value as one of the field's type. Throws with `invalid` if it does not fit.
-    mutating func bind(to field: StateField) throws(ClusterError) {
+    var readsStoredForm: Bool { field.type == .untyped || misfit != nil }
+
+    /// Reads the value as one of the field's type, or else in all forms. Runs the program's code.
+    mutating func bind(to field: StateField) {
         self.field = field
+        misfit = nil
         guard !value.isNull else { return }
-        var types: [FieldType] = [.text, .enumCase, .bool, .decimal, .float, .double, .date]
-        if relation == .equal { types.append(.uuid) }
-        if field.type.isKnown { types = [field.type] }
-        forms = types.filter { $0 != .enumCase || relation == .equal }.compactMap(value.keys)
+        // A UUID is ordered as its text, and text may hold a UUID.
+        let alsoText = field.type == .uuid && relation != .equal && value.keys(as: .uuid) == nil
+        let uuid: [FieldType] = relation == .equal ? [.uuid] : []
+        forms = keys(as: field.type == .text || alsoText ? [.text] + uuid : [field.type])
+        if forms.isEmpty {
+            if field.type.isKnown { misfit = field.refusal(of: value.text) }
+            forms = keys(as: [.text, .enumCase, .bool, .decimal, .float, .double, .date] + uuid)
+        } else if relation == .equal, field.hasCase?(value.text) == false {
+            misfit = field.unknownCase(value.text)
+            forms += keys(as: [.text, .enumCase])
+        }
         ranges = forms.map { SortRange(relation, $0) }
-        guard !forms.isEmpty else { throw field.refusal(of: value.text) }
+    }
+
+    private func keys(as types: [FieldType]) -> [ClosedRange<SortKey>] {
+        types.filter { $0 != .enumCase || relation == .equal }.compactMap(value.keys)
     }
 
     /// Any value at the path may meet the condition, except that `!=` is the opposite of `=`. No value counts as null.

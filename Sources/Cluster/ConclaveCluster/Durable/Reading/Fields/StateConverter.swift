@@ -1,4 +1,6 @@
 import Conclave
+import ConclaveCoding
+import ConclaveText
 
 /// A stored state with its key.
 typealias KeyedState = (key: ClusterName, state: StoredState)
@@ -8,6 +10,9 @@ typealias KeyedState = (key: ClusterName, state: StoredState)
 /// That supplies the defaults and runs the conversions of `init(from:)`. It also reveals the `unseen` types.
 final class StateConverter: Sendable {
     typealias Outcome = Result<[UInt8], ClusterError>
+
+    /// After this many states of a kind have trapped, no further one is decoded. Each trap costs a thread.
+    static let trapLimit = 4
 
     let kind: ClusterName
     let version: UInt64
@@ -39,22 +44,56 @@ final class StateConverter: Sendable {
         }
     }
 
-    /// Runs the program's code in isolation. A trap fails only its own state, which is not decoded again.
-    func convert(_ states: [KeyedState], for use: Isolation.Use, _ parts: ClusterParts) async throws -> [Outcome] {
+    /// Like `convert`, but fails if a second decoding gives a field other values. Servers would disagree about those.
+    private func convertRepeatably(_ found: KeyedState, recorded: Set<UInt64>) -> Outcome {
+        let outcome = convert(found, recorded: recorded)
+        guard case .success(let first) = outcome else { return outcome }
+        let supplied = fields.filter { field in
+            WireValue.read(found.state.bytes) { field.forEachValue(in: $0) { _ in } } != true
+        }
+        guard !supplied.isEmpty, case .success(let second) = convert(found, recorded: recorded),
+            let field = supplied.first(where: { $0.keys(in: first) != $0.keys(in: second) })
+        else { return outcome }
+        let problem = "each decoding of \(kind) \(found.key) gives '\(field.path.text.excerpt)' another value"
+        return .failure(
+            ClusterError(.incompatible, "\(problem). Give the field a constant default, or make it optional")
+        )
+    }
+
+    /// Runs the program's code in isolation. A trap fails its own state, which is not decoded again. From `trapLimit`
+    /// on, all states fail with `limit`.
+    ///
+    /// - Parameter limit: replaces the budget of the use.
+    func convert(_ states: [KeyedState], for use: Isolation.Use, limit: Int? = nil, _ parts: ClusterParts) async throws
+        -> [Outcome]
+    {
         let recorded = parts.recordedFields(of: kind, version: version)
         let done = Outcomes()
         while case let rest = states.dropFirst(done.all.count), !rest.isEmpty {
             let trapped = parts.trappedStates.withLock { $0[kind] ?? [] }
+            guard trapped.count < Self.trapLimit else {
+                let problem = "decoding has trapped for \(Self.trapLimit) states of \(kind)"
+                let error = ClusterError(
+                    .limit,
+                    "\(problem). Correct init(from:) or the states, and restart the server"
+                )
+                return done.all + rest.map { _ in .failure(error) }
+            }
             do {
-                try await parts.isolated(for: use) { [self] in
+                try await parts.isolated(for: use, limit: limit) { [self] in
                     for found in rest {
-                        let outcome = trapped.contains(found.state) ? trap(found) : convert(found, recorded: recorded)
+                        let outcome =
+                            if trapped.contains(found.state) { trap(found) } else if use == .indexes {
+                                convertRepeatably(found, recorded: recorded)
+                            } else { convert(found, recorded: recorded) }
                         done.values.withLock { $0.append(outcome) }
                     }
                 }
             } catch is CoderTrap {
-                let culprit = states.dropFirst(done.all.count).prefix(1).map(\.state)
-                parts.trappedStates.withLock { $0[kind, default: []] += culprit }
+                guard let culprit = states.dropFirst(done.all.count).first?.state else { break }
+                parts.trappedStates.withLock {
+                    if $0[kind]?.contains(culprit) != true { $0[kind, default: []].append(culprit) }
+                }
             }
         }
         return done.all

@@ -46,6 +46,12 @@ struct StateField: Sendable {
         return isFound
     }
 
+    func keys(in state: [UInt8]) -> Set<SortKey> {
+        var keys = Set<SortKey>()
+        WireValue.read(state, fields: [path.topName]) { _ = forEachValue(in: $0) { keys.insert(SortKey($0)) } }
+        return keys
+    }
+
     func refusal(of value: String) -> ClusterError {
         let problem = "cannot be compared with '\(value.excerpt)'. It holds \(type.phrase)"
         return ClusterError(.invalid, "the field '\(path.text.excerpt)' \(problem)\(hint)")

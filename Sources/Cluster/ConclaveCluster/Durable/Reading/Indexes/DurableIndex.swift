@@ -28,6 +28,8 @@ public struct DurableIndex<Actor: DurableBehavior>: Sendable {
         var rows: [(entry: SortKey, actor: ActorKey, state: StoredState)]
         let time: LogTime
         let recorded: Set<UInt64>
+        /// Replaces `rows` if the walk is too long for the lock. The states are by shard.
+        var unwalked: (entries: PackedSet, states: [[ClusterName: StoredState]])?
     }
 
     let directory: DurableDirectory
@@ -40,7 +42,7 @@ public struct DurableIndex<Actor: DurableBehavior>: Sendable {
     ///
     /// - Parameters:
     ///   - values: one for each of the first fields, or none. `nil` finds a nil or an empty collection.
-    ///   - from: the lowest value of the next field. No bound admits a field that is nil.
+    ///   - from: the lowest value of the next field. A range never includes nil.
     ///   - above: like `from`, but without that value.
     ///   - through: the highest value of the next field.
     ///   - below: like `through`, but without that value.
@@ -69,19 +71,37 @@ public struct DurableIndex<Actor: DurableBehavior>: Sendable {
         let position = try after.map { try definition.position($0) }
         let kind = definition.kind
         // One more than fits, to learn whether a key follows.
-        @Sendable func page(_ entries: PackedSet, _ range: SortRange) -> [SortKey] {
+        func page(_ entries: PackedSet, _ range: SortRange) -> [SortKey] {
             entries.page(of: range, descending: descending, after: position, limit: limit + 1)
         }
         let query = query(values, [from, above, through, below])
         let moment = try await query.run(awaitingSends: awaitingSends, timeout: timeout) { table, index, range in
-            let rows = page(index.entries, range).compactMap { entry in
+            let listed = index.entries.page(
+                of: range,
+                descending: descending,
+                after: position,
+                limit: limit + 1,
+                skippingAtMost: ReadLimit.skippedEntries
+            )
+            let rows = (listed ?? []).compactMap { entry in
                 let actor = ActorKey(kind: kind, key: entry.listedKey)
                 return table.state(of: actor).map { (entry: entry, actor: actor, state: $0) }
             }
             let recorded = table.map.kinds[kind]?.fields[index.definition.converter.version]
-            return Rows(rows: rows, time: table.time, recorded: recorded ?? [])
+            var found = Rows(rows: rows, time: table.time, recorded: recorded ?? [])
+            if listed == nil {
+                let states = (0..<ShardID.count).map { table.shards[ShardID(kind: kind, index: $0)]?.states ?? [:] }
+                found.unwalked = (index.entries.covering(range), states)
+            }
+            return found
         }
         var found = moment.found
+        if let (entries, states) = found.unwalked {
+            found.rows = page(entries, moment.range).compactMap { entry in
+                let actor = ActorKey(kind: kind, key: entry.listedKey)
+                return states[actor.shard.index][actor.key].map { (entry, actor, $0) }
+            }
+        }
         if !moment.pending.isEmpty {
             let states = Dictionary(uniqueKeysWithValues: moment.pending.map { ($0.key, $0.state) })
             found.rows += page(moment.lateEntries, moment.range).compactMap { entry in

@@ -2,7 +2,8 @@ import Conclave
 
 /// Enters the pending states of one index, in slices. It works outside the applier, so turns continue.
 struct IndexBuilder: Sendable {
-    private static let sliceKeys = 128
+    /// A slice ends with the state that reaches this many entries. The memory limit is checked after each slice.
+    private static let sliceEntries = 128
 
     let number: Int
     let definition: IndexDefinition
@@ -14,13 +15,10 @@ struct IndexBuilder: Sendable {
         while let (shard, states) = reads.takePendingShard(of: number) {
             do {
                 // Sorted, so that a simulation repeats.
-                let (plain, others) = await split(states.sorted { $0.key < $1.key }.map { ($0.key, $0.value) })
-                await enter(plain, in: shard)
+                let sorted: [KeyedState] = states.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
+                let others = await enter(sorted, in: shard) { definition.plainListing(of: sorted[$0]) }
                 let outcomes = try await definition.converter.convert(others, for: .indexes, parts)
-                await enter(
-                    zip(others, outcomes).lazy.map { ($0, definition.listing(of: $0, converted: $1)) },
-                    in: shard
-                )
+                _ = await enter(others, in: shard) { definition.listing(of: others[$0], converted: outcomes[$0]) }
             } catch {
                 guard !parts.isStopped else { return }
                 parts.log(.warning, "\(definition) cannot decode older states, and tries again: \(error)")
@@ -30,28 +28,23 @@ struct IndexBuilder: Sendable {
         }
     }
 
-    private func split(_ states: [KeyedState]) async -> ([(KeyedState, IndexDefinition.Listing)], [KeyedState]) {
-        var plain: [(KeyedState, IndexDefinition.Listing)] = []
+    /// Returns the states that have no listing.
+    private func enter(_ states: [KeyedState], in shard: Int, listing: (_ position: Int) -> IndexDefinition.Listing?)
+        async -> [KeyedState]
+    {
         var others: [KeyedState] = []
-        for (position, found) in states.enumerated() {
-            if let listing = definition.plainListing(of: found) {
-                plain.append((found, listing))
-            } else {
-                others.append(found)
-            }
-            if (position + 1).isMultiple(of: Self.sliceKeys) { await Task.yield() }
-        }
-        return (plain, others)
-    }
-
-    private func enter(_ listings: some Sequence<(KeyedState, IndexDefinition.Listing)>, in shard: Int) async {
         var slice: [(KeyedState, IndexDefinition.Listing)] = []
-        for listing in listings {
-            slice.append(listing)
-            guard slice.count == Self.sliceKeys else { continue }
+        var entryCount = 0
+        for (position, found) in states.enumerated() {
+            let listed = listing(position)
+            if let listed { slice.append((found, listed)) } else { others.append(found) }
+            entryCount += (try? listed?.entries.get().count) ?? 1
+            guard entryCount >= Self.sliceEntries else { continue }
             parts.replicaView.reads.enter(exchange(&slice, with: []), in: shard, of: number)
+            entryCount = 0
             await Task.yield()
         }
         if !slice.isEmpty { parts.replicaView.reads.enter(slice, in: shard, of: number) }
+        return others
     }
 }

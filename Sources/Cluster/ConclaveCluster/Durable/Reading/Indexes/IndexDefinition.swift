@@ -39,7 +39,7 @@ final class IndexDefinition: Sendable, CustomStringConvertible {
     func checkedFields() throws(ClusterError) -> [StateField] {
         let fields = converter.fields
         guard let wrong = fields.first(where: { $0.type == .untyped || $0.type == .composite }) else { return fields }
-        let problem = "'\(wrong.path.text.excerpt)' is no field with text, numbers, dates, UUIDs, Booleans or cases"
+        let problem = "'\(wrong.path.text.excerpt)' is not a field with text, numbers, dates, UUIDs, Booleans or cases"
         throw ClusterError(.invalid, "\(kind) cannot be indexed: \(problem)\(wrong.hint)")
     }
 
@@ -70,7 +70,10 @@ final class IndexDefinition: Sendable, CustomStringConvertible {
         case .failure(let error):
             let (values, isPlain) = Self.values(of: converter.fields, in: found.state.bytes, topNames)
             let refusal = ClusterError(error.reason, "\(self) is incomplete, because \(error)")
-            return Listing(entries: isPlain ? entries(for: found.key, values) : .failure(refusal))
+            // After `limit`, the state may be sound, and have other values than the stored ones.
+            return Listing(
+                entries: isPlain && error.reason != .limit ? entries(for: found.key, values) : .failure(refusal)
+            )
         }
     }
 

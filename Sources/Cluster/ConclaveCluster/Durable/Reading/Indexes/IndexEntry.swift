@@ -9,6 +9,8 @@ enum ReadLimit {
     static let entries = 10_000
     /// Of one page, and of one read.
     static let keys = 1000
+    /// The entries that a page skips while it holds the lock that the applier needs.
+    static let skippedEntries = 2048
     /// The reads that wait on one server.
     static let waiting = 10_000
     static let decodedBytes = 16 << 20

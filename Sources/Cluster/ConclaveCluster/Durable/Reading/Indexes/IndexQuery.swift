@@ -16,6 +16,8 @@ struct IndexQuery {
 
     /// A query decodes this many pending states itself. Otherwise steady writes of another build could starve it.
     static let pendingLimit = 256
+    /// While this many isolated calls run or have trapped, a query leaves the decoding to the builder.
+    private static let decoderLimit = 4
 
     let directory: DurableDirectory
     let number: Int
@@ -30,28 +32,46 @@ struct IndexQuery {
     ) async throws -> Moment<Found> {
         var call = ReadCall(directory, timeout: timeout)
         if awaitingSends { try await call.awaitSends(toKind: definition.kind) }
-        // Repeats at most once for each field, if its type becomes known meanwhile.
+        var mayDecode = true
+        // Repeats once for each field whose type becomes known meanwhile, and once if it may not decode.
         while true {
             let fields = try definition.checkedFields()
             let range = try range(over: fields)
             let result = try await call.look(unless: "\(definition) is still being built") {
-                [number] table, indexes -> Result<Moment<Found>, ClusterError>? in
+                [number, mayDecode] table, indexes -> Result<Moment<Found>, ClusterError>? in
                 let index = indexes[number]
                 if let failure = index.failure { return .failure(failure) }
-                guard index.isReady else { return nil }
+                guard index.isReady, mayDecode || index.pending.isEmpty else { return nil }
                 return .success(Moment(found: take(table, index, range), range: range, pending: index.pendingStates))
             }
             var moment = try result.get()
-            moment.lateEntries = try entries(of: moment.pending)
+            if !moment.pending.isEmpty {
+                guard let late = try await entries(of: moment.pending) else {
+                    mayDecode = false
+                    continue
+                }
+                moment.lateEntries = late
+            }
             if definition.converter.fields.elementsEqual(fields, by: { $0.type == $1.type }) { return moment }
         }
     }
 
-    private func entries(of pending: [KeyedState]) throws -> PackedSet {
+    /// Nil beyond `decoderLimit`.
+    private func entries(of pending: [KeyedState]) async throws -> PackedSet? {
+        let states = pending.sorted { $0.key < $1.key }
+        let outcomes: [StateConverter.Outcome]
+        do {
+            outcomes = try await definition.converter.convert(
+                states,
+                for: .indexes,
+                limit: Self.decoderLimit,
+                directory.parts
+            )
+        } catch let error as ClusterError where error.reason == .limit {
+            return nil
+        }
         var entries = PackedSet()
-        for found in pending.sorted(by: { $0.key < $1.key }) {
-            let recorded = directory.parts.recordedFields(of: definition.kind, version: definition.converter.version)
-            let converted = definition.converter.convert(found, recorded: recorded)
+        for (found, converted) in zip(states, outcomes) {
             for entry in try definition.listing(of: found, converted: converted).entries.get() { entries.insert(entry) }
         }
         return entries

@@ -31,7 +31,7 @@ extension IndexDefinition {
         }
         let entry = SortKey(bytes: Array(bytes.dropFirst().dropLast(4)))
         guard self.text(ofPosition: entry).utf8.elementsEqual(text.utf8) else {
-            throw ClusterError(.invalid, "the position is no end of a page of \(self). Begin with the first page")
+            throw ClusterError(.invalid, "the position is not the end of a page of \(self). Begin with the first page")
         }
         return entry
     }

@@ -143,16 +143,32 @@ struct StateIndex: Sendable {
 extension PackedSet {
     /// The entries of the first `limit` keys of a range that come after `position`.
     func page(of range: SortRange, descending: Bool, after position: SortKey?, limit: Int) -> [SortKey] {
+        page(of: range, descending: descending, after: position, limit: limit, skippingAtMost: .max) ?? []
+    }
+
+    /// Nil if more than `skipLimit` entries on the way repeat a key.
+    func page(
+        of range: SortRange,
+        descending: Bool,
+        after position: SortKey?,
+        limit: Int,
+        skippingAtMost skipLimit: Int
+    ) -> [SortKey]? {
+        var skipped = 0
         var rest = range
         if let position {
             if descending { rest.upper = min(rest.upper, position) } else { rest.lower = max(rest.lower, position.end) }
         }
         var page: [SortKey] = []
         forEach(in: rest, descending: descending) { bytes in
-            if IndexEntry(bytes: bytes).isFirst(in: range) { page.append(SortKey(bytes: Array(bytes))) }
-            return page.count < limit
+            if IndexEntry(bytes: bytes).isFirst(in: range) {
+                page.append(SortKey(bytes: Array(bytes)))
+            } else {
+                skipped += 1
+            }
+            return page.count < limit && skipped <= skipLimit
         }
-        return page
+        return skipped <= skipLimit ? page : nil
     }
 
     /// The number of keys that have an entry in a range. It reads each entry.
