@@ -27,9 +27,15 @@ final class Surprises: Sendable {
     func install(in options: inout DurableOptions) {
         options.addSurprises { self.decide($0) }
         options.surpriseSeed = seed
-        // No real timer is punctual. So this delay also happens without faults, and no story lists it.
         guard !seed.isMultiple(of: 2) else { return }
-        options.addSurprises { [seed] in $0.kind == .lateTimer ? .milliseconds(1 + seed % 5) : nil }
+        options.addSurprises { $0.kind == .lateTimer ? self.timerDelay() : nil }
+    }
+
+    /// No real timer is punctual. So each timer of a period has this delay, and no story lists it.
+    private func timerDelay() -> Duration? {
+        let delay = Duration.milliseconds(1 + seed % 5)
+        guard let period = state.withLock({ $0.period }), world.now + delay.nanoseconds < period.end else { return nil }
+        return delay
     }
 
     func begin(with driver: FaultDriver, for duration: Duration) {

@@ -116,16 +116,21 @@ private struct NewParcel: DurableBehavior {
         #expect(missing == (count == 1 ? [.overlappingAttempts, .hungAttempt] : []) && overlaps.value == (count > 1))
     }
 
-    @Test("with an odd seed a timer is a little late, even without faults", .proves("job-11"))
-    func lateTimer() throws {
+    @Test("with an odd seed a timer is late, but only during faults", .proves("job-11"), arguments: [false, true])
+    func lateTimer(hasFaults: Bool) throws {
         var lateness: [Double?] = []
         try Simulation.explore(seeds: 2) { simulation in
             let servers = try start(simulation)
             servers.program(on: first)?.send(.remind, to: "a")
-            try simulation.advance(by: .seconds(4))
+            try simulation.advance(by: .seconds(1))
+            if hasFaults { servers.injectFaults(for: .seconds(3)) }
+            try simulation.advance(by: .seconds(15))
             lateness.append(try servers.state(of: Parcel.self, key: "a")?.lateness)
         }
-        #expect(lateness[0] == 0 && (0.001...0.2).contains(lateness[1] ?? 0), "\(lateness)")
+        let odd = try #require(lateness[1])
+        let isLate = abs(odd) >= 0.001
+        #expect(isLate == hasFaults, "\(lateness)")
+        if !hasFaults { #expect(lateness[0] == 0) }
     }
 
     @Test("a run in the future shows a handler that reads the real clock", arguments: [0, 3_000_000_000])

@@ -78,6 +78,36 @@ private struct Rig {
         #expect(rig.keys.isEmpty)
     }
 
+    @Test("a dropped checkpoint is no progress", .proves("job-12"))
+    func droppedCheckpoint() throws {
+        var rig = try Rig(jobBytes: [1])
+        rig.refusal = { ClusterMachine.freesSpace(DurableCommand.jobs($0).encoded) ? nil : .outOfMemory }
+        try rig.run()
+        for _ in 0..<3 {
+            let token = try #require(rig.tokens.first)
+            rig.core.saved(Array(repeating: 0, count: 10_000), by: token, at: 0)
+            rig.core.ended(token, .threw(ClusterError.noMajority))
+            try rig.run()
+        }
+        #expect(try rig.log.jobs[JobMachine.id("0")]?.history.lastEnding == .failed)
+        #expect(rig.tokens.isEmpty, "the third delay is above 3 s")
+    }
+
+    @Test("work that starts over and fails at the same checkpoint backs off", .proves("job-12"))
+    func startsOver() throws {
+        var rig = try Rig(jobBytes: [1])
+        try rig.run()
+        for _ in 0..<3 {
+            let token = try #require(rig.tokens.first)
+            rig.core.saved([10], by: token, at: 0)
+            try rig.run()
+            rig.core.saved([20], by: token, at: 0)
+            rig.core.ended(token, .threw(ClusterError.noMajority))
+            try rig.run()
+        }
+        #expect(rig.tokens.isEmpty, "the third delay is above 3 s")
+    }
+
     @Test("a full cluster takes values that free memory, and others from its reserve", .proves("job-14"))
     func fullMemory() throws {
         var rig = try Rig(jobBytes: [20_000, 10])

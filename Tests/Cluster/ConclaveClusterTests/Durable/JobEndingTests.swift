@@ -34,7 +34,7 @@ private struct Outage: Error {}
         for ending in JobEnding.allCases {
             let row = try #require(lines.first { $0.hasPrefix("| \(ending.text) |") })
             guard let rule = ending.rule else { continue }
-            let place = rule.place == .kept ? "kept" : "last retry"
+            let place = rule.place == .kept ? "kept" : "behind its other retries"
             #expect(
                 row.hasSuffix(
                     "| \(rule.counts ? "yes" : "no") | \(waits[rule.wait] ?? "") | \(rule.server) | \(place) |"
@@ -83,7 +83,7 @@ private struct Outage: Error {}
 
     @Test("a named delay does not wait for busy servers", .proves("job-12"))
     func namedDelay() throws {
-        let world = try JobWorld(limit: 1, attempts: 4) { job, attempt, cluster in
+        let world = try JobWorld(limit: 1, attempts: 5) { job, attempt, cluster in
             if job.name != "a" { try await cluster.system.clock.sleep(for: .seconds(500)) }
             guard attempt.number == 4 else { throw JobRetry("busy", after: .seconds(1)) }
             return job.name
@@ -116,7 +116,7 @@ private struct Outage: Error {}
         #expect(try world.outcomes(after: .seconds(5)).count == 10 * servers)
     }
 
-    @Test("a job that hangs leaves a slot for others", .proves("job-12"), arguments: [(1, 2), (2, 1), (3, 1), (3, 2)])
+    @Test("a job that hangs leaves a slot for others", .proves("job-12"), arguments: [(1, 2), (3, 1), (3, 2)])
     func hungJob(servers: Int, limit: Int) throws {
         let backoff = RestartBackoff(.milliseconds(200), upTo: .milliseconds(200))
         let world = try JobWorld(
@@ -126,11 +126,42 @@ private struct Outage: Error {}
         )
         try world.start(["hangs"])
         try world.simulation.advance(by: .seconds(13))
-        #expect(world.attempts.count == (servers == 2 ? 1 : 2))
+        #expect(world.attempts.count == 2)
         try world.start(["other"])
         #expect(try world.outcomes() == ["other": [.done("other")]])
         #expect(try world.outcomes(after: .seconds(2))["hangs"] == nil)
         #expect(world.attempts.last?.name == "hangs", "the end of a hung attempt lets the job continue")
+    }
+
+    @Test("hangs on other servers use up no attempts", .proves("job-12"), arguments: [2, 3], [false, true])
+    func remoteHangs(servers: Int, countsEach: Bool) throws {
+        let backoff = RestartBackoff(.milliseconds(200), upTo: .milliseconds(200))
+        var options = JobOptions(limit: 1, timeout: .seconds(1), attempts: 3, backoff: backoff)
+        options.countsEachHungAttempt = countsEach
+        let world = try JobWorld(servers: servers, jobs: options) { job, attempt, cluster in
+            if attempt.number == servers { return "whole" }
+            return try await Self.hangs(job, attempt, cluster)
+        }
+        try world.start(["hangs"])
+        let waits = servers == 3 && !countsEach
+        #expect(try world.outcomes(after: .seconds(10)).isEmpty == waits)
+        #expect(try world.outcomes(after: .seconds(8)) == ["hangs": [.done("whole")]])
+    }
+
+    @Test("a broken server does not get the last attempt", .proves("job-6"), arguments: [false, true])
+    func lastAttempt(asksToWait: Bool) throws {
+        let world = try JobWorld(limit: 1, attempts: 2) { job, attempt, cluster in
+            if job.name != "a" { try await cluster.system.clock.sleep(for: .seconds(8)) }
+            guard job.name == "a", attempt.number == 1 else { return job.name }
+            if asksToWait { throw JobRetry("busy", after: .seconds(1)) }
+            try attempt.saveCheckpoint(1)
+            throw Outage()
+        }
+        try world.start(["long 1", "long 2"])
+        try world.start(["a"])
+        #expect(try world.outcomes(after: .seconds(10))["a"] == [.done("a")])
+        let servers = world.attempts.filter { $0.name == "a" }.map(\.server)
+        #expect(Set(servers).count == 2)
     }
 
     @Test("an option lets each hung attempt take a slot", .proves("job-2"))

@@ -13,7 +13,7 @@ enum JobEvent {
 /// Counts and logs what a runner reports. Each line names the job's starter, because the job's key is a random number.
 struct JobLog {
     /// An outage makes all jobs fail. So of each trouble, only one line in 15 leases is a warning.
-    private enum Trouble { case retry, unreadable, missingServer }
+    private enum Trouble { case retry, unreadable, missingServer, hungAttempts }
 
     private let kind: ClusterName
     private let parts: ClusterParts
@@ -67,6 +67,8 @@ struct JobLog {
             write(.error, job, "has trapped or kept ending its process, and gets no further attempt")
         case .unreadable(let reason):
             write(level(.unreadable), job, "waits for another build: \(String(forLog: reason))")
+        case .postponed where record.needsSlot:
+            write(level(.hungAttempts), job, "waits until one of its two hung attempts returns, or its server restarts")
         case .postponed:
             let text = "has lost three servers, and waits until they have rejoined or are removed"
             write(level(.missingServer), job, text)

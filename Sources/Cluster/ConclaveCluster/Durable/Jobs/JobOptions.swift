@@ -14,7 +14,7 @@ public struct JobOptions: Sendable {
     ///
     /// ``DurableDirectory/retryJob(_:of:timeout:)`` gives it that many attempts again. A ``JobFailure`` still ends it.
     public var pausesAfterLastAttempt: Bool
-    /// The delay after a failed attempt, unless it has thrown ``JobRetry``. A new checkpoint resets it.
+    /// The delay after a failed attempt, unless it has thrown ``JobRetry``. A failure after progress resets it.
     ///
     /// Its `quietTime` is not used.
     public var backoff: RestartBackoff
@@ -40,7 +40,8 @@ public struct JobOptions: Sendable {
     public var endsBlamedJobs = false
     /// Whether two hung attempts of one job take two slots of their server, instead of one; false by default.
     ///
-    /// `limit` then bounds the tasks, but one job can block a server whose limit is 2.
+    /// `limit` then bounds the tasks, but one job can block a server whose limit is 2. Attempts that hang on other
+    /// servers then do not hold a job back.
     public var countsEachHungAttempt = false
 
     /// Makes options. `ActorCluster.run` checks them.

@@ -136,7 +136,7 @@ struct JobOutbox {
                     continue
                 case .running: continue
                 // The end of an attempt does not wait for its checkpoint.
-                default: report.checkpoint = []
+                default: report.dropCheckpoint()
                 }
             }
             reports[token] = nil

@@ -2,7 +2,8 @@
 ///
 ///     JobOptions(rate: JobRate(10, per: .seconds(1)))
 ///
-/// The attempts are spread evenly over the period, and reach about 95% of the rate.
+/// The attempts are spread evenly over the period. They reach about 95% of the rate if a commit takes less than a
+/// twentieth of the period, and less than 200 ms. A granted attempt counts even if its server does not begin it.
 public struct JobRate: Hashable, Sendable {
     /// 1 to 1,000,000. Retries count too.
     public let starts: Int

@@ -19,22 +19,22 @@ extension JobRunnerCore {
         if work.record.needsSlot {
             // The table learns of an abandoned worker only with the next batch.
             guard slots.hasRoom else { return report(.returned, of: work) }
-            if let text = obstacle(to: work) { return end(work, as: .hung, ClusterError(.limit, text)) }
+            // Without these limits, a job whose work always hangs would take one more slot with each attempt.
+            let hungHere = slots.abandoned[work.key] ?? 0
+            guard hungHere < JobLimit.hungAttempts else {
+                let text = "two earlier attempts ignore their cancellation, and still run"
+                return end(work, as: .hung, ClusterError(.limit, text))
+            }
+            let hungElsewhere = work.record.history.hungOn.count { $0 != process.process }
+            guard options.countsEachHungAttempt || hungHere + hungElsewhere < JobLimit.hungAttempts else {
+                let delay = min(options.backoff.maximum, .nanoseconds(times.longWait))
+                return report(.postponed(delay.microseconds), of: work)
+            }
             slots.take()
         }
         let earlier = works.updateValue(work, forKey: work.token)
         precondition(earlier == nil, "a claim has one worker")
         effects.append(.begin(work.token, work.record))
-    }
-
-    /// Without this, a job whose work always hangs would take one more slot with each attempt.
-    private func obstacle(to work: Work) -> String? {
-        let elsewhere = work.record.history.hungOn.count { $0 != process.process }
-        if elsewhere + (slots.abandoned[work.key] ?? 0) >= JobLimit.hungAttempts {
-            return "two earlier attempts ignore their cancellation, and still run"
-        }
-        guard elsewhere > 0, slotsOfCluster <= 1 else { return nil }
-        return "an earlier attempt ignores its cancellation, and the cluster has only one other slot"
     }
 
     /// Decides about a job that `isBlamed`.
@@ -108,8 +108,7 @@ extension JobRunnerCore {
         case (_, let reason?): end(work, cancelledFor: reason, stillRuns: false)
         case (.returnedCancelled, nil): end(work, as: .failed, CancellationError())
         case (.threw(let error as JobRetry), nil) where isAttempt: end(work, as: .askedToWait, error)
-        case (.threw(let error), nil) where isAttempt:
-            end(work, as: work.hasProgress ? .failedAfterProgress : .failed, error)
+        case (.threw(let error), nil) where isAttempt: fail(work, as: .failed, error)
         case (.threw(let error), nil):
             effects.append(.log(.cannotEnd(work.record.job, error)))
             report(.crashed, of: work)
@@ -120,8 +119,16 @@ extension JobRunnerCore {
     private mutating func end(_ work: Work, cancelledFor reason: Cancellation, stillRuns: Bool) {
         guard reason == .timeout else { return end(work, as: .interrupted, CancellationError(), stillRuns: stillRuns) }
         guard work.record.needsSlot else { return report(.crashed, of: work, isAbandoned: stillRuns) }
-        let ending: JobEnding = stillRuns ? .hung : work.hasProgress ? .failedAfterProgress : .timedOut
-        end(work, as: ending, options.timeoutError, stillRuns: stillRuns)
+        guard stillRuns else { return fail(work, as: .timedOut, options.timeoutError) }
+        end(work, as: .hung, options.timeoutError, stillRuns: true)
+    }
+
+    /// - Parameter ending: applies unless the work has made progress that the cluster can store.
+    private mutating func fail(_ work: Work, as ending: JobEnding, _ error: any Error) {
+        guard work.hasProgress else { return end(work, as: ending, error) }
+        let fallback = JobReport.Fallback(result: options.result(of: ending, error, work.record), ending: ending)
+        let result = options.result(of: .failedAfterProgress, error, work.record)
+        report(result, of: work, ending: .failedAfterProgress, fallback: fallback)
     }
 
     private mutating func end(_ work: Work, as ending: JobEnding, _ error: any Error, stillRuns: Bool = false) {
@@ -134,12 +141,18 @@ extension JobRunnerCore {
         outbox.hungAttempts[job] = count
     }
 
-    mutating func report(_ result: JobReport.Result, of work: Work, ending: JobEnding? = nil, isAbandoned: Bool = false)
-    {
+    mutating func report(
+        _ result: JobReport.Result,
+        of work: Work,
+        ending: JobEnding? = nil,
+        fallback: JobReport.Fallback? = nil,
+        isAbandoned: Bool = false
+    ) {
         effects.append(.log(.reported(result, work.record)))
         var report = JobReport(key: work.key, token: work.token, result: result, checkpoint: work.newCheckpoint)
         report.isAbandoned = isAbandoned
         report.ending = ending
+        report.fallback = fallback
         report.replacedBytes = work.storedCheckpointBytes
         if case .outcome = result {
             report.replacedBytes += work.record.job.stored.bytes.count + work.record.job.stored.cancellation.count

@@ -1,7 +1,7 @@
 /// The rule by which messages and jobs are blamed for crashes. Work that ends its process leaves no report.
 ///
-/// Work that was running in two crashes is a suspect, and a server tries its suspects one after another. A suspect that
-/// is the only one running in a further crash waits for an operator.
+/// Work that was running in two crashes is a suspect, and a server tries its suspects one after another. If a further
+/// crash happens while only one suspect runs, that suspect waits for an operator.
 ///
 /// The numbers decide what a command does, so a change needs a new `StoredVersion`.
 struct Blame {

@@ -23,8 +23,13 @@ struct JobReport: Equatable, Sendable {
         case returned
         /// This build would lose a field of the job, or lacks one.
         case unreadable([UInt8])
-        /// The job is blamed for a process that may only be cut off.
+        /// The job is blamed for a process that may only be cut off, or waits for attempts that hang elsewhere.
         case postponed(Microseconds)
+    }
+
+    struct Fallback: Equatable, Sendable {
+        let result: Result
+        let ending: JobEnding
     }
 
     let key: ClusterName
@@ -38,6 +43,15 @@ struct JobReport: Equatable, Sendable {
     var ending: JobEnding?
     /// The bytes of the record that its value or its checkpoint replaces. Not stored.
     var replacedBytes = 0
+    /// What to report instead if the checkpoint is dropped. Not stored.
+    var fallback: Fallback?
+
+    mutating func dropCheckpoint() {
+        checkpoint = []
+        guard let fallback else { return }
+        result = fallback.result
+        ending = fallback.ending
+    }
 
     /// At least the encoded size.
     var sizeBytes: Int {

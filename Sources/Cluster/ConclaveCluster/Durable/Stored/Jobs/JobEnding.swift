@@ -19,7 +19,7 @@ enum JobEnding: UInt8, CaseIterable, Sendable {
         enum Wait { case none, backoff, shortestBackoff, named }
         enum Server { case any, another, same }
         /// A starter's retries take turns with its jobs that have not failed.
-        enum Place { case kept, lastRetry }
+        enum Place { case kept, behindRetries }
 
         /// Toward `JobOptions.attempts`.
         let counts: Bool
@@ -32,9 +32,9 @@ enum JobEnding: UInt8, CaseIterable, Sendable {
     var rule: Rule? {
         switch self {
         case .returned: nil
-        case .failed, .timedOut, .hung: Rule(counts: true, wait: .backoff, server: .another, place: .lastRetry)
-        case .failedAfterProgress: Rule(counts: true, wait: .shortestBackoff, server: .any, place: .lastRetry)
-        case .askedToWait: Rule(counts: true, wait: .named, server: .any, place: .lastRetry)
+        case .failed, .timedOut, .hung: Rule(counts: true, wait: .backoff, server: .another, place: .behindRetries)
+        case .failedAfterProgress: Rule(counts: true, wait: .shortestBackoff, server: .any, place: .behindRetries)
+        case .askedToWait: Rule(counts: true, wait: .named, server: .any, place: .behindRetries)
         case .interrupted: Rule(counts: false, wait: .none, server: .any, place: .kept)
         case .lost: Rule(counts: false, wait: .none, server: .same, place: .kept)
         }
@@ -73,7 +73,7 @@ struct JobHistory: RareFields {
     mutating func note(_ ending: JobEnding, of claim: JobClaim, failures: UInt64) {
         lastEnding = ending
         guard let rule = ending.rule else { return }
-        if rule.place == .lastRetry { retryPlace = claim.token }
+        if rule.place == .behindRetries { retryPlace = claim.token }
         if rule.wait == .shortestBackoff { excusedFailures = failures }
         if rule.wait == .named { excusedFailures += 1 }
     }

@@ -128,7 +128,6 @@ extension JobRecord {
         }
         if !report.checkpoint.isEmpty, report.checkpoint != checkpoint {
             checkpoint = report.checkpoint
-            if recordsEndings { history.excusedFailures = failures }
             // Work that makes progress will end, even if it crashes now and then.
             if attempts <= failures + JobLimit.interruptions { losses = [] }
         }
@@ -147,13 +146,16 @@ extension JobRecord {
             let present = unreadableFor.filter { other in runners.contains { $0.process == other } }
             unreadableFor = Set(present + [process.process]).sorted()
             preference = nil
-        case .postponed(let delay): state = .delayed(until: min(now + delay, DurableLimit.time))
+        case .postponed(let delay):
+            if recordsEndings, held.takesSlot { attempts -= min(attempts, 1) }
+            state = .delayed(until: min(now + delay, DurableLimit.time))
         case .crashed:
             // `message(for:)` is at fault, so only a new build helps.
             state = .paused
             losses = []
         case .failed(let reason, let next):
-            let changesServer = (report.ending ?? .failed).rule?.server == .another
+            let isLast = if case .lastRetry = next { true } else { false }
+            let changesServer = isLast || (report.ending ?? .failed).rule?.server == .another
             if !isCancelled {
                 fail(reason, next, on: process.server, preferring: changesServer ? runners : [], at: now)
             }
