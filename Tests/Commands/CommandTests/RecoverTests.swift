@@ -58,10 +58,10 @@ import Testing
         chmod(data, 0o710)
         chmod("\(path)/cluster.json", 0o640)
         let watched = [data, "\(data)/IDENTITY", "\(data)/lost+found", "\(path)/cluster.json"]
-        let before = watched.map(FileOwnership.init)
+        let before = watched.map { FileOwnership(of: $0) }
         let options = RecoverOptions(dataDirectory: data, isConfirmed: true)
         _ = try await recoverCluster(options, ask: { _ in false }, write: { _ in })
-        #expect(watched.map(FileOwnership.init) == before)
+        #expect(watched.map { FileOwnership(of: $0) } == before)
         #expect(FileOwnership(of: data + ".old") == before[0])
     }
 
