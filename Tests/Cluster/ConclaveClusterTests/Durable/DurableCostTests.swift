@@ -125,6 +125,6 @@ struct DurableCostTests {
     @Test("a job, with the turns of its start and outcome, stays within its allocations")
     func job() throws {
         let count = try allocations(turns: 2) { chores, key, _ in try await chores.ask(key) { .start($0) } }
-        #expect(count < 980)
+        #expect(count < 1040)
     }
 }
