@@ -142,10 +142,10 @@ private final class PartialBackup: Sendable {
 
     func finish() throws -> LogIndex {
         try file.descriptor.sync()
-        let partialName = try PosixDisk.containing(file.path, opensReadOnly: true).name
+        let (readOnlyDisk, partialName) = try PosixDisk.containing(file.path, opensReadOnly: true)
         let reader = try SnapshotReader(copy: partialName, on: disk)
         try reader.verify()
-        if let objection = reader.objection(toReplacing: name, on: disk) {
+        if let objection = reader.objection(toReplacing: name, on: readOnlyDisk) {
             throw Unusable("\(path) \(objection). It is kept. Move it away, or pass another name")
         }
         try disk.rename(partialName, to: name)
