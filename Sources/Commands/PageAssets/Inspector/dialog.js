@@ -8,7 +8,7 @@ const MAXIMUM_DIFFERENCES = 100;
 
 export const newID = () => crypto.getRandomValues(new BigUint64Array(1))[0].toString(16);
 
-/** The edits of dialogs that were closed, by their titles. Each keeps the revision that it began with. */
+/** The edits of dialogs that were closed, by their titles. Each keeps its request id and its revision. */
 const drafts = new Map();
 
 const value = content => text(content ?? "–", { class: "value" });
@@ -57,7 +57,7 @@ function editorView({ json, placeholder }, wrongLine) {
 export function ask({ title, words, inputs = [], editor, label, tone = "primary", plansAtOnce, act, outcome }) {
   const dialog = document.body.appendChild(document.createElement("dialog"));
   const name = JSON.stringify(title);
-  const request = newID();
+  const request = drafts.get(name)?.request ?? newID();
   const fresh = () => editor && { original: "", ...editor, json: editor.original ?? "" };
   let draft = editor && (drafts.get(name) ?? fresh());
   let [isBusy, error, plan, result] = [false];
@@ -86,7 +86,7 @@ export function ask({ title, words, inputs = [], editor, label, tone = "primary"
     const line = error && draft && lineOfError(draft.json, error);
     const isEdited = draft && !result && draft.json !== draft.original;
     const isStale = draft?.revision !== editor?.revision;
-    if (isEdited) drafts.set(name, draft);
+    if (isEdited) drafts.set(name, { ...draft, request });
     else if (draft) drafts.delete(name);
     render(dialog,
       element("div", {}, element("h3", {}, title.flatMap(part => [text(part), " "])), hint(words)),
