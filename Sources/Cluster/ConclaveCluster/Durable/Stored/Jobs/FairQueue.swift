@@ -63,6 +63,11 @@ struct FairQueue: Sendable {
         enter(first.job, Standing(running: count, rank: old.rank))
     }
 
+    mutating func setRank(_ rank: UInt64, of starter: ActorKey) {
+        guard let first = first(of: starter), let old = leave(first.job) else { return }
+        enter(first.job, Standing(running: old.running, rank: rank))
+    }
+
     private func first(of starter: ActorKey) -> Entry? {
         entries.first { $0.job.starter < starter }.flatMap { $0.job.starter == starter ? $0 : nil }
     }

@@ -37,6 +37,7 @@ extension JobTable {
         for _ in 0..<share {
             let due = offers(of: kind, to: process, among: runners).filter { $0.time <= now }
             guard let job = due.min(by: { $0.standing < $1.standing })?.job else { return }
+            endTurnOfOtherRetries(after: job)
             let token = next()
             change(job.id, endsTurn: !PlantedBug.unfairJobs.fires) {
                 $0.state = .running(JobClaim(holder: process, token: token, grantedAt: now, takesSlot: $0.needsSlot))
@@ -46,6 +47,16 @@ extension JobTable {
             if let pace, self[job.id]?.needsSlot == true {
                 pacedAt[kind] = pace.schedule(after: pacedAt[kind], at: now)
             }
+        }
+    }
+
+    /// Retries that avoid different servers have different queues, but share one turn of their starter.
+    private mutating func endTurnOfOtherRetries(after job: StartedJob) {
+        let kind = job.id.kind
+        guard kinds[kind]?.queues.count ?? 0 > 1, let record = self[job.id] else { return }
+        for conditions in kinds[kind]?.otherRetryQueues(of: record) ?? [] {
+            let rank = next()
+            kinds[kind]?.setRank(rank, of: job.starter, in: conditions)
         }
     }
 

@@ -79,6 +79,21 @@ struct JobsOfKind: Sendable {
         record.state == .waiting ? queues[Conditions(record)]?.rank(of: record.job.starter) : nil
     }
 
+    /// If this job is a retry, the other queues that have retries of its starter, in the order of their turns.
+    func otherRetryQueues(of record: JobRecord) -> [Conditions] {
+        let own = Conditions(record)
+        guard own.isRetry else { return [] }
+        var found: [(rank: UInt64, conditions: Conditions)] = []
+        for (conditions, queue) in queues where conditions.isRetry && conditions != own {
+            if let rank = queue.rank(of: record.job.starter) { found.append((rank, conditions)) }
+        }
+        return found.sorted { $0.rank < $1.rank }.map(\.conditions)
+    }
+
+    mutating func setRank(_ rank: UInt64, of starter: ActorKey, in conditions: Conditions) {
+        queues[conditions]?.setRank(rank, of: starter)
+    }
+
     mutating func addRunning(_ change: Int, of starter: ActorKey) {
         if PlantedBug.unfairJobs.fires { return }
         let count = (running[starter] ?? 0) + change
