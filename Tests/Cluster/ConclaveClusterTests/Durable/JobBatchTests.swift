@@ -57,6 +57,30 @@ private struct Rig {
 }
 
 @Suite struct JobBatchTests {
+    @Test("retries that avoid different servers together get every second turn", .proves("job-6"))
+    func retriesShareTurn() throws {
+        var log = try Rig(jobBytes: Array(repeating: 1, count: 60)).log
+        var running: [JobRecord] { log.jobs.records.values.flatMap(\.values).filter { $0.claim != nil } }
+        try log.report(from: NodeID(3), slots: 0)
+        for server in [NodeID(1), NodeID(2)] {
+            try log.report(from: server, slots: 8)
+            let reports = running.map { record in
+                var report = JobReport(
+                    key: record.job.id.key,
+                    token: record.claim?.token ?? 0,
+                    result: .failed([1], .retry(after: 1000))
+                )
+                report.ending = .failed
+                return report
+            }
+            try log.report(from: server, slots: 0, reports)
+        }
+        log.now += 1000
+        try log.report(from: NodeID(3), slots: 12)
+        #expect(running.count == 12)
+        #expect(running.count { $0.failures > 0 } == 6)
+    }
+
     @Test("beside release 0.4.0 jobs run unless they have a rate, and outlast the upgrade", arguments: [false, true])
     func mixedCluster(hasRate: Bool) throws {
         var rig = try Rig(
