@@ -19,4 +19,5 @@ let cluster = try await ActorCluster(directory: "bank-data", in: system)
 _ = try cluster.host(Account.self)
 let inspector = try Inspector.start(on: .loopback(port: 0), in: system, cluster: cluster, allowsChanges: true)
 FileHandle.standardOutput.write(Data("inspector at http://127.0.0.1:\(inspector.address.port)/\n".utf8))
+// The script ends this process. The sleep in real time only limits its life if the script is killed.
 try await Task.sleep(for: .seconds(1800))
