@@ -51,7 +51,7 @@ final class DurableWorkload: ActorWorkload {
     }
 
     func surround(_ body: () throws -> RaftRunReport) rethrows -> RaftRunReport {
-        try HandlerLog.$current.withValue(handlerLog, operation: body)
+        try TicketLoad.$current.withValue(tickets) { try HandlerLog.$current.withValue(handlerLog, operation: body) }
     }
 
     func setUp(_ cluster: ActorCluster, in process: SimulatedProcess) throws -> DurableProgram {
