@@ -37,7 +37,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     }
 
     package mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> ClusterAnswer {
-        output.indexedKinds = replicaView.reads.recall()
+        if let kinds = replicaView.reads.recall() { output.indexedKinds = kinds }
         if DurableCommand.isOne(command) {
             let (command, time) = try DurableCommand.decode(command)
             switch command {

@@ -152,6 +152,24 @@ private struct Parcel: DurableBehavior {
         #expect(index.memoryBytes == 0)
     }
 
+    @Test("a batch recalls the table once, and an index declared within it misses nothing")
+    func recall() throws {
+        var table = DurableTable()
+        let reads = ReplicaReads()
+        let actor = try ActorKey(kind: Parcel.kind, key: "a")
+        reads.lend(table, after: [])
+        #expect(reads.recall() == nil)
+        reads.open(table)
+        #expect(reads.recall() == [])
+        _ = try reads.declare(IndexDefinition(Parcel.self, fields: ["count"]), limitBytes: .max) { _ in }
+        #expect(reads.recall() == nil)
+        table.setState(try stored { $0.count = 1 }, of: actor)
+        #expect(reads.attempt { _, _ in true } == nil)
+        reads.lend(table, after: [])
+        #expect(reads.attempt { _, indexes in indexes[0].pendingCount } == 1)
+        #expect(reads.recall() == [actor.kind])
+    }
+
     @Test("an index beyond a limit fails its queries until the data fits again", .proves("read-4"))
     func limits() throws {
         var table = DurableTable()

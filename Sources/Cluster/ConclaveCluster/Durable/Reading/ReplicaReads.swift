@@ -17,6 +17,8 @@ final class ReplicaReads: Sendable {
         init(_ table: DurableTable) { self.table = table }
     }
 
+    private enum Lending: UInt8, AtomicRepresentable { case notBegun, lent, recalled }
+
     private struct Builder {
         let start: @Sendable (_ number: Int) -> Void
         var isRunning = false
@@ -68,18 +70,26 @@ final class ReplicaReads: Sendable {
     private static let sliceChanges = 128
 
     private let state = Mutex(State())
+    /// Spares the applier the lock. Relaxed, because only the applier uses it.
+    private let lending = Atomic(Lending.notBegun)
 
     // MARK: On the applier
 
-    /// Call this before the table changes. Returns the kinds whose changes `lend` needs.
-    func recall() -> [ClusterName] {
-        state.withLock { state in
+    /// Call this before the table changes. Returns the kinds whose changes `lend` needs, or nil if nothing was lent.
+    ///
+    /// An index that is declared before the next `lend` needs no changes, because it starts with that table.
+    func recall() -> [ClusterName]? {
+        guard lending.load(ordering: .relaxed) == .lent else { return nil }
+        lending.store(.recalled, ordering: .relaxed)
+        return state.withLock { state in
             state.loan = nil
-            return state.isOpen ? state.indexedKinds : []
+            return state.indexedKinds
         }
     }
 
     func lend(_ table: DurableTable, after changes: [DurableTable.Replacement]) {
+        guard lending.load(ordering: .relaxed) != .notBegun else { return }
+        lending.store(.lent, ordering: .relaxed)
         for start in stride(from: 0, to: changes.count, by: Self.sliceChanges) {
             state.withLock { state in
                 for change in changes[start...].prefix(Self.sliceChanges) {
@@ -98,6 +108,7 @@ final class ReplicaReads: Sendable {
     func open(_ table: DurableTable) {
         guard !isOpen else { return }
         state.withLock { $0.isOpen = !$0.isClosed }
+        lending.store(.recalled, ordering: .relaxed)
         lend(table, after: [])
     }
 
