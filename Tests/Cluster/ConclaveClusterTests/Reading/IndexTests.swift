@@ -54,6 +54,20 @@ private struct LoudBill: DurableBehavior {
     func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
 }
 
+/// Like `LoudBill`, but it has not raised its version.
+private struct CarelessBill: DurableBehavior {
+    static let kind = "bill"
+    var name = ""
+
+    init() {}
+
+    init(from decoder: any Decoder) throws {
+        name = try decoder.container(keyedBy: CodingKeys.self).decode(String.self, forKey: .name).uppercased()
+    }
+
+    func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
+}
+
 private struct TaggedBill: DurableBehavior {
     static let kind = "bill"
     static let version = 1
@@ -129,6 +143,20 @@ private func refusal(_ call: () async throws -> Any) async -> ClusterError? {
         #expect((descending ? keys.reversed() : keys) == (2..<10).map(String.init))
     }
 
+    @Test("a page's last key is not repeated after it gains or loses another entry", arguments: [false, true])
+    func pageEnd(descending: Bool) throws {
+        let world = try DurableWorld(servers: 1)
+        let index = try world.cluster(NodeID(1)).index(Journal.self, by: "entries")
+        try world.ask(descending ? "a" : "c", .append(2))
+        try world.ask("b", .append(2))
+        if descending { try world.ask("b", .append(1)) }
+        let first = try world.simulation.run { try await index.find(2, descending: descending, limit: 1) }
+        if descending { try world.ask("b", .delete) }
+        try world.ask("b", .append(descending ? 2 : 1))
+        let second = try world.simulation.run { try await index.find(2, descending: descending, after: first.end) }
+        #expect(first.keys + second.keys == ["b", descending ? "a" : "c"])
+    }
+
     @Test("a server without a majority refuses, and rebuilds its index from a snapshot", .proves("read-2"))
     func snapshot() throws {
         let world = try DurableWorld { $0.lease = .seconds(20) }
@@ -197,6 +225,19 @@ private func refusal(_ call: () async throws -> Any) async -> ClusterError? {
             #expect(refused?.reason == .incompatible)
             _ = try await bills.ask("1") { .set(OldBill(name: "bob"), $0) }
             #expect(try await [index.count("ann"), index.count("bob"), index.count()] == [1, 1, 2])
+        }
+    }
+
+    @Test("a page fails if decoding changes an indexed value without a higher version", .proves("read-4"))
+    func conversionWithoutVersion() throws {
+        let world = try DurableWorld()
+        let bills = try world.cluster(NodeID(1)).host(OldBill.self)
+        let index = try world.cluster(NodeID(2)).index(CarelessBill.self, by: "name")
+        try world.simulation.run {
+            for name in ["ANN", "bob"] { _ = try await bills.ask(name) { .set(OldBill(name: name), $0) } }
+            #expect(try await index.find("ANN").keys == ["ANN"])
+            let error = await refusal { try await index.find() }
+            #expect(error?.reason == .incompatible && error?.description.contains(#"key "bob". Raise"#) == true)
         }
     }
 

@@ -9,7 +9,7 @@
 /// |---|---|
 /// | `ClusterError` with `invalid` | a value does not fit its field, or a position is not of this index |
 /// | `limit` | the query or the index exceeds a limit |
-/// | `incompatible` | this build cannot use a state that may belong to the answer |
+/// | `incompatible` | this build cannot use a state that may belong to the answer, or decodes it to other values |
 /// | `timeout` | the index is still being built, or an awaited send is not handled |
 /// | `noMajority`, `stopped` | this server reaches no majority; it has stopped |
 /// | `CancellationError` | the task is cancelled |
@@ -109,8 +109,10 @@ public struct DurableIndex<Actor: DurableBehavior>: Sendable {
             }
             found.rows.sort { descending ? $0.entry > $1.entry : $0.entry < $1.entry }
         }
-        let entries = try found.rows.prefix(limit).map {
-            try DurableDirectory.Entry<Actor>($0.state, of: $0.actor, recorded: found.recorded, time: found.time)
+        let entries = try found.rows.prefix(limit).map { listed, actor, state in
+            let entry = try DurableDirectory.Entry<Actor>(state, of: actor, recorded: found.recorded, time: found.time)
+            try definition.confirm(listed, of: (actor.key, state), decoded: entry.state)
+            return entry
         }
         let end = found.rows.count > limit ? definition.text(ofPosition: found.rows[limit - 1].entry) : nil
         return Page(entries: entries, end: end)

@@ -77,6 +77,18 @@ final class IndexDefinition: Sendable, CustomStringConvertible {
         }
     }
 
+    /// Throws if a state is listed under values that it loses when it is decoded. Runs the program's code.
+    func confirm(_ entry: SortKey, of found: KeyedState, decoded: some DurableBehavior) throws {
+        guard found.state.version == converter.version else { return }
+        let bytes = try encodeDurable(decoded, as: "a durable actor's state", limit: .max)
+        guard bytes != found.state.bytes else { return }
+        let own = entries(for: found.key, Self.values(of: converter.fields, in: bytes, topNames).values)
+        guard (try? own.get())?.contains(entry) != true else { return }
+        let problem = "decoding changes an indexed value of the key \(found.key)"
+        let advice = "Raise `version`, and let turns store only values that init(from:) keeps"
+        throw ClusterError(.incompatible, "\(self) is wrong, because \(problem). \(advice)")
+    }
+
     /// The entries by the stored fields, with the defaults of those that are missing.
     func storedEntries(of found: KeyedState) -> Entries {
         entries(for: found.key, Self.values(of: converter.fields, in: found.state.bytes, topNames, defaults).values)

@@ -23,8 +23,8 @@ struct StateIndex: Sendable {
     private(set) var unlisted: [ClusterName: ClusterError] = [:]
     /// Whether a key has had several entries.
     private(set) var hasRepeatedKeys = false
-    /// The entries that do not follow from the stored fields.
-    private var converted: [ClusterName: [SortKey]] = [:]
+    /// The entries that do not follow from the stored fields. By shard, because a table grows under the applier's lock.
+    private var converted: [Int: [ClusterName: [SortKey]]] = [:]
     /// Of `converted` and `unlisted`.
     private var otherBytes = 0
     private var keyCount = 0
@@ -102,7 +102,7 @@ struct StateIndex: Sendable {
             for entry in new { entries.insert(entry) }
             if new.count > 1 { hasRepeatedKeys = true }
             guard !listing.isDerivable else { return }
-            converted[key] = new
+            converted[shard(of: key), default: [:]][key] = new
             otherBytes += Self.memoryBytes(of: new, for: key)
         case .failure(let error):
             unlisted[key] = error
@@ -123,12 +123,15 @@ struct StateIndex: Sendable {
             unlisted.shrinkIfSparse()
             return true
         }
-        guard let old = converted.removeValue(forKey: key) else { return false }
+        let shard = shard(of: key)
+        guard let old = converted[shard]?.removeValue(forKey: key) else { return false }
         for entry in old { entries.remove(entry) }
         otherBytes -= Self.memoryBytes(of: old, for: key)
-        converted.shrinkIfSparse()
+        converted[shard]?.shrinkIfSparse()
         return true
     }
+
+    private func shard(of key: ClusterName) -> Int { ActorKey(kind: definition.kind, key: key).shard.index }
 
     private static func memoryBytes(of entries: [SortKey], for key: ClusterName) -> Int {
         let list = MemoryCost.slot([SortKey].self, for: key) + MemoryCost.array(8 * entries.count)
@@ -156,7 +159,7 @@ extension PackedSet {
     ) -> [SortKey]? {
         var skipped = 0
         var rest = range
-        if let position {
+        if let position = position?.place {
             if descending { rest.upper = min(rest.upper, position) } else { rest.lower = max(rest.lower, position.end) }
         }
         var page: [SortKey] = []
@@ -185,4 +188,12 @@ extension PackedSet {
 extension SortKey {
     /// The actor's key in an entry of an index.
     var listedKey: ClusterName { bytes.withUnsafeBytes { IndexEntry(bytes: $0).key } }
+
+    /// The values and the actor's key of an entry, without the rest, which changes with the key's other entries.
+    ///
+    /// The bytes may be those of a forged position.
+    fileprivate var place: SortKey {
+        let length = bytes.suffix(2).reduce(0) { $0 << 8 | Int($1) }
+        return bytes.dropFirst(length).firstIndex(of: 0).map { SortKey(bytes: Array(bytes[...$0])) } ?? self
+    }
 }
