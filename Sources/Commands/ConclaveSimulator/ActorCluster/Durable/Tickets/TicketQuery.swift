@@ -29,7 +29,7 @@ struct TicketQuery: Sendable {
     var limit = 100
 
     static func random(_ random: inout SimulationRandom) -> TicketQuery {
-        var query = TicketQuery(isDescending: random.oneIn(2), limit: random.pick([1, 2, 3, 100]) ?? 1)
+        var query = TicketQuery(isDescending: random.oneIn(2), limit: random.pick([1, 1, 1, 2, 100]) ?? 1)
         if random.oneIn(2) { query.tag = random.number(noTag...3) }
         if random.oneIn(4) { query.from = random.number(0...2) }
         if random.oneIn(4) { query.above = random.number(0...2) }
