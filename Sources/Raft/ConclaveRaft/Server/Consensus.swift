@@ -307,7 +307,8 @@ struct Consensus: Behavior {
         publishStatus()
     }
 
-    /// Leaves out the commands of sessions, because their client repeats them and may need the first answer.
+    /// Spares the proposed commands of sessions, because their client repeats them and may need the first answer.
+    /// All requests that a server with a full disk has passed on end, because their answers need the link.
     private mutating func timeOutForwarded() {
         let lost = proposals.takeSubmitted { (try? ProposalHeader.decode($0))?.header.purpose == .command }
         for completion in lost { completion.fail(.timeout) }
