@@ -50,6 +50,16 @@ package struct WireValue {
         }
     }
 
+    /// The same without generic code, because an index calls it for each change. False if the bytes are malformed.
+    ///
+    /// SAFETY: `test` has the same limits as `body` above.
+    package static func holds(in bytes: [UInt8], fields: [[UInt8]], _ test: (WireValue) -> Bool) -> Bool {
+        bytes.withUnsafeBytes { bytes in
+            guard let input = try? WireBytes(checking: bytes, fields: fields) else { return false }
+            return test(WireValue(at: 0, in: input))
+        }
+    }
+
     /// The encoding of this part.
     package var bytes: UnsafeRawBufferPointer { input[offset..<input.end(at: offset)] }
 

@@ -33,12 +33,14 @@ struct SortKey: Hashable, Comparable, Sendable {
         }
     }
 
-    /// UTF-8 has no byte 255, so adding 1 to each byte frees 0 for the end.
     init(_ family: Family, text: some Collection<UInt8>) {
         self.init(family, capacity: text.count + 2)
-        bytes.append(contentsOf: text.lazy.map { min($0, 254) + 1 })
+        append(text: text)
         bytes.append(0)
     }
+
+    /// UTF-8 has no byte 255, so adding 1 to each byte frees 0 for the end.
+    mutating func append(text: some Collection<UInt8>) { bytes.append(contentsOf: text.lazy.map { min($0, 254) + 1 }) }
 
     private init(_ family: Family, number: Double) {
         self.init(number.isNaN ? Family.other : family)

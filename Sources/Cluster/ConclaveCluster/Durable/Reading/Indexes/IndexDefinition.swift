@@ -46,17 +46,17 @@ final class IndexDefinition: Sendable, CustomStringConvertible {
     /// Whether both states are plain, and have the same bytes in all indexed fields. That is the usual change.
     func haveEqualFields(_ a: StoredState, _ b: StoredState) -> Bool {
         guard a.version == converter.version, b.version == a.version else { return false }
-        let areEqual = WireValue.read(a.bytes, fields: topNames) { first in
-            WireValue.read(b.bytes, fields: topNames) { second in
+        return WireValue.holds(in: a.bytes, fields: topNames) { first in
+            WireValue.holds(in: b.bytes, fields: topNames) { second in
                 converter.fields.allSatisfy { $0.isPlainAndEqual(in: first, second) }
-            } == true
+            }
         }
-        return areEqual == true
     }
 
     /// Nil if the state must be decoded.
     func plainListing(of found: KeyedState) -> Listing? {
         guard found.state.version == converter.version else { return nil }
+        if let entry = onlyEntry(of: found) { return Listing(entries: .success([entry])) }
         let (values, isPlain) = Self.values(of: converter.fields, in: found.state.bytes, topNames)
         return isPlain ? Listing(entries: entries(for: found.key, values)) : nil
     }
@@ -91,7 +91,29 @@ final class IndexDefinition: Sendable, CustomStringConvertible {
 
     /// The entries by the stored fields, with the defaults of those that are missing.
     func storedEntries(of found: KeyedState) -> Entries {
-        entries(for: found.key, Self.values(of: converter.fields, in: found.state.bytes, topNames, defaults).values)
+        if let entry = onlyEntry(of: found) { return .success([entry]) }
+        let (values, _) = Self.values(of: converter.fields, in: found.state.bytes, topNames, defaults)
+        return entries(for: found.key, values)
+    }
+
+    /// Nil unless each field is plain and has at most one value. That usual case needs no lists of values.
+    private func onlyEntry(of found: KeyedState) -> SortKey? {
+        var entry = SortKey()
+        entry.bytes.reserveCapacity(IndexEntry.usualBytes)
+        let isSingle = WireValue.holds(in: found.state.bytes, fields: topNames) { state in
+            converter.fields.allSatisfy { field in
+                guard field.listDepth == 0 else { return false }
+                var value = SortKey.null
+                guard field.forEachValue(in: state, { value = SortKey($0) }), field.type != .untyped else {
+                    return false
+                }
+                entry.bytes += IndexEntry.shortened(value).bytes
+                return true
+            }
+        }
+        guard isSingle else { return nil }
+        IndexEntry.complete(&entry, for: found.key, previous: [])
+        return entry
     }
 
     private func entries(for key: ClusterName, _ values: [[SortKey]]) -> Entries {
@@ -107,7 +129,7 @@ final class IndexDefinition: Sendable, CustomStringConvertible {
         _ defaults: [[SortKey]]? = nil
     ) -> (values: [[SortKey]], isPlain: Bool) {
         var values = [[SortKey]](repeating: [], count: fields.count)
-        let isPlain = WireValue.read(bytes, fields: topNames) { state in
+        let isPlain = WireValue.holds(in: bytes, fields: topNames) { state in
             var isPlain = true
             for index in fields.indices {
                 if fields[index].forEachValue(in: state, { values[index].append(SortKey($0)) }) { continue }
@@ -116,6 +138,6 @@ final class IndexDefinition: Sendable, CustomStringConvertible {
             }
             return isPlain
         }
-        return (values, isPlain == true)
+        return (values, isPlain)
     }
 }

@@ -21,6 +21,8 @@ enum ReadLimit {
 ///
 /// SAFETY: it must not outlive `bytes`.
 struct IndexEntry {
+    static let usualBytes = 96
+
     let bytes: UnsafeRawBufferPointer
 
     /// One entry for each combination of the fields' values, ascending. Nil if these are too many.
@@ -35,21 +37,27 @@ struct IndexEntry {
             guard tuples.count * distinct.count <= ReadLimit.entries else { return nil }
             tuples = tuples.flatMap { tuple in distinct.map { tuple + $0 } }
         }
-        let name = SortKey(.text, text: key.bytes)
         for index in tuples.indices.reversed() {
-            let length = UInt16(tuples[index].bytes.count)
             let previous = index > 0 ? tuples[index - 1].bytes : []
-            tuples[index].bytes += name.bytes
-            tuples[index].bytes += previous
-            withUnsafeBytes(of: length.bigEndian) { tuples[index].bytes += $0 }
+            complete(&tuples[index], for: key, previous: previous)
         }
         return tuples
+    }
+
+    /// Turns joined values into an entry.
+    static func complete(_ entry: inout SortKey, for key: ClusterName, previous: [UInt8]) {
+        let length = UInt16(entry.bytes.count)
+        entry.bytes.append(SortKey.Family.text.rawValue)
+        key.forEachPiece { entry.append(text: $0) }
+        entry.bytes.append(0)
+        entry.bytes += previous
+        withUnsafeBytes(of: length.bigEndian) { entry.bytes += $0 }
     }
 
     /// Whether a query may have this value.
     static func admits(_ value: SortKey) -> Bool { value.bytes.count <= ReadLimit.textBytes + 2 }
 
-    private static func shortened(_ value: SortKey) -> SortKey {
+    static func shortened(_ value: SortKey) -> SortKey {
         admits(value) ? value : SortKey(bytes: value.bytes.prefix(ReadLimit.textBytes + 2) + [0])
     }
 

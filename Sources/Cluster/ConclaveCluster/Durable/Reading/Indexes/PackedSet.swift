@@ -32,15 +32,22 @@ struct PackedSet: Sendable {
             if bytes.capacity < bytes.count + key.count { bytes.reserveCapacity(bytes.count + key.count + 512) }
             bytes.insert(contentsOf: key, at: offset)
             ends.insert(UInt16(offset), at: index)
-            for later in index..<ends.count { ends[later] += UInt16(key.count) }
+            moveEnds(from: index, by: key.count)
         }
 
         mutating func remove(at index: Int) {
             let range = start(of: index)..<Int(ends[index])
             bytes.removeSubrange(range)
             ends.remove(at: index)
-            for later in index..<ends.count { ends[later] -= UInt16(range.count) }
+            moveEnds(from: index, by: -range.count)
             if 2 * bytes.count + 1024 < bytes.capacity { self = part(ends.indices) }
+        }
+
+        private mutating func moveEnds(from index: Int, by distance: Int) {
+            // SAFETY: the indexes are those of `ends`. No end exceeds twice `leafBytes`.
+            ends.withUnsafeMutableBufferPointer { ends in
+                for later in index..<ends.count { ends[later] &+= UInt16(truncatingIfNeeded: distance) }
+            }
         }
     }
 
@@ -105,10 +112,11 @@ struct PackedSet: Sendable {
 
     /// Where the first key stands that is not lower. Without one, the place after the last key.
     private func place(of key: SortKey) -> Place {
-        let leaf = (0..<leaves.count - 1).partitionPoint {
-            leaves[$0].withKey(at: leaves[$0].ends.count - 1, key.isAbove)
+        let number = (0..<leaves.count - 1).partitionPoint {
+            leaves[$0].withKey(at: leaves[$0].ends.count - 1) { key.isAbove($0) }
         }
-        return (leaf, leaves[leaf].ends.indices.partitionPoint { leaves[leaf].withKey(at: $0, key.isAbove) })
+        let leaf = leaves[number]
+        return (number, leaf.ends.indices.partitionPoint { leaf.withKey(at: $0) { key.isAbove($0) } })
     }
 
     private func has(_ key: SortKey, at place: Place) -> Bool {
