@@ -72,7 +72,7 @@ final class Draft {
     @inline(__always)
     static func with(limit: Int, context: AnyObject?, for purpose: Purpose, _ body: (Draft) throws -> Void) throws {
         try withUnsafeTemporaryAllocation(of: UInt8.self, capacity: 1024) { bytes in
-            try withUnsafeTemporaryAllocation(of: Part.self, capacity: 16) { parts in
+            try withUnsafeTemporaryAllocation(of: Part.self, capacity: 32) { parts in
                 var draft = Draft(limit, context, purpose, Scratch(borrowing: bytes), Scratch(borrowing: parts))
                 defer {
                     draft.halt = .finished

@@ -23,10 +23,10 @@ final class ReadLog {
     @exclusivity(unchecked) var hasObjects = false
     @exclusivity(unchecked) private var lastRead = -1
 
-    init(findsPairs: Bool) {
-        self.findsPairs = findsPairs
-        reads.reserveCapacity(32)
-    }
+    init(findsPairs: Bool) { self.findsPairs = findsPairs }
+
+    /// Makes room for the reads of a usual value of this size.
+    func expect(bytes: Int) { reads.reserveCapacity(32 + bytes / 16) }
 
     func noteRead(at offset: Int) {
         guard offset != lastRead else { return }

@@ -199,6 +199,7 @@ extension WireFormat {
     {
         try bytes.withUnsafeBytes { bytes in
             let input = try WireBytes(checking: bytes)
+            log.expect(bytes: bytes.count)
             return try Reading(input, context: context, log: log).run(type)
         }
     }

@@ -45,7 +45,7 @@ extension Consensus {
     mutating func gap(toVersion needed: UInt32) -> VersionGap? {
         guard needed > 0 else { return nil }
         // A follower checks the leader, because a build without versions closes the link on such a command.
-        let members = core.role == .leader ? core.configuration.members : core.leader.map { [$0] } ?? []
+        var members: [NodeID] { core.role == .leader ? core.configuration.members : core.leader.map { [$0] } ?? [] }
         guard let gap = versions.gap(needed: needed, inUse: status.versionInUse, members: members) else { return nil }
         // The question or its answer may have been lost.
         if gap.found == nil { askForVersion(of: gap.member) }

@@ -27,10 +27,10 @@ struct VersionGate {
 
     /// Nil if the command is admitted. Names a member that is known to be older before one that has not reported.
     /// - Parameter inUse: the highest version that an applied command has needed.
-    func gap(needed: UInt32, inUse: UInt32, members: [NodeID]) -> VersionGap? {
+    func gap(needed: UInt32, inUse: UInt32, members: @autoclosure () -> [NodeID]) -> VersionGap? {
         guard needed <= own else { return VersionGap(member: id, needed: needed, found: own) }
         guard needed > inUse else { return nil }
-        let gaps = members.filter { $0 != id && !unseen.contains($0) && reported[$0] ?? 0 < needed }
+        let gaps = members().filter { $0 != id && !unseen.contains($0) && reported[$0] ?? 0 < needed }
             .map { VersionGap(member: $0, needed: needed, found: reported[$0]) }
         return gaps.first { $0.found != nil } ?? gaps.first
     }
