@@ -1,10 +1,11 @@
 import ConclaveCluster
 import Foundation
 
+/// Not nested in `Order`, which would make it generic. Users' types seldom are, and generic coding costs more.
+struct OrderLine: Codable { var product: String, count: Int, price: Decimal, added: Date }
+
 /// A state with text, decimals and dates.
 struct Order<Kind: OrderKind>: DurableBehavior, Sendable {
-    struct Line: Codable { var product: String, count: Int, price: Decimal, added: Date }
-
     enum Message: Codable {
         case fill(number: Int, lines: Int, Reply<Int>)
         case change(movesDate: Bool, Reply<Int>)
@@ -17,7 +18,7 @@ struct Order<Kind: OrderKind>: DurableBehavior, Sendable {
     var customer = ""
     var placed = Date.distantPast
     var changes = 0
-    var lines: [Line] = []
+    var lines: [OrderLine] = []
 
     init() {}
 
@@ -25,7 +26,7 @@ struct Order<Kind: OrderKind>: DurableBehavior, Sendable {
         customer = customerName(ofOrder: number)
         placed = Date(timeIntervalSince1970: 1.7e9 + Double(number))
         lines = (0..<count).map {
-            Line(product: "product-\($0)", count: 1, price: Decimal(1999 + $0) / 100, added: placed + Double($0))
+            OrderLine(product: "product-\($0)", count: 1, price: Decimal(1999 + $0) / 100, added: placed + Double($0))
         }
     }
 
