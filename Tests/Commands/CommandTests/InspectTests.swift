@@ -52,6 +52,10 @@ struct InspectTests {
                     + target
             )
         }
+        // An inspector of release 0.4.0 takes each `where` as one condition.
+        let joined = try options(["count", "a", "--where", #"b=1 and c="d e" f>2"#]).search
+        let split = "/api/count?kind=a&where=b%3D1&where=c%3D%22d%20e%22&where=f%3E2"
+        #expect(joined?.target(after: nil, limit: nil) == split)
         #expect(try options(["jobs", "a", "b"]).target == "/api/key-jobs?kind=a&key=b")
         for line in [
             "keys a --where b", "keys a --idle soon", "keys a --by b", "show a b --idle 1h", "count a --all", "count",

@@ -33,10 +33,12 @@ struct InspectSearch: Equatable {
         if wantsAll, arguments.has("--limit") { throw refuse("pass either --all or --limit") }
         guard isCount || wantsAll || filter != nil else { return nil }
         let kind = KindName(words[1], isJob: arguments.has("--job"))
-        let conditions = arguments.repeatedValues["--where"] ?? []
+        let conditions: [String]
         let idle = arguments.values["--idle"]
         let field = arguments.values["--by"]
         do {
+            // An inspector of release 0.4.0 would take a second condition as part of the value.
+            conditions = try (arguments.repeatedValues["--where"] ?? []).flatMap { try ConditionList.split($0) }
             _ = try KeyFilter(kind: kind, conditions: conditions, idle: idle)
             if let field { _ = try StatePath(field) }
         } catch {

@@ -124,7 +124,7 @@ export class Search {
   #countsView({ counts, keys }) {
     const { kind, by, where = "" } = this.#asked;
     const narrow = value => () => {
-      const condition = `${by}=${/^[^"].*\s/.test(value) ? JSON.stringify(value) : value}`;
+      const condition = `${by}=${/^(?!").*[\s=<>',;&|]/.test(value) ? JSON.stringify(value) : value}`;
       location.hash = address({ ...readAddress(), kind, where: `${where} ${condition}`.trim(), count: undefined });
     };
     return [

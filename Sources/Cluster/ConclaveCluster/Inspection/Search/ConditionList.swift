@@ -1,7 +1,7 @@
 import ConclaveText
 
-/// Several conditions in one text, such as `step=charging and total > 100`. The command and the page both send these.
-enum ConditionList {
+/// Several conditions in one text, such as `step=charging and total > 100`. The command and the page take these.
+package enum ConditionList {
     private static let signs = Array("=<>".utf8)
     private static let separators = Array(",;&|".utf8)
     private static let quote = UInt8(ascii: "\"")
@@ -9,7 +9,7 @@ enum ConditionList {
     /// A text with only one comparison is one condition, whose value may have spaces.
     ///
     /// - Throws: with `invalid` for syntax of other languages, which would silently become part of a value.
-    static func split(_ text: String) throws(ClusterError) -> [String] {
+    package static func split(_ text: String) throws(ClusterError) -> [String] {
         let bytes = Array(text.utf8)
         let bare = withoutStrings(bytes)
         let words = words(in: bare)
