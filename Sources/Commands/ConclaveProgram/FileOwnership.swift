@@ -7,12 +7,10 @@ package struct FileOwnership: Equatable {
     private let mode: UInt32
 
     /// Nil if there is no such file.
-    ///
-    /// - Parameter other: a file whose owner and group count instead.
-    package init?(of path: String, ownedLike other: String? = nil) {
-        guard let status = try? FileStatus(of: path), let owner = try? FileStatus(of: other ?? path) else { return nil }
-        user = owner.user
-        group = owner.group
+    package init?(of path: String) {
+        guard let status = try? FileStatus(of: path) else { return nil }
+        user = status.user
+        group = status.group
         mode = status.permissions
     }
 

@@ -79,7 +79,4 @@ extension CommandFailure {
     }
 }
 
-package func parentDirectory(of path: String) -> String {
-    guard let slash = path.lastIndex(of: "/") else { return "." }
-    return slash == path.startIndex ? "/" : String(path[..<slash])
-}
+package func parentDirectory(of path: String) -> String { FileSystem.split(path).directory }

@@ -64,7 +64,7 @@ struct RestoreTests {
     }
 
     @Test(
-        "a backup replaces only its own cluster's, and removes abandoned parts",
+        "only a forced backup replaces another cluster's, and each removes old parts",
         .proves("durable-33")
     )
     func betterBackup() async throws {
@@ -83,9 +83,12 @@ struct RestoreTests {
         let error = await #expect(throws: RaftNodeError.self) {
             try await cluster.saveBackup(to: backup, timeout: patience)
         }
+        try files.copyItem(atPath: backup, toPath: root + "/spare")
+        try await cluster.saveBackup(to: root + "/spare", isForced: true, timeout: patience)
         await system.shutdown()
         #expect(error?.description.contains("another cluster") == true && files.contents(atPath: backup) == good)
-        #expect(try files.contentsOfDirectory(atPath: root).sorted() == ["backup", "empty", "old"])
+        #expect(files.contents(atPath: root + "/spare") != good)
+        #expect(try files.contentsOfDirectory(atPath: root).sorted() == ["backup", "empty", "old", "spare"])
 
         let alone = ActorClusterOptions(directory: root + "/new")
         try alone.storage.restore(backup: backup, cluster: "shop-2", id: NodeID(1))

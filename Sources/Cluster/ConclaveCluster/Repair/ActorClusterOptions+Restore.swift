@@ -1,5 +1,6 @@
 import ConclaveRaft
 import ConclaveRaftLog
+import ConclaveSystem
 import ConclaveText
 import RaftCore
 
@@ -15,10 +16,14 @@ extension ActorClusterOptions {
     /// A server may lose its disk long after the restore. A second restore would then start a second cluster of this
     /// name, with old data. So a file beside the backup lists the names that are in use.
     ///
-    /// - Parameter unrecorded: is called if that file cannot be written. A start must then fail, because it repeats
-    ///   without an operator.
+    /// - Parameters:
+    ///   - recordsName: false for a temporary copy of a backup.
+    ///   - unrecorded: is called if that file cannot be written. A start must then fail, because it repeats without an
+    ///     operator.
     @discardableResult
-    package func restoreIfDue(unrecorded: (ClusterError) throws -> Void = { throw $0 }) throws -> Bool {
+    package func restoreIfDue(recordsName: Bool = true, unrecorded: (ClusterError) throws -> Void = { throw $0 })
+        throws -> Bool
+    {
         guard let backup = restoreFrom, !storage.hasData, try raftOptions().members == [id] else { return false }
         let record = try RestoreRecord(of: backup)
         guard !record.contains(name) else {
@@ -30,8 +35,8 @@ extension ActorClusterOptions {
             throw ClusterError(.invalid, "the storage is empty, and the backup \(backup) does not exist")
         }
         try Self.requireActors(in: backup)
-        var isRecorded = true
-        do { try record.write(adding: nil) } catch {
+        var isRecorded = recordsName
+        do { if recordsName { try record.write(adding: nil) } } catch {
             try unrecorded(error)
             isRecorded = false
         }
@@ -93,11 +98,16 @@ private struct RestoreRecord {
     func write(adding name: String?) throws(ClusterError) {
         let lines = content.split(separator: UInt8(ascii: "\n")).map { Array($0) }
         let all = lines + (name.map { [Array($0.jsonQuoted.utf8)] } ?? [])
+        let owner = (try? FileStatus(of: path)) ?? (try? FileStatus(of: FileSystem.split(path).directory))
         do {
             try Data(all.flatMap { $0 + [UInt8(ascii: "\n")] }).write(to: URL(filePath: path), options: .atomic)
         } catch {
             throw ClusterError(.invalid, "\(path) cannot be written. Copy the backup to a writable directory")
         }
+        // Root may restore for a service, which reads and writes this file too.
+        guard let owner, let file = try? FileDescriptor.open(path, [.readOnly, .noFollow, .nonBlocking]) else { return }
+        try? file.adoptOwner(of: owner)
+        file.close()
     }
 }
 

@@ -40,7 +40,7 @@ extension RaftNode {
     /// Saves the state to a file, with every command that any node acknowledged before the call.
     ///
     /// The cluster keeps running. The file is replaced only by a complete, checked and synced backup, which only its
-    /// owner can read. A backup of another cluster, or one with later data, is never replaced: move it away first. See
+    /// owner can read. A backup of another cluster, or one with later data, is replaced only with `isForced`. See
     /// `RaftStorage.restore(backup:cluster:id:)`.
     ///
     /// - Parameters:
@@ -51,14 +51,22 @@ extension RaftNode {
     ///   `CancellationError`.
     @discardableResult
     public func saveBackup(to path: String, timeout: Duration = .seconds(10)) async throws -> LogIndex {
-        try await server.saveBackup(to: path, timeout: timeout)
+        try await saveBackup(to: path, isForced: false, timeout: timeout)
+    }
+
+    /// Like ``saveBackup(to:timeout:)``. With `isForced`, it also replaces another cluster's backup, or a later one.
+    ///
+    /// Force only the first backup after a restore. A forced nightly backup destroys the good one after a lost disk.
+    @discardableResult
+    public func saveBackup(to path: String, isForced: Bool, timeout: Duration = .seconds(10)) async throws -> LogIndex {
+        try await server.saveBackup(to: path, isForced: isForced, timeout: timeout)
     }
 }
 
 extension RaftServer {
     /// See `RaftNode.saveBackup`.
-    package func saveBackup(to path: String, timeout: Duration) async throws -> LogIndex {
-        let file = try await offWorkers { try PartialBackup(replacing: path) }
+    package func saveBackup(to path: String, isForced: Bool, timeout: Duration) async throws -> LogIndex {
+        let file = try await offWorkers { try PartialBackup(replacing: path, isForced: isForced) }
         do { return try await save(to: file, until: .now + timeout) } catch {
             try await offWorkers { file.discard() }
             throw error
@@ -121,8 +129,9 @@ private final class PartialBackup: Sendable {
     private let file: PartialFile
     private let path: String
     private let name: String
+    private let isForced: Bool
 
-    init(replacing path: String) throws {
+    init(replacing path: String, isForced: Bool) throws {
         let kind = (try? FileManager.default.attributesOfItem(atPath: path))?[.type] as? FileAttributeType
         guard kind ?? .typeRegular == .typeRegular else {
             throw Unusable("\(path) is not a regular file. Pass the name of a file")
@@ -130,6 +139,7 @@ private final class PartialBackup: Sendable {
         (disk, name) = try PosixDisk.containing(path, opensReadOnly: false)
         do { file = try PartialFile(for: path) } catch { throw Unusable("\(path) cannot be created: \(error)") }
         self.path = path
+        self.isForced = isForced
     }
 
     func discard() { file.discard() }
@@ -145,8 +155,8 @@ private final class PartialBackup: Sendable {
         let (readOnlyDisk, partialName) = try PosixDisk.containing(file.path, opensReadOnly: true)
         let reader = try SnapshotReader(copy: partialName, on: disk)
         try reader.verify()
-        if let objection = reader.objection(toReplacing: name, on: readOnlyDisk) {
-            throw Unusable("\(path) \(objection). It is kept. Move it away, or pass another name")
+        if !isForced, let objection = reader.objection(toReplacing: name, on: readOnlyDisk) {
+            throw Unusable("\(path) \(objection). It is kept. Pass another name, or isForced to replace it")
         }
         try disk.rename(partialName, to: name)
         try disk.syncDirectory()
@@ -157,11 +167,8 @@ private final class PartialBackup: Sendable {
 extension PosixDisk {
     /// Opens the directory of a file, and returns the file's name in it.
     package static func containing(_ path: String, opensReadOnly: Bool) throws -> (disk: PosixDisk, name: String) {
-        let bytes = Array(path.utf8)
-        let start = bytes.lastIndex(of: UInt8(ascii: "/")).map { $0 + 1 } ?? 0
-        guard start < bytes.count, !bytes.contains(0) else { throw Unusable("'\(path)' does not name a file") }
-        let directory = start == 0 ? "." : String(decoding: bytes[..<start], as: UTF8.self)
-        let disk = try PosixDisk(directory: directory, createIfMissing: false, opensReadOnly: opensReadOnly)
-        return (disk, String(decoding: bytes[start...], as: UTF8.self))
+        let (directory, name) = FileSystem.split(path)
+        guard !name.isEmpty, !path.utf8.contains(0) else { throw Unusable("'\(path)' does not name a file") }
+        return (try PosixDisk(directory: directory, createIfMissing: false, opensReadOnly: opensReadOnly), name)
     }
 }

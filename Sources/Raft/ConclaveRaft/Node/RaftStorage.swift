@@ -10,6 +10,8 @@ public struct RaftStorage: Sendable {
     private let place: Place
     /// Whether the log begins with files of 1 MiB, which grow with its load.
     package var startsSmall = false
+    /// Whether root gives each file or directory that it creates to the owner of its parent.
+    package var keepsOwner = false
 
     private init(place: Place) { self.place = place }
 
@@ -31,7 +33,8 @@ public struct RaftStorage: Sendable {
 
     func disk(createIfMissing: Bool) throws(DiskError) -> any Disk {
         switch place {
-        case .directory(let path): try PosixDisk(directory: path, createIfMissing: createIfMissing)
+        case .directory(let path):
+            try PosixDisk(directory: path, createIfMissing: createIfMissing, keepsOwner: keepsOwner)
         case .memory(let disk): disk
         }
     }

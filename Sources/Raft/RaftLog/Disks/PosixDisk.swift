@@ -14,14 +14,20 @@ package final class PosixDisk: Disk {
     private let absolutePath: String?
     /// Whether `open` opens files read-only.
     private let opensReadOnly: Bool
+    private let keepsOwner: Bool
     /// For new files. New data is private. Existing data keeps its mode, because a backup job may depend on it.
     private let permissions: UInt32
 
     /// Opens a directory. With `createIfMissing`, creates it and its parents durably if necessary.
-    package init(directory path: String, createIfMissing: Bool, opensReadOnly: Bool = false) throws(DiskError) {
+    ///
+    /// - Parameter keepsOwner: whether root gives each file or directory that it creates to the owner of its parent.
+    package init(directory path: String, createIfMissing: Bool, opensReadOnly: Bool = false, keepsOwner: Bool = false)
+        throws(DiskError)
+    {
+        self.keepsOwner = keepsOwner
         self.opensReadOnly = opensReadOnly
         location = path
-        if createIfMissing { try Self.createDirectories(path, permissions: 0o700) }
+        if createIfMissing { try Self.createDirectories(path, permissions: 0o700, keepsOwner: keepsOwner) }
         directory = try Self.openDirectory(path)
         // Many drives report smaller sectors than they have, and the system writes whole pages anyway.
         medium = DiskMedium(sectorBytes: 4096, copiesOnWrite: directory.copiesOnWrite)
@@ -134,11 +140,23 @@ extension PosixDisk {
         _ options: FileDescriptor.OpenOptions,
         _ operation: DiskError.Operation
     ) throws(DiskError) -> DiskFile {
+        let adopts = keepsOwner && options.contains(.create)
         let file = try perform(
             operation,
             name,
-            FileDescriptor.open(name, options, permissions: permissions, in: directory)
+            FileDescriptor.open(
+                name,
+                adopts ? options.union(.noFollow) : options,
+                permissions: permissions,
+                in: directory
+            )
         )
+        if adopts {
+            do throws(Errno) { try file.adoptOwner(of: directory.status()) } catch {
+                file.close()
+                throw failure(operation, name, error)
+            }
+        }
         return DiskFile(number: file.rawValue, name: name)
     }
 
@@ -178,18 +196,33 @@ extension PosixDisk {
     }
 
     /// Creates the directory and its missing parents, and syncs the parent of each.
-    private static func createDirectories(_ path: String, permissions: UInt32) throws(DiskError) {
+    private static func createDirectories(_ path: String, permissions: UInt32, keepsOwner: Bool) throws(DiskError) {
         do { try FileSystem.makeDirectory(path, permissions: permissions) } catch {
             if error == .fileExists { return }
             guard error == .noSuchFile, let parent = parent(of: path) else {
                 throw failure(.createDirectory, path, error)
             }
-            try createDirectories(parent, permissions: 0o755)
+            try createDirectories(parent, permissions: 0o755, keepsOwner: keepsOwner)
             do { try FileSystem.makeDirectory(path, permissions: permissions) } catch {
                 guard error == .fileExists else { throw failure(.createDirectory, path, error) }
             }
         }
+        if keepsOwner { try giveToOwnerOfParent(path) }
         try syncParent(of: path)
+    }
+
+    private static func giveToOwnerOfParent(_ path: String) throws(DiskError) {
+        let outer = try openDirectory(parent(of: path) ?? ".")
+        defer { outer.close() }
+        // With a slash at its end, the name would follow a link.
+        let name = String(path.split(separator: "/").last ?? ".")
+        do throws(Errno) {
+            let created = try FileDescriptor.open(name, [.directory, .noFollow], in: outer)
+            defer { created.close() }
+            try created.adoptOwner(of: outer.status())
+        } catch {
+            throw failure(.createDirectory, path, error)
+        }
     }
 
     private static func syncParent(of path: String) throws(DiskError) {

@@ -24,15 +24,13 @@ package final class PartialFile: Sendable {
     package func discard() { try? FileSystem.remove(path) }
 
     private static func removeAbandoned(of target: String) {
-        let bytes = Array((target + infix).utf8)
-        let start = bytes.lastIndex(of: UInt8(ascii: "/")).map { $0 + 1 } ?? 0
-        let directory = start == 0 ? "./" : String(decoding: bytes[..<start], as: UTF8.self)
-        for name in (try? FileSystem.list(directory)) ?? [] where name.utf8.starts(with: bytes[start...]) {
-            let suffix = String(decoding: name.utf8.dropFirst(bytes.count - start), as: UTF8.self)
+        let (directory, start) = FileSystem.split(target + infix)
+        for name in (try? FileSystem.list(directory)) ?? [] where name.utf8.starts(with: start.utf8) {
+            let suffix = String(decoding: name.utf8.dropFirst(start.utf8.count), as: UTF8.self)
             guard UInt64(suffix, radix: 16) != nil,
-                let file = try? FileDescriptor.open(directory + name, [.readWrite, .noFollow, .nonBlocking])
+                let file = try? FileDescriptor.open(target + infix + suffix, [.readWrite, .noFollow, .nonBlocking])
             else { continue }
-            if (try? file.lock()) != nil { try? FileSystem.remove(directory + name) }
+            if (try? file.lock()) != nil { try? FileSystem.remove(target + infix + suffix) }
             file.close()
         }
     }

@@ -51,5 +51,16 @@ extension FileDescriptor {
 
     package func setOwner(user: UInt32, group: UInt32) throws(Errno) { try checked { fchown(rawValue, user, group) } }
 
+    /// Gives this file the owner and the group of another one. Does nothing unless the process runs as root.
+    ///
+    /// Refuses a file with a second name, because that owner could have linked any file. Open it with `noFollow`.
+    package func adoptOwner(of other: FileStatus) throws(Errno) {
+        guard CurrentProcess.effectiveUser == 0 else { return }
+        let own = try status()
+        guard own.user != other.user || own.group != other.group else { return }
+        guard own.linkCount == 1 || own.isDirectory else { throw .tooManyLinks }
+        try setOwner(user: other.user, group: other.group)
+    }
+
     package func setPermissions(_ bits: UInt32) throws(Errno) { try checked { fchmod(rawValue, mode_t(bits)) } }
 }

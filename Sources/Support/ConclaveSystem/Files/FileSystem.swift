@@ -10,6 +10,14 @@ import ConclavePlatform
 package enum FileSystem {
     package static func exists(_ path: String) -> Bool { access(path, F_OK) == 0 }
 
+    /// Splits at the last slash. The name is empty if the path ends with one.
+    package static func split(_ path: String) -> (directory: String, name: String) {
+        let bytes = Array(path.utf8)
+        guard let slash = bytes.lastIndex(of: UInt8(ascii: "/")) else { return (".", path) }
+        let directory = String(decoding: bytes[..<max(slash, 1)], as: UTF8.self)
+        return (directory, String(decoding: bytes[(slash + 1)...], as: UTF8.self))
+    }
+
     /// - Parameter permissions: before the umask is applied.
     package static func makeDirectory(_ path: String, permissions: UInt32 = 0o777) throws(Errno) {
         try checked { mkdir(path, mode_t(permissions)) }
