@@ -43,6 +43,27 @@ struct RepairValueTests {
         #expect(refusal(#"{"expires":1e-20}"#, revision: "").isEmpty)
     }
 
+    @Test("a correction takes a number as a date only if that field has had it", arguments: [true, false])
+    func datesInCorrections(mayOpen: Bool) throws {
+        let actor = try ActorKey(kind: "sample", key: "a")
+        let expires = Date(timeIntervalSinceReferenceDate: 788_918_400)
+        let old = Sample(rate: 1_767_225_600, cents: [1_767_225_601], expires: expires)
+        func corrected(_ number: Int) throws -> Date? {
+            let json = try TypedJSON.text(of: old).replacing(#/"2026-.*Z"/#, with: "\(number)")
+            let tree = try JSONTree(parsing: Array(json.utf8))
+            let new = try Sample.state(
+                from: tree,
+                replacing: stored(old),
+                mayOpen: mayOpen,
+                of: actor,
+                fieldsOfVersion: []
+            )
+            return try OpenedState<Sample>(new.state, of: actor).value.expires
+        }
+        #expect(try corrected(788_918_400) == expires)
+        for number in [1_767_225_600, 1_767_225_601] { #expect(throws: ClusterError.self) { try corrected(number) } }
+    }
+
     @Test("a number that does not fit names its own field", arguments: ["19.99", "99999999999999999999", "-1e30"])
     func numbers(number: String) {
         let text = refusal(#"{"rate":\#(number),"cents":[1,\#(number)],"price":\#(number),"code":200}"#)

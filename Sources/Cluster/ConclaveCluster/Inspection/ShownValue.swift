@@ -10,7 +10,7 @@ import Synchronization
 /// A stored value as JSON for people. Making one runs the `Codable` code of the value's type.
 package struct ShownValue: Sendable {
     let json: String
-    /// False if the type would hide or add fields. The JSON is then the stored form, with the dates of the type.
+    /// False if the type would hide or add fields. The JSON is then the stored form, with the type's dates and order.
     let isTyped: Bool
     fileprivate let hasDates: Bool
 
@@ -27,38 +27,15 @@ package struct ShownValue: Sendable {
 
     /// - Parameter stored: the bytes to show in place of the value, if the two differ.
     fileprivate init?(_ value: some Encodable, stored: [UInt8]?, isOrdered: Bool = true) {
-        let found = FoundDates()
-        let typed = try? TypedJSON.text(of: value, isOrdered: isOrdered) { date, text in
-            found.dates.withLock { $0[text] = date }
+        let foundDate = Mutex(false)
+        let typed = try? TypedJSON.text(of: value, isOrdered: isOrdered && stored == nil) { _, text, _ in
+            if text != nil { foundDate.withLock { $0 = true } }
         }
         guard let typed else { return nil }
-        let dates = found.dates.withLock { $0 }
-        json = stored.map { DurableDirectory.json($0, dates: Self.places(of: dates, in: typed)) } ?? typed
+        json = stored.map { TypeHints(of: value).json($0) } ?? typed
         isTyped = stored == nil
-        hasDates = !dates.isEmpty
+        hasDates = foundDate.withLock { $0 }
     }
-
-    /// Where the JSON has the texts of these dates. Empty if it exceeds the limits of `JSONTree`.
-    private static func places(of dates: [String: Date], in json: String) -> [WireFormat.DatePlace: String] {
-        var places: [WireFormat.DatePlace: String] = [:]
-        func visit(_ tree: JSONTree, at path: [String]) {
-            switch tree {
-            case .word: break
-            case .string(let text):
-                guard let date = dates[text] else { return }
-                places[.init(path: path, seconds: date.timeIntervalSinceReferenceDate)] = text
-            case .array(let elements): for element in elements { visit(element, at: path) }
-            case .object(let members): for member in members { visit(member.value, at: path + [member.name]) }
-            }
-        }
-        if !dates.isEmpty, let tree = try? JSONTree(parsing: Array(json.utf8)) { visit(tree, at: []) }
-        return places
-    }
-}
-
-private final class FoundDates: Sendable {
-    /// By their texts.
-    let dates = Mutex<[String: Date]>([:])
 }
 
 extension DurableBehavior {

@@ -46,19 +46,21 @@ extension DurableBehavior {
 
     /// The state that replaces `old`. As in a turn, it keeps the fields that this build does not know.
     ///
-    /// - Returns: `isFresh` if this build cannot open `old`, so that nothing of it is kept.
+    /// - Returns: `isFresh` if this build cannot open `old`, so that nothing of it is kept. `hints` are of both.
     static func state(
         from tree: JSONTree,
         replacing old: StoredState,
         mayOpen: Bool,
         of actor: ActorKey,
         fieldsOfVersion: Set<UInt64>
-    ) throws -> (state: StoredState, isFresh: Bool) {
+    ) throws -> (state: StoredState, isFresh: Bool, hints: TypeHints) {
         guard old.version <= UInt64(clamping: version) else { throw higherVersion(old.version) }
-        let dates = NumericDates(in: old.bytes)
         guard mayOpen, let opened = try? OpenedState<Self>(old, of: actor, fieldsOfVersion: fieldsOfVersion) else {
-            return (try stored(TypedJSON.decode(Self.self, from: tree, dates: dates)), true)
+            let value = try TypedJSON.decode(Self.self, from: tree, dates: NumericDates(inUnreadable: old.bytes))
+            return (try stored(value), true, TypeHints(of: value))
         }
+        let dates = NumericDates(of: opened.value)
+        var hints = TypeHints(of: opened.value)
         let edited: Self
         do { edited = try TypedJSON.decode(Self.self, from: tree, dates: dates) } catch {
             // The inspector shows the stored form if the type has other fields than the state.
@@ -68,7 +70,8 @@ extension DurableBehavior {
             edited = try TypedJSON.decode(Self.self, from: tree.carried(from: shown, to: typed), dates: dates)
         }
         opened.value = try TypedJSON.keepingUnedited(of: opened.value, in: edited)
-        return (try opened.save() ?? old, false)
+        hints.add(opened.value)
+        return (try opened.save() ?? old, false, hints)
     }
 
     static func message(from tree: JSONTree, limit: Int, root: ActorHandle) throws -> PreparedMessage {
@@ -102,23 +105,29 @@ extension DurableBehavior {
 
 /// The same for a kind of job.
 struct JobJSON: Sendable {
+    typealias Stored = (bytes: [UInt8], cancellation: [UInt8], hints: TypeHints)
+
     /// Nil if the type cannot read the job.
     let text: @Sendable ([UInt8]) -> String?
     /// `mayOpen` says whether the type reads `old`.
-    let stored: @Sendable (JSONTree, _ old: [UInt8], _ mayOpen: Bool) throws -> (bytes: [UInt8], cancellation: [UInt8])
+    let stored: @Sendable (JSONTree, _ old: [UInt8], _ mayOpen: Bool) throws -> Stored
 
     init<Input, Value, Message>(_ kind: JobKind<Input, Value, Message>, limitBytes: Int) {
         text = {
             try? TypedJSON.text(of: WireFormat.decodeWhole(Input.self, from: $0, context: nil, encodingContext: nil))
         }
         stored = { tree, old, mayOpen in
-            var input = try TypedJSON.decode(Input.self, from: tree, dates: NumericDates(in: old))
+            let input: Input
             if mayOpen {
                 let original = try WireFormat.decodeWhole(Input.self, from: old, context: nil, encodingContext: nil)
-                input = try TypedJSON.keepingUnedited(of: original, in: input)
+                let edited = try TypedJSON.decode(Input.self, from: tree, dates: NumericDates(of: original))
+                input = try TypedJSON.keepingUnedited(of: original, in: edited)
+            } else {
+                input = try TypedJSON.decode(Input.self, from: tree, dates: NumericDates(inUnreadable: old))
             }
             let bytes = try encodeStored(input, as: "a job", limit: limitBytes)
-            return (bytes, kind.preparesCancellation ? (try? encodeStored(kind.message(input, .cancelled))) ?? [] : [])
+            let cancellation = kind.preparesCancellation ? try? encodeStored(kind.message(input, .cancelled)) : nil
+            return (bytes, cancellation ?? [], TypeHints(of: input))
         }
     }
 }

@@ -123,11 +123,13 @@ extension DurableRepairs {
     // MARK: Planning
 
     /// Compares the JSON of the type if that shows both values exactly, and otherwise the stored forms.
-    static func differences(from old: (bytes: [UInt8], typed: String?), to new: (bytes: [UInt8], typed: String?))
-        -> [JSONDifference]
-    {
+    static func differences(
+        from old: (bytes: [UInt8], typed: String?),
+        to new: (bytes: [UInt8], typed: String?),
+        _ hints: TypeHints
+    ) -> [JSONDifference] {
         if let before = old.typed, let after = new.typed { return JSONDifference.all(from: before, to: after) }
-        return JSONDifference.all(from: DurableDirectory.json(old.bytes), to: DurableDirectory.json(new.bytes))
+        return JSONDifference.all(from: hints.json(old.bytes), to: hints.json(new.bytes))
     }
 
     /// False in a dry run. Throws if the caller requires another plan.

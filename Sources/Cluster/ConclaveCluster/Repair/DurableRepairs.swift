@@ -168,13 +168,13 @@ public struct DurableRepairs: Sendable {
         guard let old = stored else { throw Self.noState(actor) }
         guard old.bytes.revisionText == revision else { throw Self.changed }
         let mayOpen = try await typedJSON(of: old, kind: actor.kind, mustBeExact: false, timeout) != nil
-        let (new, isFresh) = try await decode(request.digest, timeout) {
+        let (new, isFresh, hints) = try await decode(request.digest, timeout) {
             try type.state(from: tree, replacing: old, mayOpen: mayOpen, of: actor, fieldsOfVersion: fields)
         }
         var receipt = Receipt(count: 1, droppedFields: isFresh ? Self.fields(of: old.bytes, lostIn: new.bytes) : [])
         let typed = try await typedJSON(of: old, kind: actor.kind, mustBeExact: true, timeout)
         let newTyped = try await typedJSON(of: new, kind: actor.kind, mustBeExact: true, timeout)
-        receipt.plan.add(Self.differences(from: (old.bytes, typed), to: (new.bytes, newTyped)), of: actor.key)
+        receipt.plan.add(Self.differences(from: (old.bytes, typed), to: (new.bytes, newTyped), hints), of: actor.key)
         receipt.plan.identify(request)
         guard try mayCommit(receipt.plan) else { return receipt }
         let oldJSON = typed ?? DurableDirectory.json(old.bytes)
@@ -222,7 +222,7 @@ public struct DurableRepairs: Sendable {
         let shown = Array(record.json(among: found.runners, time: found.time).utf8)
         guard [old.bytes.revisionText, shown.revisionText].contains(revision) else { throw Self.changed }
         let (oldJSON, isTyped) = await self.json(ofJob: old.bytes, id.kind, timeout)
-        let (bytes, cancellation) = try await decode(request.digest, timeout) {
+        let (bytes, cancellation, hints) = try await decode(request.digest, timeout) {
             try coder.stored(tree, old.bytes, isTyped)
         }
         let new = StoredJob(id, bytes: bytes, trace: old.trace, cancellation: cancellation)
@@ -232,7 +232,8 @@ public struct DurableRepairs: Sendable {
         }
         var receipt = Receipt(count: 1, droppedFields: isTyped ? [] : Self.fields(of: old.bytes, lostIn: bytes))
         let newJSON = await self.json(ofJob: bytes, id.kind, timeout).text
-        receipt.plan.add(Self.differences(from: (old.bytes, isTyped ? oldJSON : nil), to: (bytes, newJSON)), of: id.key)
+        let fields = Self.differences(from: (old.bytes, isTyped ? oldJSON : nil), to: (bytes, newJSON), hints)
+        receipt.plan.add(fields, of: id.key)
         receipt.plan.add(record.isCancelled ? .cancelJob : .runJob, id.key)
         receipt.plan.identify(request)
         guard try mayCommit(receipt.plan) else { return receipt }

@@ -1,4 +1,3 @@
-import ConclaveCoding
 import ConclaveText
 
 /// One value that differs between two JSON texts.
@@ -37,33 +36,6 @@ struct JSONDifference: Sendable {
         default:
             let difference = Self(path: path, old: old?.text, new: new?.text)
             return (difference.old ?? "").utf8.elementsEqual((difference.new ?? "").utf8) ? [] : [difference]
-        }
-    }
-}
-
-extension TypedJSON {
-    /// Sorts the sets and dictionaries in the JSON of `value`, so that equal values have the same text.
-    static func ordered(_ json: String, of value: some Encodable) -> String {
-        guard json.utf8.contains(UInt8(ascii: "[")), let tree = try? JSONTree(parsing: Array(json.utf8)),
-            let text = try? WireFormat.jsonWithOrderMarks(of: value, quote: \.jsonQuoted),
-            let marked = try? JSONTree(parsing: Array(text.utf8))
-        else { return json }
-        return ordered(tree, like: marked).text
-    }
-
-    private static func ordered(_ tree: JSONTree, like marked: JSONTree?) -> JSONTree {
-        switch (tree, marked) {
-        case (.object(let members), .object(let others)?):
-            let byName = Dictionary(others.map { ($0.name, $0.value) }) { $1 }
-            return .object(members.map { ($0.name, ordered($0.value, like: byName[$0.name])) })
-        case (.array(let elements), .array(let others)?) where others.count >= elements.count:
-            let inner = zip(elements, others).map { ordered($0, like: $1) }
-            let mark = others.count == elements.count + 1 ? others.last?.string : nil
-            guard mark == WireFormat.setMark || mark == WireFormat.dictionaryMark else { return .array(inner) }
-            let size = mark == WireFormat.setMark ? 1 : 2
-            let entries = stride(from: 0, to: inner.count, by: size).map { (inner[$0].text, inner[$0...].prefix(size)) }
-            return .array(entries.sorted { $0.0.utf8.lexicographicallyPrecedes($1.0.utf8) }.flatMap(\.1))
-        default: return tree
         }
     }
 }

@@ -1,3 +1,5 @@
+import Synchronization
+
 #if canImport(FoundationEssentials)
     import FoundationEssentials
 #else
@@ -7,26 +9,72 @@
 /// Which numbers in an operator's JSON may stand for dates. The stored form has a date as its seconds since 2001, but
 /// other systems count from 1970, and in other units.
 enum NumericDates: Sendable {
-    /// The JSON is the stored form, or this server has written it.
+    struct Place: Hashable {
+        /// Without positions, so that an operator may insert into a list.
+        private let names: [String]
+        private let seconds: Double
+
+        fileprivate init(_ path: [String], _ seconds: Double) {
+            names = path.filter { Int($0) == nil }
+            self.seconds = seconds
+        }
+
+        fileprivate init(_ keys: [any CodingKey], _ date: Date) {
+            self.init(keys.filter { $0.intValue == nil }.map(\.stringValue), date.timeIntervalSinceReferenceDate)
+        }
+    }
+
+    /// This server has written the JSON.
     case all
     /// An export of release 0.4.0 has a number for each date that no text gives exactly.
     case withoutText
-    case among(Set<Double>)
+    /// A correction may leave a date as it was shown.
+    case unedited(Set<Place>)
 
-    static let refused = among([])
+    static let refused = unedited([])
 
-    /// Those of a stored value, which the operator has seen.
-    init(in stored: [UInt8]) {
-        let tree = try? JSONTree(parsing: Array(DurableDirectory.json(stored).utf8))
-        self = .among(Set(tree?.numbers.compactMap { Double($0) } ?? []))
+    /// The dates of the value that is corrected. Runs the program's code.
+    init(of value: some Encodable) {
+        let places = Mutex<Set<Place>>([])
+        _ = try? TypedJSON.text(of: value, isOrdered: false) { date, _, encoder in
+            let place = Place(encoder.codingPath, date)
+            places.withLock { _ = $0.insert(place) }
+        }
+        self = .unedited(places.withLock { $0 })
     }
 
-    func allows(_ date: Date) -> Bool {
+    /// Without a type that reads a value, each stored `Double` may be a date.
+    init(inUnreadable stored: [UInt8]) {
+        var places: Set<Place> = []
+        func visit(_ tree: JSONTree, at path: [String]) {
+            switch tree {
+            case .string: break
+            case .word(let word):
+                if Int128(word) == nil, let seconds = Double(word) { places.insert(Place(path, seconds)) }
+            case .array(let elements): for element in elements { visit(element, at: path) }
+            case .object(let members): for member in members { visit(member.value, at: path + [member.name]) }
+            }
+        }
+        if let tree = try? JSONTree(parsing: Array(DurableDirectory.json(stored).utf8)) { visit(tree, at: []) }
+        self = .unedited(places)
+    }
+
+    func allows(_ date: Date, at path: [any CodingKey]) -> Bool {
         switch self {
         case .all: true
         case .withoutText: date.exactText == nil
-        case .among(let seconds): seconds.contains(date.timeIntervalSinceReferenceDate)
+        case .unedited(let places): places.contains(Place(path, date))
         }
+    }
+
+    static func refusal(of seconds: Double) -> String {
+        guard let unix = Date(timeIntervalSince1970: seconds).exactText,
+            let stored = Date(timeIntervalSinceReferenceDate: seconds).exactText
+        else { return #"a number names no date. Write one like "2026-01-31T12:00:00Z""# }
+        return """
+            a number names no date. Write text, such as "\(unix)" for these seconds since 1970, or "\(stored)" if they \
+            are from a stored form, which counts from 2001
+            """
     }
 }
 

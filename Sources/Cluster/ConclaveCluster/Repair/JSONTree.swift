@@ -1,5 +1,11 @@
 import ConclaveText
 
+#if canImport(FoundationEssentials)
+    import FoundationEssentials
+#else
+    import Foundation
+#endif
+
 /// JSON that an operator has written (RFC 8259). It keeps the digits of numbers, and refuses a repeated name.
 indirect enum JSONTree: Sendable {
     typealias Member = (name: String, value: JSONTree)
@@ -111,11 +117,15 @@ indirect enum JSONTree: Sendable {
     }
 
     /// Whether both have the same values, apart from the order of members and the spelling of numbers.
+    ///
+    /// `other` may have a date's text where this tree has its stored number.
     func matches(_ other: JSONTree) -> Bool {
         switch (self, other) {
         case (.word(let a), .word(let b)):
             if let a = Int128(a), let b = Int128(b) { return a == b }
             return a == b || Double(a) != nil && Double(a) == Double(b)
+        case (.word(let a), .string(let b)):
+            return Double(a) != nil && Double(a) == Date(exactText: b)?.timeIntervalSinceReferenceDate
         case (.string(let a), .string(let b)): return a.utf8.elementsEqual(b.utf8)
         case (.array(let a), .array(let b)): return a.elementsEqual(b) { $0.matches($1) }
         case (.object(let a), .object(let b)):

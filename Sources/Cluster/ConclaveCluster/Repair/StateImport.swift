@@ -187,9 +187,11 @@ package struct StateImport: Sendable {
                 guard let (old, new) = pair, old.bytes != new.bytes else { return [] }
                 let before = type?.json(of: old, mustBeExact: true)
                 let after = type?.json(of: new, mustBeExact: true)
-                let fields = DurableRepairs.differences(from: (old.bytes, before), to: (new.bytes, after))
-                // Stored forms may look the same and differ, as an integer and a Decimal do.
-                guard fields.isEmpty, before == nil || after == nil else { return fields }
+                if let before, let after { return JSONDifference.all(from: before, to: after) }
+                let hints = type?.hints(of: [old, new]) ?? TypeHints()
+                let fields = JSONDifference.all(from: hints.json(old.bytes), to: hints.json(new.bytes))
+                // Stored forms may look the same and differ in more than order, as an integer and a Decimal do.
+                guard fields.isEmpty, old.bytes.sorted() != new.bytes.sorted() else { return fields }
                 return [JSONDifference(path: "(encoding)", old: old.bytes.revisionText, new: new.bytes.revisionText)]
             }
         }

@@ -35,7 +35,8 @@ struct StateLine: Sendable {
         if let type, let json = type.json(of: state, mustBeExact: true) {
             return #"{"key":\#(actor.key),"version":\#(type.version),\#(origin),"state":\#(DurableRepairs.safe(json))}"#
         }
-        let form = storedForm(state.bytes) ?? "null"
+        // An import compares it with `stored` without a type, so the order must stay.
+        let form = (type?.hints(of: [state]) ?? TypeHints()).json(state.bytes, isOrdered: false)
         let head = #"{"key":\#(actor.key),"version":\#(state.version),\#(origin),"state":\#(form)"#
         return head + #","kind":\#(actor.kind),"stored":"\#(Data(state.bytes).base64EncodedString())"}"#
     }
@@ -85,9 +86,8 @@ struct StateLine: Sendable {
         guard let type else {
             throw ClusterError(.notFound, "this server has no type for the kind \(kind). Ask one that hosts it")
         }
-        let isOldExport = version != nil && result.revision == nil
-        let dates: NumericDates = tree["kind"] != nil ? .all : isOldExport ? .withoutText : .refused
-        let state = try type.state(importing: json, writer: version, dates: dates)
+        let isOldExport = version != nil && result.revision == nil && tree["kind"] == nil
+        let state = try type.state(importing: json, writer: version, dates: isOldExport ? .withoutText : .refused)
         result.entry = ImportPart.Entry(key: key, line: line, state: state)
         return result
     }

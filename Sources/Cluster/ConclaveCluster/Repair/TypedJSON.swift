@@ -12,12 +12,12 @@ enum TypedJSON {
     /// How many missing fields one value may get.
     private static let additionLimit = 256
 
-    /// - Parameter onDate: is called with each date that is written as a text.
+    /// - Parameter onDate: is called with each date, its text unless it is written as a number, and its encoder.
     static func text(
         of value: some Encodable,
         replies: JSONReplies? = nil,
         isOrdered: Bool = true,
-        onDate: (@Sendable (Date, String) -> Void)? = nil
+        onDate: (@Sendable (Date, String?, any Encoder) -> Void)? = nil
     ) throws -> String {
         let encoder = JSONEncoder()
         encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
@@ -28,15 +28,19 @@ enum TypedJSON {
         )
         encoder.dateEncodingStrategy = .custom { date, encoder in
             // An operator may edit this JSON and store it, so it must not round.
-            guard let text = date.exactText else { return try date.encode(to: encoder) }
-            onDate?(date, text)
+            let text = date.exactText
+            onDate?(date, text, encoder)
+            guard let text else { return try date.encode(to: encoder) }
             try text.encode(to: encoder)
         }
         encoder.userInfo[.repliesInJSON] = replies
         let json = String(decoding: try encoder.encode(value), as: UTF8.self)
         // Foundation writes a Decimal that is not a number as a bare word, which is no JSON.
         if json.utf8.contains(UInt8(ascii: "N")), json.contains("NaN") { _ = try JSONTree(parsing: Array(json.utf8)) }
-        return isOrdered ? ordered(json, of: value) : json
+        guard isOrdered, json.utf8.contains(UInt8(ascii: "[")) else { return json }
+        var order = ListOrder()
+        order.add(value)
+        return order.sorted(json)
     }
 
     /// Decodes JSON, and refuses it if the type ignores one of its fields.
@@ -101,8 +105,8 @@ enum TypedJSON {
         decoder.dateDecodingStrategy = .custom { decoder in
             guard let text = try? String(from: decoder) else {
                 let date = try Date(from: decoder)
-                if dates.allows(date) { return date }
-                let problem = #"a number names no date. Write one like "2026-01-31T12:00:00Z""#
+                if dates.allows(date, at: decoder.codingPath) { return date }
+                let problem = NumericDates.refusal(of: date.timeIntervalSinceReferenceDate)
                 throw DecodingError.dataCorrupted(.init(codingPath: decoder.codingPath, debugDescription: problem))
             }
             guard let date = Date(exactText: text) else {
