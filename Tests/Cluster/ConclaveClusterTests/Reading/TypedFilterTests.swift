@@ -73,6 +73,12 @@ private struct RenamedOrder: DurableBehavior {
         }
     }
 
+    @Test("the example in an error shows a date as text")
+    func dateInError() {
+        let error = #expect(throws: ClusterError.self) { try find("placed<2027") }
+        #expect(error?.description.contains("One state has 2026-01-0") == true)
+    }
+
     @Test("a value that its field cannot hold is an error", .proves("durable-26"))
     func wrongValues() {
         let texts = [

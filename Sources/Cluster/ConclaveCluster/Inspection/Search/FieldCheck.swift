@@ -54,7 +54,7 @@ struct FieldCheck {
             let isPlain = field.field.forEachValue(in: state) { _ in }
             field.field.forEachValue(in: state) { content in
                 hasValue = true
-                example = example ?? Literal.text(of: content)
+                if example == nil, Literal.text(of: content) != nil { example = field.field.text(of: content) }
                 if field.isConfirmed(by: content, isPlain: isPlain) { fits = true }
             }
             let isFound = field.path.exists(in: state)
