@@ -31,6 +31,8 @@ export class Keys {
 
   constructor(attention, isReadable, draw) {
     Object.assign(this, { attention, draw });
+    // A link to a search shows its results first. The form never moves while the user types in it.
+    input("find").classList.toggle("linked", Boolean(readAddress().kind));
     const shown = () => this.#shown && { ...kindParameter(this.#shown.kind), key: this.#shown.key, limit: 20 };
     this.detail = new Source("key", () => isReadable() && shown(), data => {
       if (data) this.#take(data);
