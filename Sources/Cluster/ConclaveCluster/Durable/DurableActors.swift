@@ -26,6 +26,8 @@ package struct DurableOptions: Sendable {
     package var surprises: Surprise.Source?
     /// Chooses the moments at which a running attempt offers surprises. Nil outside of an exploration.
     package var surpriseSeed: UInt64?
+    /// Turns the size of the replica into the size that counts toward the memory limit. Nil outside of simulations.
+    package var countedBytes: (@Sendable (Int) -> Int)?
     var instrument: (any DurableInstrument)?
     package var witness: (any DurableWitness)?
     /// Of a caller's message, and of its answers.

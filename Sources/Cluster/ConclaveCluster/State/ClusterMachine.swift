@@ -17,11 +17,14 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     private var hasReleases = false
     /// Whether this batch has a command with the leader's time.
     private var hasStamp = false
+    /// See `DurableOptions.countedBytes`.
+    private var countedBytes: (@Sendable (Int) -> Int)?
 
     package init(clock: AgreedClock = AgreedClock()) { replicaView = ReplicaView(clock: clock) }
 
     package init(_ options: ActorClusterOptions, clock: AgreedClock = AgreedClock()) {
         self.init(clock: clock)
+        countedBytes = options.durable.countedBytes
         durable.settings = DurableTable.Settings(
             requests: options.requestRetention,
             inboxLimit: options.durable.inboxLimit
@@ -131,7 +134,8 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     }
 
     package var memoryBytes: Int {
-        state.nameBytes + durable.sizeBytes + durable.jobs.sizeBytes + durable.repairs.sizeBytes
+        let bytes = state.nameBytes + durable.sizeBytes + durable.jobs.sizeBytes + durable.repairs.sizeBytes
+        return countedBytes?(bytes) ?? bytes
     }
 
     package static func canApply(_ command: ArraySlice<UInt8>) -> Bool {

@@ -88,5 +88,8 @@ import Testing
     }
 
     @Test("a healthy cluster passes each probe", arguments: JobProbe.allCases)
-    func healthy(probe: JobProbe) throws { #expect(try complaint(of: probe) == nil) }
+    func healthy(probe: JobProbe) throws {
+        let text = try complaint(of: probe)
+        #expect(text == nil)
+    }
 }

@@ -48,6 +48,7 @@ final class DurableWorkload: ActorWorkload {
         options.durable.inboxLimit = limits.inbox
         options.durable.routerLimit = limits.router
         options.durable.delayTurns { [hangs] in hangs.remainingTime(of: $1, kind: $0) }
+        jobs.configure(&options)
     }
 
     func surround(_ body: () throws -> RaftRunReport) rethrows -> RaftRunReport {

@@ -5,7 +5,7 @@ import ConclaveSimulation
 struct CalmCluster {
     static let starters = ["first", "second"]
     /// Longer than any job of a probe takes.
-    private static let patience = Duration.seconds(20)
+    static let patience = Duration.seconds(20)
 
     let person: Operator<DurableProgram>
     let runState: RunState

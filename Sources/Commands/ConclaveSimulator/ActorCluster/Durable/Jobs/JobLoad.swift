@@ -40,6 +40,8 @@ final class JobLoad: Sendable {
         state = Mutex(State(random: random))
     }
 
+    func configure(_ options: inout ActorClusterOptions) { jobWork.office.configure(&options) }
+
     func setUp(_ program: DurableProgram) throws {
         try jobWork.register(on: program)
         watchers.start(on: program)

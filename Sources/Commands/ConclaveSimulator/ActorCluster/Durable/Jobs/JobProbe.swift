@@ -19,6 +19,9 @@ enum JobProbe: String, CaseIterable {
     case crashLoop = "crash loop"
     case retries
     case rate
+    case backoffAfterProgress = "backoff after progress"
+    case fullMemory = "full memory"
+    case dailySchedule = "daily schedule"
 
     /// The time that links and leaders get after the last fault has ended.
     private static let settlingTime = Duration.seconds(2)
@@ -85,6 +88,9 @@ enum JobProbe: String, CaseIterable {
         case .crashLoop: try await cluster.probeCrashLoop()
         case .retries: try await cluster.probeRetries()
         case .rate: try await cluster.probeRate()
+        case .backoffAfterProgress: try await cluster.probeBackoffAfterProgress()
+        case .fullMemory: try await cluster.probeFullMemory()
+        case .dailySchedule: try await cluster.probeDailySchedule()
         }
     }
 }

@@ -45,11 +45,13 @@ final class JobWork: Sendable {
     let stallsCancelImports: Bool
     /// The only server that runs reports. It may have been removed, or may not have joined yet.
     let reportServer: NodeID
+    let office: Office
     private let runState: RunState
     private let state: Mutex<State>
 
     init(_ runState: RunState) {
         self.runState = runState
+        office = Office(seed: runState.simulation.seed)
         var random = runState.simulation.makeRandom()
         stallsCancelImports = random.oneIn(2)
         reportServer = NodeID(UInt64(random.number(1...4)))
