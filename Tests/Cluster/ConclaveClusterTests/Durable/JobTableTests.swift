@@ -67,10 +67,13 @@ struct JobMachine {
     }
 
     @discardableResult
-    mutating func commit(_ key: String, of kind: String = "k", _ steps: [CommitStep]) throws -> ClusterAnswer {
+    mutating func commit(_ key: String, of kind: String = "k", _ steps: [CommitStep], afterSends: UInt64? = nil) throws
+        -> ClusterAnswer
+    {
         var commits = FieldWriter()
         let actor = try ActorKey(kind: kind, key: key)
-        commits.put(Commit(actor: actor, epoch: max(machine.durable.map[actor.shard].epoch, 1), steps: steps))
+        let epoch = max(machine.durable.map[actor.shard].epoch, 1)
+        commits.put(Commit(actor: actor, epoch: epoch, steps: steps, afterSends: afterSends))
         var batch = CommitBatch(memberEpoch: 1, lane: 0, sequence: UInt64(commands.count), commits: commits.bytes[...])
         batch.version = machine.durable.map.version
         return try apply(.commit(batch))
