@@ -49,7 +49,7 @@ import Testing
 
     @Test("the example of explore in \"Testing your code\" runs")
     func simulatingYourActors() throws {
-        try Simulation.explore(seeds: 200) { simulation in
+        try Simulation.explore(seeds: exampleSeeds(200)) { simulation in
             let shop = try simulation.machine("shop") { _ in }
             let till = try shop.system.spawn("till") { Till() }
             simulation.always("the total is not negative") {
@@ -68,7 +68,7 @@ import Testing
 
     @Test("the example of faults in \"Testing your code\" runs")
     func simulatingFaults() throws {
-        try Simulation.explore(seeds: 20) { simulation in
+        try Simulation.explore(seeds: exampleSeeds(20)) { simulation in
             let shop = try simulation.machine("shop") { machine in
                 try machine.system.registry.register("till", machine.system.spawn("till") { Till() })
             }

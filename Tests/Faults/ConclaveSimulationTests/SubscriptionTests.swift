@@ -30,7 +30,7 @@ private struct Subscription: DurableBehavior {
 @Suite struct SubscriptionTests {
     @Test("a subscription gets twelve monthly bills, although its card fails", .proves("timer-12"))
     func twelveBills() throws {
-        try Simulation.explore(seeds: 2) { simulation in
+        try Simulation.explore(seeds: exampleSeeds(2)) { simulation in
             let servers = try SimulatedActorCluster(simulation, servers: 3) { cluster in
                 // The card fails twice in the fourth month, and always in the seventh.
                 try cluster.run(charge, options: JobOptions(attempts: 3)) { month, attempt in

@@ -43,3 +43,6 @@ package func testSeeds(from first: UInt64 = 0, count: UInt64) -> Range<UInt64> {
     let first = TestSettings.seed ?? first
     return first..<first + (TestSettings.seedCount ?? (TestSettings.seed == nil ? count : 1))
 }
+
+/// How many seeds an example of the manual explores: the `count` that it prints, or `CONCLAVE_SEEDS` if that is more.
+package func exampleSeeds(_ count: Int) -> Int { max(count, Int(TestSettings.seedCount ?? 0)) }

@@ -11,7 +11,8 @@ func expectExamples(of name: String, in path: String) throws {
     }
     let file = URL(filePath: path)
     let article = repositoryRoot.appending(path: "Sources/Cluster/ConclaveCluster/ConclaveCluster.docc/\(name).md")
-    let source = lines(try String(contentsOf: file, encoding: .utf8))
+    let code = try String(contentsOf: file, encoding: .utf8)
+    let source = lines(code.replacing(/exampleSeeds\((\d+)\)/) { $0.1 })
     let examples = try String(contentsOf: article, encoding: .utf8).components(separatedBy: "```swift\n")
         .dropFirst()
     #expect(examples.count > 3)

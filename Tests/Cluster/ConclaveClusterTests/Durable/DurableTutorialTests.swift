@@ -75,7 +75,7 @@ private func serve() async throws {
 
 @Suite struct DurableTutorialTests {
     @Test func faultsLoseNoMoney() throws {
-        try Simulation.explore(seeds: 5) { simulation in
+        try Simulation.explore(seeds: exampleSeeds(5)) { simulation in
             let servers = try SimulatedActorCluster(simulation, servers: 3) { try Bank($0) }
             servers.injectFaults(for: .seconds(20))
             try simulation.run {

@@ -251,9 +251,10 @@ private struct Member: DurableBehavior {
 
     @Test func eachOrderIsChargedOnce() throws {
         var waiting = quickSeeds
-        try Simulation.explore(seeds: 10) { simulation in
+        let runsAllSeeds = TestSettings.isFull || TestSettings.seedCount != nil && mistake == nil
+        try Simulation.explore(seeds: exampleSeeds(10)) { simulation in
             // The quick size runs each known seed once. So it also skips the many runs that shrink a failure.
-            guard TestSettings.isFull || waiting.remove(simulation.seed) != nil else { return }
+            guard runsAllSeeds || waiting.remove(simulation.seed) != nil else { return }
             let partners = FakePartners()
             let servers = try SimulatedActorCluster(simulation, servers: 3) { try openShop(on: $0, partners) }
             servers.injectFaults(for: .seconds(15))
