@@ -81,9 +81,9 @@ private struct Outage: Error {}
         #expect(try world.outcomes(after: .seconds(9)) == ["a": [.done("a")]])
     }
 
-    @Test("a named delay does not wait for busy servers", .proves("job-12"))
-    func namedDelay() throws {
-        let world = try JobWorld(limit: 1, attempts: 5) { job, attempt, cluster in
+    @Test("a named delay does not wait for busy servers", .proves("job-12"), arguments: [4, 5])
+    func namedDelay(attempts: Int) throws {
+        let world = try JobWorld(limit: 1, attempts: attempts) { job, attempt, cluster in
             if job.name != "a" { try await cluster.system.clock.sleep(for: .seconds(500)) }
             guard attempt.number == 4 else { throw JobRetry("busy", after: .seconds(1)) }
             return job.name
@@ -116,7 +116,7 @@ private struct Outage: Error {}
         #expect(try world.outcomes(after: .seconds(5)).count == 10 * servers)
     }
 
-    @Test("a job that hangs leaves a slot for others", .proves("job-12"), arguments: [(1, 2), (3, 1), (3, 2)])
+    @Test("a job that hangs leaves a slot for others", .proves("job-12"), arguments: [(1, 2), (2, 1), (3, 1), (3, 2)])
     func hungJob(servers: Int, limit: Int) throws {
         let backoff = RestartBackoff(.milliseconds(200), upTo: .milliseconds(200))
         let world = try JobWorld(
@@ -126,7 +126,7 @@ private struct Outage: Error {}
         )
         try world.start(["hangs"])
         try world.simulation.advance(by: .seconds(13))
-        #expect(world.attempts.count == 2)
+        #expect(world.attempts.count == (servers == 2 ? 1 : 2))
         try world.start(["other"])
         #expect(try world.outcomes() == ["other": [.done("other")]])
         #expect(try world.outcomes(after: .seconds(2))["hangs"] == nil)
@@ -143,12 +143,15 @@ private struct Outage: Error {}
             return try await Self.hangs(job, attempt, cluster)
         }
         try world.start(["hangs"])
-        let waits = servers == 3 && !countsEach
-        #expect(try world.outcomes(after: .seconds(10)).isEmpty == waits)
+        #expect(try world.outcomes(after: .seconds(10)).isEmpty == !countsEach)
         #expect(try world.outcomes(after: .seconds(8)) == ["hangs": [.done("whole")]])
     }
 
-    @Test("a broken server does not get the last attempt", .proves("job-6"), arguments: [false, true])
+    @Test(
+        "the last attempt waits for another server, except after JobRetry",
+        .proves("job-6"),
+        arguments: [false, true]
+    )
     func lastAttempt(asksToWait: Bool) throws {
         let world = try JobWorld(limit: 1, attempts: 2) { job, attempt, cluster in
             if job.name != "a" { try await cluster.system.clock.sleep(for: .seconds(8)) }
@@ -161,7 +164,7 @@ private struct Outage: Error {}
         try world.start(["a"])
         #expect(try world.outcomes(after: .seconds(10))["a"] == [.done("a")])
         let servers = world.attempts.filter { $0.name == "a" }.map(\.server)
-        #expect(Set(servers).count == 2)
+        #expect(servers.count == 2 && Set(servers).count == (asksToWait ? 1 : 2))
     }
 
     @Test("an option lets each hung attempt take a slot", .proves("job-2"))

@@ -3,7 +3,7 @@ import Conclave
 /// What the replica says to one runner.
 struct JobUpdate: Sendable {
     let version: StoredVersion
-    /// The slots that the runners of the kind offer together.
+    /// The slots that the active runners of the kind offer together. Hung attempts take theirs away.
     let slotsOfCluster: Int
     /// The runner's latest batch, if the table knows one.
     let runner: JobsOfKind.Runner?
@@ -24,7 +24,9 @@ struct JobUpdate: Sendable {
     ) {
         version = table.map.version
         let runners = table.jobs.kinds[kind]?.runners
-        slotsOfCluster = runners?.values.reduce(0) { $0 + ($1.slots ?? 0) } ?? 0
+        slotsOfCluster =
+            runners?.reduce(0) { ownership.membership(of: $1.key)?.phase == .active ? $0 + ($1.value.slots ?? 0) : $0 }
+            ?? 0
         runner = runners?[process]
         claimsAt = table.jobs.claimsAt(kind, for: process, ownership)
         isComplete = keys == nil

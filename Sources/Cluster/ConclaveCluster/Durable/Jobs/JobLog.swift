@@ -68,7 +68,7 @@ struct JobLog {
         case .unreadable(let reason):
             write(level(.unreadable), job, "waits for another build: \(String(forLog: reason))")
         case .postponed where record.needsSlot:
-            write(level(.hungAttempts), job, "waits until one of its two hung attempts returns, or its server restarts")
+            write(level(.hungAttempts), job, "waits until one of its hung attempts returns, or its server restarts")
         case .postponed:
             let text = "has lost three servers, and waits until they have rejoined or are removed"
             write(level(.missingServer), job, text)

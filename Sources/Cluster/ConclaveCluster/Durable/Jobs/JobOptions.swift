@@ -113,6 +113,8 @@ public struct JobOptions: Sendable {
             case .named: (error as? JobRetry)?.delay ?? backoff.minimum
             }
         let time = min(delay.microseconds, DurableLimit.time)
-        return .failed(reason, failures + 2 == attempts ? .lastRetry(after: time) : .retry(after: time))
+        // A last retry waits for another server without a limit, and so would not keep a named delay.
+        let isLast = failures + 2 == attempts && rule.wait != .named
+        return .failed(reason, isLast ? .lastRetry(after: time) : .retry(after: time))
     }
 }

@@ -26,7 +26,9 @@ extension JobRunnerCore {
                 return end(work, as: .hung, ClusterError(.limit, text))
             }
             let hungElsewhere = work.record.history.hungOn.count { $0 != process.process }
-            guard options.countsEachHungAttempt || hungHere + hungElsewhere < JobLimit.hungAttempts else {
+            let wouldTakeLastSlot = hungElsewhere > 0 && slotsOfCluster <= 1
+            let mustWait = wouldTakeLastSlot || hungHere + hungElsewhere >= JobLimit.hungAttempts
+            guard options.countsEachHungAttempt || !mustWait else {
                 let delay = min(options.backoff.maximum, .nanoseconds(times.longWait))
                 return report(.postponed(delay.microseconds), of: work)
             }

@@ -3,7 +3,7 @@ struct JobReport: Equatable, Sendable {
     /// What follows a failed attempt.
     enum Next: Equatable, Sendable {
         case retry(after: Microseconds)
-        /// One attempt is left.
+        /// One attempt is left, and it must run on another server if there is one.
         case lastRetry(after: Microseconds)
         case pause
         case end

@@ -251,7 +251,8 @@ enum JobLimit {
     /// The claims of one kind on one server that take no slot.
     static let endings = 64
     static let losses = 5
-    /// While this many attempts of a job hang, its further attempts fail at once.
+    /// While this many attempts of a job hang, no further one begins. If all hang on the server that has claimed the
+    /// job, the attempt fails at once. Hangs on other servers only postpone the job.
     static let hungAttempts = 2
     static let shortestProbation: Microseconds = 60_000_000
     /// After this many attempts that were lost or released, a checkpoint clears no losses. Work may save a new one each
