@@ -9,7 +9,7 @@ extension DurableTable {
     /// Raises the table to `StoredVersion.v2`.
     mutating func upgrade() {
         time.undatedThrough = counter
-        map.version.raise(to: .v2)
+        raise(to: .v2)
         upgradeJobs()
         beginRequestLifetime()
     }

@@ -118,7 +118,7 @@ struct DurableTable: Sendable {
             let others = map.kinds[kind]?.hosts.filter { $0 != memberEpoch } ?? []
             map.kinds[kind, default: ShardMap.Kind()].hosts = (others + [memberEpoch]).sorted()
             if let fields {
-                map.version.raise(to: .v1)
+                raise(to: .v1)
                 map.kinds[kind]?.record(fields)
             }
             if lanes[memberEpoch] == nil { lanes[memberEpoch] = Array(repeating: Lane(), count: DurableLimit.lanes) }

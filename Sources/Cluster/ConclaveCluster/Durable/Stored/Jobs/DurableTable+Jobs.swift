@@ -3,7 +3,7 @@ extension DurableTable {
     /// Does nothing if the table has this version.
     mutating func raise(to version: StoredVersion) {
         map.version.raise(to: version)
-        if map.version.recordsJobEndings { jobs.beginRecordingEndings() }
+        jobs.follow(map.version)
     }
 
     /// When a server should propose `upkeep` for the jobs. 0 means at once.

@@ -58,14 +58,11 @@ struct FairQueue: Sendable {
         enter(next.job, Standing(running: old.running, rank: rank ?? old.rank))
     }
 
-    mutating func setRunning(_ count: Int, of starter: ActorKey) {
-        guard let first = first(of: starter), let old = leave(first.job) else { return }
-        enter(first.job, Standing(running: count, rank: old.rank))
-    }
-
-    mutating func setRank(_ rank: UInt64, of starter: ActorKey) {
-        guard let first = first(of: starter), let old = leave(first.job) else { return }
-        enter(first.job, Standing(running: old.running, rank: rank))
+    /// Does nothing if the starter has no job here.
+    mutating func changeStanding(of starter: ActorKey, _ change: (inout Standing) -> Void) {
+        guard let first = first(of: starter), var standing = leave(first.job) else { return }
+        change(&standing)
+        enter(first.job, standing)
     }
 
     private func first(of starter: ActorKey) -> Entry? {

@@ -39,7 +39,7 @@ extension JobTable {
                     writer.put(process)
                     writer.put(short: runner.sequence)
                     writer.put(slots: runner.slots)
-                    if recordsEndings { writer.put(runner.pace) }
+                    if version.recordsJobEndings { writer.put(runner.pace) }
                 }
             }
         }
@@ -49,7 +49,7 @@ extension JobTable {
                 try emit { writer in
                     writer.put(byte: 13)
                     writer.put(record)
-                    if recordsEndings { writer.put(record.history) }
+                    if version.recordsJobEndings { writer.put(record.history) }
                     writer.put(short: kinds[shard.kind]?.rank(of: record) ?? 0)
                 }
             }
@@ -69,18 +69,18 @@ extension JobTable {
             for _ in 0..<(try from.short()) {
                 let process = try from.process()
                 kind.runners[process] = try JobsOfKind.Runner(sequence: from.short(), slots: from.slots())
-                if recordsEndings { kind.runners[process]?.pace = try from.pace() }
+                if version.recordsJobEndings { kind.runners[process]?.pace = try from.pace() }
             }
             kinds[name] = kind
         case 13:
             var record = try from.record()
-            if recordsEndings { record.history = try from.jobHistory() }
+            if version.recordsJobEndings { record.history = try from.jobHistory() }
             try from.require(self[record.job.id] == nil && record.job.number <= counter)
             add(record, rank: try from.short())
             changes = Changes()
             startersWithOutcomes = []
         case 15: deletions.append(try Deletion(starter: from.actor(), through: from.short(), cancels: from.flag()))
-        case 19 where recordsEndings:
+        case 19 where version.recordsJobEndings:
             let kind = try from.jobKind()
             pacedAt[kind] = try from.short()
         default: throw UnreadableClusterData()

@@ -13,9 +13,7 @@ extension JobTable {
         for report in batch.reports {
             let id = ActorKey(kind: batch.kind, key: report.key)
             guard self[id]?.isFinished == false else { continue }
-            change(id) { [recordsEndings] in
-                $0.take(report, from: batch.runner, among: runners, at: now, recordsEndings: recordsEndings)
-            }
+            change(id) { [version] in $0.take(report, from: batch.runner, among: runners, at: now, version) }
         }
         for (key, count) in batch.hungAttempts.sorted(by: { $0.key < $1.key }) {
             let id = ActorKey(kind: batch.kind, key: key)
@@ -37,7 +35,7 @@ extension JobTable {
         for _ in 0..<share {
             let due = offers(of: kind, to: process, among: runners).filter { $0.time <= now }
             guard let job = due.min(by: { $0.standing < $1.standing })?.job else { return }
-            endTurnOfOtherRetries(after: job)
+            if let record = self[job.id] { kinds[kind]?.endTurnOfOtherRetries(after: record, counter: &counter) }
             let token = next()
             change(job.id, endsTurn: !PlantedBug.unfairJobs.fires) {
                 $0.state = .running(JobClaim(holder: process, token: token, grantedAt: now, takesSlot: $0.needsSlot))
@@ -47,16 +45,6 @@ extension JobTable {
             if let pace, self[job.id]?.needsSlot == true {
                 pacedAt[kind] = pace.schedule(after: pacedAt[kind], at: now)
             }
-        }
-    }
-
-    /// Retries that avoid different servers have different queues, but share one turn of their starter.
-    private mutating func endTurnOfOtherRetries(after job: StartedJob) {
-        let kind = job.id.kind
-        guard kinds[kind]?.queues.count ?? 0 > 1, let record = self[job.id] else { return }
-        for conditions in kinds[kind]?.otherRetryQueues(of: record) ?? [] {
-            let rank = next()
-            kinds[kind]?.setRank(rank, of: job.starter, in: conditions)
         }
     }
 
@@ -78,7 +66,7 @@ extension JobTable {
             pacedAt[kind].map { pace.allowsClaim(after: $0, by: process, among: runners) }
         }
         // No retry waits for a server whose slots all hang.
-        func canRun(_ runner: ServerProcess) -> Bool { !recordsEndings || jobs.runners[runner]?.slots != 0 }
+        func canRun(_ runner: ServerProcess) -> Bool { !version.recordsJobEndings || jobs.runners[runner]?.slots != 0 }
         return jobs.queues.compactMap { conditions, queue in
             let hasRoom =
                 conditions.needsSlot
@@ -125,10 +113,10 @@ extension JobRecord {
         from process: ServerProcess,
         among runners: [ServerProcess],
         at now: Microseconds,
-        recordsEndings: Bool
+        _ version: StoredVersion
     ) {
         if case .outcome(let message) = report.result {
-            if recordsEndings, message.count > JobLimit.smallReportBytes { forgetInput() }
+            if version.recordsJobEndings, message.count > JobLimit.smallReportBytes { forgetInput() }
             return state = .finished(message)
         }
         if report.isAbandoned { needsIsolation = true }
@@ -142,7 +130,9 @@ extension JobRecord {
             // Work that makes progress will end, even if it crashes now and then.
             if attempts <= failures + JobLimit.interruptions { losses = [] }
         }
-        if recordsEndings, separation != .none, now.since(held.grantedAt) >= history.probation { losses = [] }
+        if version.recordsJobEndings, separation != .none, now.since(held.grantedAt) >= history.probation {
+            losses = []
+        }
         if report.result == .running { return }
         if let ending = report.ending { history.note(ending, of: held, failures: failures) }
         lastServer = process.server
@@ -158,7 +148,7 @@ extension JobRecord {
             unreadableFor = Set(present + [process.process]).sorted()
             preference = nil
         case .postponed(let delay):
-            if recordsEndings, held.takesSlot { attempts -= min(attempts, 1) }
+            if version.recordsJobEndings, held.takesSlot { attempts -= min(attempts, 1) }
             state = .delayed(until: min(now + delay, DurableLimit.time))
         case .crashed:
             // `message(for:)` is at fault, so only a new build helps.

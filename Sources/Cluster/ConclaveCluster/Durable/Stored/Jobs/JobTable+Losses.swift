@@ -66,8 +66,8 @@ extension JobTable {
         }
         for id in ids.sorted() {
             let company: JobLoss.Company = id != last ? .others : running.count == 1 ? .noSuspect : .earlierSuspects
-            change(id) { [recordsEndings] record in
-                if recordsEndings, let claim = record.claim, claim.takesSlot {
+            change(id) { [version] record in
+                if version.recordsJobEndings, let claim = record.claim, claim.takesSlot {
                     record.history.note(.lost, of: claim, failures: record.failures)
                     record.history.longestLostRun = max(record.history.longestLostRun, since.since(claim.grantedAt))
                 }
@@ -80,8 +80,7 @@ extension JobTable {
                 record.needsIsolation = true
                 record.lastServer = process.server
                 let until = min(since + record.blame.patience(lease: lease), DurableLimit.time)
-                let stays = JobEnding.lost.rule?.server == .same && !record.isBlamed
-                record.preference = stays ? JobRecord.Preference(server: process.server, until: until) : nil
+                record.preference = record.isBlamed ? nil : JobRecord.Preference(server: process.server, until: until)
                 record.makeWaiting()
             }
         }

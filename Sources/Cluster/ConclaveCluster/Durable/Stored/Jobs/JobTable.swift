@@ -29,8 +29,8 @@ struct JobTable: Sendable {
     var absentSince: [ServerProcess: Microseconds] = [:]
     /// For each kind with a `JobPace`, the scheduled time of its last claim. It outlasts the kind's runners and jobs.
     var pacedAt: [ClusterName: Microseconds] = [:]
-    /// See `StoredVersion.recordsJobEndings`.
-    private(set) var recordsEndings = false
+    /// That of the `DurableTable`.
+    private(set) var version = StoredVersion.v0
     /// By shards, so that after a copy for a snapshot a command copies only those that it changes. None is empty.
     private(set) var records: [ShardID: [ClusterName: JobRecord]] = [:]
     private(set) var sizeBytes = 0
@@ -56,8 +56,10 @@ struct JobTable: Sendable {
         return counter
     }
 
-    mutating func beginRecordingEndings() {
-        guard !exchange(&recordsEndings, with: true) else { return }
+    /// Counts the running attempts of each starter, if this is the first version that needs them.
+    mutating func follow(_ newVersion: StoredVersion) {
+        let old = exchange(&version, with: newVersion)
+        guard version.recordsJobEndings, !old.recordsJobEndings else { return }
         for (name, kind) in kinds {
             changes.kinds.insert(name)
             for key in kind.claims.values.flatMap(\.keys) {
@@ -180,7 +182,7 @@ struct JobTable: Sendable {
             attached.insert(record.job)
         }
         guard let claim = record.claim else { return }
-        if recordsEndings, claim.takesSlot { kinds[id.kind]?.addRunning(1, of: record.job.starter) }
+        if version.recordsJobEndings, claim.takesSlot { kinds[id.kind]?.addRunning(1, of: record.job.starter) }
         changes.claims.append((claim.holder, id))
         guard record.separation != .none else { return }
         suspects[claim.holder, default: [:]][id] = (claim, record.separation == .alone)
@@ -200,7 +202,7 @@ struct JobTable: Sendable {
             attached.remove(record.job)
         }
         guard let claim = record.claim else { return record }
-        if recordsEndings, claim.takesSlot { kinds[id.kind]?.addRunning(-1, of: record.job.starter) }
+        if version.recordsJobEndings, claim.takesSlot { kinds[id.kind]?.addRunning(-1, of: record.job.starter) }
         changes.claims.append((claim.holder, id))
         guard record.separation != .none else { return record }
         suspects[claim.holder]?[id] = nil

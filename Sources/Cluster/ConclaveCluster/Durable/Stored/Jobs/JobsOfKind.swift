@@ -79,19 +79,22 @@ struct JobsOfKind: Sendable {
         record.state == .waiting ? queues[Conditions(record)]?.rank(of: record.job.starter) : nil
     }
 
-    /// If this job is a retry, the other queues that have retries of its starter, in the order of their turns.
-    func otherRetryQueues(of record: JobRecord) -> [Conditions] {
+    /// Retries that avoid different servers have different queues, but share one turn of their starter. So the claim of
+    /// one gives the starter a new rank in the other queues.
+    ///
+    /// - Parameter counter: the table's. Stored reports name tokens from it, so its steps are part of the format.
+    mutating func endTurnOfOtherRetries(after record: JobRecord, counter: inout UInt64) {
         let own = Conditions(record)
-        guard own.isRetry else { return [] }
-        var found: [(rank: UInt64, conditions: Conditions)] = []
+        guard own.isRetry else { return }
+        let starter = record.job.starter
+        var others: [(rank: UInt64, conditions: Conditions)] = []
         for (conditions, queue) in queues where conditions.isRetry && conditions != own {
-            if let rank = queue.rank(of: record.job.starter) { found.append((rank, conditions)) }
+            if let rank = queue.rank(of: starter) { others.append((rank, conditions)) }
         }
-        return found.sorted { $0.rank < $1.rank }.map(\.conditions)
-    }
-
-    mutating func setRank(_ rank: UInt64, of starter: ActorKey, in conditions: Conditions) {
-        queues[conditions]?.setRank(rank, of: starter)
+        for other in others.sorted(by: { $0.rank < $1.rank }) {
+            counter += 1
+            queues[other.conditions]?.changeStanding(of: starter) { $0.rank = counter }
+        }
     }
 
     mutating func addRunning(_ change: Int, of starter: ActorKey) {
@@ -100,7 +103,7 @@ struct JobsOfKind: Sendable {
         running[starter] = count > 0 ? count : nil
         var index = queues.startIndex
         while index != queues.endIndex {
-            queues.values[index].setRunning(count, of: starter)
+            queues.values[index].changeStanding(of: starter) { $0.running = count }
             index = queues.index(after: index)
         }
     }
