@@ -146,36 +146,10 @@ struct InspectedProgram: Sendable {
             guard let durable else { throw HTTPRefusal.noCluster }
             defer { if repair.isChange { durable.scans.send(.outdated) } }
             return try await durable.repairs.response(to: repair)
-        case .retry(let id), .discard(let id):
-            let cluster = try cluster
-            let absent = HTTPRefusal.notFound("Message \(id) is not set aside. It may have been retried or discarded.")
-            let found = try await cluster.durableActors.setAsideMessages(
-                after: id - 1,
-                limit: 1,
-                timeout: Self.patience
-            )
-            guard let message = found.first, message.id == id else { throw absent }
-            return try await change {
-                guard try await cluster.resolve(message, discards: question == .discard(id), timeout: Self.patience)
-                else { throw absent }
-            }
-        case .intervene(let intervention, let key, let kind):
-            let cluster = try cluster
-            return try await change {
-                let directory = cluster.durableActors
-                guard try await directory.intervene(intervention, inJob: key, of: kind, timeout: Self.patience) else {
-                    throw HTTPRefusal.notFound("This job does not exist. It may have ended.")
-                }
-            }
+        case .intervene(let intervention):
+            defer { durable?.scans.send(.outdated) }
+            return .json(try await intervention.report(from: cluster, timeout: Self.patience))
         }
-    }
-
-    func change(_ body: () async throws -> Void) async throws -> HTTPResponse {
-        defer { durable?.scans.send(.outdated) }
-        do { try await body() } catch let error where !(error is HTTPRefusal) && !RefusedChange.isProven(by: error) {
-            throw HTTPRefusal("504 Gateway Timeout", "The change may or may not have been made. It is safe to repeat.")
-        }
-        return .json(["done": true])
     }
 }
 

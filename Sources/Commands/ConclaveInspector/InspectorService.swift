@@ -53,9 +53,7 @@ enum Question: Equatable, Sendable {
     case search(SearchQuestion)
     case setAside(after: UInt64, limit: Int)
     case jobs(after: String, limit: Int)
-    case retry(UInt64)
-    case discard(UInt64)
-    case intervene(JobIntervention, key: String, kind: String)
+    case intervene(Intervention)
     case repair(RepairQuestion)
 
     init(_ request: HTTPRequest, isFromLoopback: Bool, password: Secret?, allowsChanges: Bool) throws(HTTPRefusal) {
@@ -63,25 +61,11 @@ enum Question: Equatable, Sendable {
         try request.checkAccess(isFromLoopback: isFromLoopback, password: password, otherwise: .needsPassword)
         if let repair = try RepairQuestion(request, allowsChanges: allowsChanges) {
             self = .repair(repair)
-            return
-        }
-        guard ["/api/retry", "/api/discard", "/api/retry-job", "/api/cancel-job"].contains(request.path) else {
+        } else if let intervention = try Intervention(request, allowsChanges: allowsChanges) {
+            self = .intervene(intervention)
+        } else {
             self = try Self.reading(request)
             try request.require(.get)
-            return
-        }
-        try request.require(.post)
-        guard allowsChanges else { throw .readOnly }
-        if request.path.hasSuffix("-job") {
-            let query = try HTTPQuery(request.query, allowed: ["kind", "key"])
-            let key = try query.required("key")
-            let kind = try query.required("kind")
-            self = .intervene(request.path == "/api/retry-job" ? .retry : .cancel, key: key, kind: kind)
-        } else {
-            guard let id = try HTTPQuery(request.query, allowed: ["id"]).number("id", in: 1...Int.max) else {
-                throw .badRequest("The parameter 'id' is missing.")
-            }
-            self = request.path == "/api/retry" ? .retry(UInt64(id)) : .discard(UInt64(id))
         }
     }
 

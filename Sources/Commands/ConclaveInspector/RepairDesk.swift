@@ -36,7 +36,7 @@ final class RepairDesk: Sendable {
     private let repairs: DurableRepairs
     /// Those whose result has not been fetched, the oldest first.
     private let backups = Mutex<[Backup]>([])
-    /// Those that wait for their next part, the longest idle first.
+    /// Those that wait for their next part, the longest idle first. Without one, `StateImport.resume` continues too.
     private let imports = Mutex<[Import]>([])
     /// Each may hold a body and its decoded values.
     private let running = RequestLimit(4)
@@ -123,7 +123,8 @@ final class RepairDesk: Sendable {
     private func add(_ body: [UInt8], to upload: RepairQuestion.Upload, _ options: RepairQuestion.Options) async throws
         -> RepairReport
     {
-        var progress = try await takeImport(for: upload, options)
+        var progress = try takeImport(for: upload, options)
+        try await progress.resume(at: upload.firstLine)
         let lines: [TextLine]
         do {
             lines = try TextLines.split(body, TextLimits(lineBytes: RepairQuestion.maximumBodyBytes, lines: 100_000))
@@ -134,31 +135,21 @@ final class RepairDesk: Sendable {
         let receipt = try await progress.add(lines.map { Array($0.bytes) }, isLast: upload.isLast)
         guard !upload.isLast else { return RepairReport(receipt, options, nextLine: nil) }
         let waiting = Import(kind: upload.kind, replaces: upload.replaces, options: options, progress: progress)
-        let evicted = imports.withLock { imports in
+        imports.withLock { imports in
             imports.append(waiting)
-            return imports.count > Self.importLimit ? imports.removeFirst() : nil
+            if imports.count > Self.importLimit { imports.removeFirst() }
         }
-        await evicted?.progress.abandon()
         return RepairReport(receipt, options, nextLine: progress.nextLine)
     }
 
-    private func takeImport(for upload: RepairQuestion.Upload, _ options: RepairQuestion.Options) async throws
-        -> StateImport
+    private func takeImport(for upload: RepairQuestion.Upload, _ options: RepairQuestion.Options) throws -> StateImport
     {
         let earlier = imports.withLock { imports in
             imports.firstIndex { $0.options.request == options.request && $0.kind == upload.kind }.map {
                 imports.remove(at: $0)
             }
         }
-        if let earlier, earlier.progress.nextLine == upload.firstLine, earlier.options == options,
-            earlier.replaces == upload.replaces
-        {
-            return earlier.progress
-        }
-        await earlier?.progress.abandon()
-        guard upload.firstLine == 1 else {
-            throw ClusterError(.conflict, "this inspector does not have the earlier lines. Begin the import again")
-        }
+        if let earlier, earlier.options == options, earlier.replaces == upload.replaces { return earlier.progress }
         return try StateImport(
             configured(options),
             of: upload.kind,

@@ -27,6 +27,14 @@ package struct RepairReport: Codable, Equatable, Sendable {
     package let plan: DurableRepairs.Plan?
 }
 
+/// The answer to a retry, a discard or a cancellation.
+package struct InterventionReport: Codable, Equatable, Sendable {
+    /// False for a dry run.
+    package let done: Bool
+    /// Nil unless the request has `dry-run` or `plan`.
+    package let plan: DurableRepairs.Plan?
+}
+
 /// Both are nil until the snapshot is written.
 package struct BackupReport: Codable, Equatable, Sendable {
     package var id: Int?

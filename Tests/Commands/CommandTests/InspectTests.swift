@@ -87,7 +87,12 @@ struct InspectTests {
     func repairs() throws {
         let repair = try InspectRepair(ScannedArguments(["replace", "--job", "a", "b c", "{}"], verb: .inspect))
         #expect(repair?.target("replace", ["request": "r"]) == "/api/replace?job=a&key=b%20c&request=r")
+        for words in [["retry", "1"], ["discard", "1"], ["cancel", "a", "b"]] {
+            let planned = try options(words + ["--dry-run", "--plan", "p"])
+            #expect(planned.isDryRun && planned.plan == "p")
+        }
         for words in [
+            ["kinds", "--dry-run"], ["export", "a", "--plan", "p"], ["--dry-run"],
             ["send", "a", "b"], ["send", "--job", "a", "b", "{}"], ["export"], ["restore", "file", "directory"],
             ["kinds", "--replace"], ["remove", "a", "--revision", "1"], ["export", "a", "--limit", "1"],
         ] {

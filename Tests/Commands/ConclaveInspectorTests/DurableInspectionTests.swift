@@ -1,5 +1,6 @@
 import ConclaveHTTP
 import ConclaveSimulation
+import ConclaveTestSupport
 import Foundation
 import Synchronization
 import Testing
@@ -191,6 +192,59 @@ struct DurableInspectionTests {
         )
     }
 
+    private func intervention(_ target: String) throws -> Intervention {
+        var parser = HTTPParser()
+        let request = try #require(try parser.append(Array("POST \(target) HTTP/1.1\r\nHost: localhost\r\n\r\n".utf8)))
+        return try #require(try Intervention(request, allowsChanges: true))
+    }
+
+    /// Makes a dry run and then the change, and returns the plan's actions.
+    private func planAndCommit(_ target: String) throws -> [String] {
+        func post(_ query: String) throws -> (done: Bool, plan: DurableRepairs.Plan) {
+            let response = try viewer().send(target + query, method: "POST")
+            try #require(response.status == "200 OK", "\(response)")
+            let report = try JSONDecoder().decode(InterventionReport.self, from: Data((response.body ?? "").utf8))
+            return (report.done, try #require(report.plan))
+        }
+        let log = RepairWorld.Notes()
+        try #require(servers.cluster(on: NodeID(1))).system.onLog { line in log.lines.withLock { $0.append(line.text) }
+        }
+        let dry = try post("&dry-run=1")
+        #expect(try !dry.done && viewer().code(target + "&plan=1", method: "POST") == 409)
+        let made = try post("&plan=\(dry.plan.id)")
+        try simulation.advance(by: .milliseconds(10))
+        let steps = dry.plan.description.replacing("\n", with: "; ")
+        let repetitions = log.lines.withLock { $0.count { $0.contains(steps) } }
+        #expect(made.done && made.plan == dry.plan && repetitions == 1)
+        return dry.plan.steps.map(\.action)
+    }
+
+    @Test("a retry and a discard have plans, which the result and the log repeat", .proves("durable-30"))
+    func plansOfMessages() throws {
+        for key in ["a", "b", "c"] { try ask(key) { .order([.pay(5)], $0) } }
+        try simulation.advance(by: .seconds(20))
+        let ids = try setAside().rows.map(\.id)
+        #expect(try planAndCommit("/api/retry?id=\(ids[0])") == ["retry message"])
+        #expect(try planAndCommit("/api/discard?id=\(ids[1])") == ["remove message"])
+        // The command of release 0.4.0 reads only Booleans.
+        #expect(try viewer().send("/api/discard?id=\(ids[2])", method: "POST").body == #"{"done":true}"# + "\n")
+        #expect(try setAside().rows.isEmpty)
+    }
+
+    @Test("a job's retry and its cancellation have plans", .proves("durable-30"))
+    func plansOfJobs() throws {
+        for key in ["a", "b"] { try ask(key) { .mail($0) } }
+        try simulation.advance(by: .seconds(16))
+        let jobs = try viewer().get("/api/jobs", as: ReportPage<JobFailureReport>.self).rows
+        let queries = jobs.map { HTTPQuery.text(["kind": $0.kind, "key": $0.key]) }
+        post.isOpen.store(true, ordering: .relaxed)
+        #expect(try planAndCommit("/api/retry-job?" + queries[0]) == ["run job"])
+        #expect(try planAndCommit("/api/cancel-job?" + queries[1]) == ["cancel job"])
+        try simulation.advance(by: .seconds(2))
+        #expect(try show(jobs[0].starterKey).stateJSON?.contains(#""outcomes":[{"done""#) == true)
+        #expect(try show(jobs[1].starterKey).stateJSON?.contains(#""outcomes":[{"cancelled""#) == true)
+    }
+
     @Test("a page of large messages ends early, and leaves out the largest")
     func largeMessages() throws {
         let sizes = [20_000] + Array(repeating: 16_000, count: 20)
@@ -238,18 +292,21 @@ struct DurableInspectionTests {
         try ask("a") { .order([.note("a")], $0) }
         try simulation.advance(by: .seconds(20))
         let id = try #require(try setAside().rows.first).id
-        #expect(try viewer().sendTogether([.retry(id), .discard(id)]).map { $0.status.prefix(3) } == ["200", "404"])
+        let questions = try ["retry", "discard"].map { Question.intervene(try intervention("/api/\($0)?id=\(id)")) }
+        #expect(try viewer().sendTogether(questions).map { $0.status.prefix(3) } == ["200", "404"])
     }
 
     @Test("a definite refusal of a change is not reported as an unknown outcome")
     func refusals() throws {
-        let program = try viewer().program
+        let retry = try intervention("/api/retry?id=1")
         let errors = [ClusterError.Reason.limit, .incompatible, .outcomeUnknown, .timeout].map {
             ClusterError($0, "no")
         }
         let areUnchanged = try errors.map { failure in
             try simulation.run {
-                do { _ = try await program.change { throw failure } } catch { return error as? ClusterError == failure }
+                do { _ = try await retry.report(orElse: .busy) { throw failure } } catch {
+                    return error as? ClusterError == failure
+                }
                 return false
             }
         }

@@ -17,6 +17,17 @@ struct RandomRepairTests {
         }
         #expect(outcomes == [false, true], "the test needs both outcomes")
     }
+
+    @Test("beside turns and crashes, a job's retry or cancellation changes only its plan", .proves("durable-30"))
+    func interventions() throws {
+        var cancellations = 0
+        for seed in testSeeds(count: UInt64(testSize(quick: 1, full: 6))) {
+            var run = try RandomRepairs(seed: seed)
+            for round in 0..<12 { cancellations += try run.intervene(round) }
+            run.world.servers.compareReplicas()
+        }
+        #expect(cancellations > 0)
+    }
 }
 
 /// Each round makes a plan, and races its commit against one turn, and sometimes against a crash.
@@ -79,6 +90,37 @@ private struct RandomRepairs {
             "seed \(seed), round \(round): \(before), \(plan), \(found)"
         )
         return isMade
+    }
+
+    /// Retries or cancels one of the jobs that no server can read. Returns the number of jobs that it has cancelled.
+    mutating func intervene(_ round: Int) throws -> Int {
+        let key = Self.keys[random.below(3)]
+        try world.send(.openAndBill, to: key)
+        let before = try pendingJobs()
+        let job = try #require(before.sorted().randomElement(using: &random))
+        let total = try #require(try world.till(key)).total
+        let intervention: JobIntervention = random.below(3) == 0 ? .retry : .cancel
+        let change: Change = {
+            let plan = try await $0.intervene(intervention, inJob: job, of: "bill", timeout: .seconds(10))
+            return DurableRepairs.Receipt(plan: plan ?? DurableRepairs.Plan())
+        }
+        let plan = try world.repair { try await change($0.with(\.isDryRun, true)).plan }
+        #expect(try pendingJobs() == before, "seed \(seed)")
+
+        let turn: Change = { try await $0.send(#"{"add":{"_0":1}}"#, to: key, of: "till", requestID: "turn \(round)") }
+        let commit: Change = { try await change($0.with(\.requiredPlanID, plan.id)) }
+        try race(commit, turn)
+        try world.repair(on: 2, turn)
+        let planned = plan.count(.cancelJob) == 1 ? before.subtracting([job]) : before
+        let found = try pendingJobs()
+        #expect(try [before, planned].contains(found) && world.till(key)?.total == total + 1, "seed \(seed), \(plan)")
+        return before.count - found.count
+    }
+
+    /// The keys of the jobs that are not cancelled.
+    private func pendingJobs() throws -> Set<String> {
+        let records = try world.repair(on: 2) { try await $0.read(.seconds(10)) { $0.jobs.records } }
+        return Set(records.values.flatMap(\.values).filter { !$0.isCancelled }.map(\.job.id.key.text))
     }
 
     private mutating func choose(_ key: String, id: String, _ contents: [String: Key]) throws -> Change {

@@ -81,7 +81,7 @@ struct RepairFormatTests {
         var random = TestRandom.seeded()
         let actor = try ActorKey(kind: "till", key: "a")
         let state = StoredState(version: 0, bytes: try encodeDurable(Till()))
-        let lines = [nil, Till.self].map { Array(StateLine.text(of: state, actor, type: $0).utf8) }
+        let lines = [nil, Till.self].map { Array(StateLine.text(of: state, actor, type: $0, cluster: "1").utf8) }
         var part = ImportPart(kind: actor.kind, lines: 1..<2, entries: [.init(key: actor.key, line: 1, state: state)])
         part.isLast = true
         let changes: [Repair.Change] = [

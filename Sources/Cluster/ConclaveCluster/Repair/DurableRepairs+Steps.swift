@@ -256,6 +256,9 @@ extension [UInt8] {
 }
 
 extension DurableTable {
+    /// Names the cluster in an export: the microsecond at which its history began. A restore keeps it.
+    var origin: String { String(history.beganAt.count, radix: 16) }
+
     /// By the index of their shard.
     func states(of kind: ClusterName) -> [[ClusterName: StoredState]] {
         (0..<ShardID.count).map { shards[ShardID(kind: kind, index: $0)]?.states ?? [:] }
@@ -275,6 +278,10 @@ extension Repair.Request {
 
 extension RepairAnswer {
     static let idTaken = ClusterError(.invalid, "another repair has used this request id. Choose a new one")
+    static let lostImport = ClusterError(
+        .conflict,
+        "the cluster does not have the earlier lines. Begin the import again"
+    )
 
     /// Throws unless the change is made.
     func receipt(for change: Repair.Change) throws(ClusterError) -> DurableRepairs.Receipt {
@@ -290,8 +297,7 @@ extension RepairAnswer {
         case .inUse: throw ClusterError(.conflict, "the job runs or has finished. Try again after this attempt")
         case .hasJobs:
             throw ClusterError(.conflict, "the kind's actors have \(number) jobs. Wait for their end, or cancel them")
-        case .lostImport:
-            throw ClusterError(.conflict, "the cluster does not have the earlier lines. Begin the import again")
+        case .lostImport: throw Self.lostImport
         case .duplicate: throw ClusterError(.invalid, "line \(number): line \(otherLine) has the same key")
         case .exists:
             throw ClusterError(.conflict, "line \(number): this key has a state, and the import may not replace any")

@@ -13,9 +13,10 @@ extension DurableRepairs {
     /// Turns continue meanwhile. A key that exists all the time appears once, with a state that it had during the call.
     /// Messages, timers, jobs and request ids are left out; ``ActorCluster/saveBackup(to:timeout:)`` has everything.
     ///
-    /// A line is `{"key":"17","version":0,"revision":"9f…","state":{…}}`. If this server has no type whose JSON gives
-    /// exactly the same state again, `state` is the stored form, and the line also has `kind`, and the stored bytes as
-    /// `stored`. The first and the last of several lines have `"export":"begins"` and `"export":"ends"`.
+    /// A line is `{"key":"17","version":0,"revision":"9f…","cluster":"65…","state":{…}}`. If this server has no type
+    /// whose JSON gives exactly the same state again, `state` is the stored form, and the line also has `kind`, and the
+    /// stored bytes as `stored`. The first and the last of several lines have `"export":"begins"` and
+    /// `"export":"ends"`.
     nonisolated(nonsending) public func exportStates(
         of kind: String,
         timeout: Duration = .seconds(10),
@@ -36,7 +37,8 @@ extension DurableRepairs {
     /// toward the memory limit. A cluster collects four imports at a time, and discards one after ten idle minutes.
     ///
     /// With `replacing`, a line is refused if its key has changed or was deleted since its `revision`: see
-    /// ``isForced``. A kind without states takes all lines. A key that has its line's state already is left alone.
+    /// ``isForced``. A line from another cluster replaces any state, but a restored cluster counts as the same one. A
+    /// key that has its line's state already is left alone.
     ///
     /// - Parameters:
     ///   - lines: without their line feeds.
@@ -70,8 +72,9 @@ extension DurableRepairs {
     package func exportPage(of kind: String, after: String?, timeout: Duration) async throws -> ReportPage<String> {
         let kind = try Self.kindOfActors(kind)
         let after = try after.map { ActorKey(kind: kind, key: try ClusterName($0, as: "a key")) }
-        let (shards, isKnown) = try await read(timeout) { table in
-            (table.states(of: kind), table.map.kinds[kind] != nil || table.shards.keys.contains { $0.kind == kind })
+        let (shards, origin, isKnown) = try await read(timeout) { table in
+            let isKnown = table.map.kinds[kind] != nil || table.shards.keys.contains { $0.kind == kind }
+            return (table.states(of: kind), table.origin, isKnown)
         }
         let type = type(of: kind)
         guard isKnown || type != nil else { throw ClusterError(.notFound, "the cluster has no kind \(kind)") }
@@ -85,6 +88,7 @@ extension DurableRepairs {
                     of: row.state,
                     row.actor,
                     type: type,
+                    cluster: origin,
                     mark: begins == ends ? nil : begins ? .begins : .ends
                 )
             }

@@ -76,6 +76,8 @@ public struct DurableRepairs: Sendable {
     public var acceptsPartialExport = false
 
     let cluster: ActorCluster
+    /// Only tests clear it. An import then acts as it does beside servers of release 0.4.0.
+    var mayUseGuards = true
 
     // MARK: Durable actors
 

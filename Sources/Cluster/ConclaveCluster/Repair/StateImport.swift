@@ -3,6 +3,7 @@ import Conclave
 /// One import, from its first part to its commit. The table collects the states, and this value collects the plan.
 package struct StateImport: Sendable {
     private typealias Replacement = (old: StoredState, new: StoredState)
+    private typealias Row = (entry: ImportPart.Entry, revision: String?, cluster: String?)
 
     package private(set) var nextLine = 1
 
@@ -10,21 +11,17 @@ package struct StateImport: Sendable {
     private let kind: ClusterName
     private let replaces: Bool
     private let request: Repair.Request
+    /// Under it, the table keeps the progress of a dry run or of a repetition. Neither sends states.
+    private let notes: Repair.Request
     private let timeout: Duration
 
-    private var plan = DurableRepairs.Plan()
-    private var old = OldValues()
-    private var basis = RepairBasis()
-    /// The part of `basis` that is the same in a dry run. A new state's bytes may differ, as in the order of a set.
-    private var replaced = RepairBasis()
-    /// A digest of all lines.
-    private var content: UInt64 = 0
+    private var progress = ImportProgress()
+    /// Of the parts that this value has taken in a row. Among other parts, the table finds a key that changes twice.
     private var lineOfKey: [ClusterName: UInt64] = [:]
-    private var firstKey: ClusterName?
-    /// The exports that begin in these lines, less those that end.
-    private var openExports = 0
-    /// Whether the table may hold states of this import.
-    private var hasSentStates = false
+    /// Whether another server may take the next part.
+    private var isShared = false
+    /// The requests under which the table may hold parts of this import.
+    private var unfinished: [Repair.Request] = []
 
     package init(_ repairs: DurableRepairs, of kind: String, replacing: Bool, requestID: String, timeout: Duration)
         throws
@@ -34,6 +31,33 @@ package struct StateImport: Sendable {
         self.timeout = timeout
         replaces = replacing
         request = try Repair.Request(requestID, for: ["import", kind, "\(replacing)"])
+        let digest = request.digest &+ (repairs.isDryRun ? 1 : 0)
+        notes = Repair.Request(id: try ClusterName("conclave.progress/" + requestID), digest: digest)
+    }
+
+    /// Call this before each part, if other servers may take other parts. `line` is the part's first line.
+    package mutating func resume(at line: Int) async throws {
+        isShared = true
+        let requests = repairs.isDryRun ? [notes] : [request, notes]
+        let (found, isDone) = try await repairs.read(timeout) { [request] table in
+            let imports = requests.compactMap { table.repairs.unfinished($0) }
+            let found = imports.map { (request: $0.request, nextLine: $0.nextLine, progress: $0.progress) }
+            return (found, table.repairs.earlier(request.id) != nil)
+        }
+        unfinished = found.map(\.request)
+        let previous = found.first { $0.nextLine == UInt64(line) }
+        if let stored = previous.flatMap({ ImportProgress.decode($0.progress) }) {
+            if stored.content != progress.content { lineOfKey = [:] }
+            progress = stored
+        } else if line != nextLine {
+            guard previous != nil || isDone || line == 1 else {
+                await abandon()
+                throw RepairAnswer.lostImport
+            }
+            progress = ImportProgress(firstLine: line)
+            lineOfKey = [:]
+        }
+        nextLine = line
     }
 
     /// Only the last part's receipt has the plan. After an error, this value must not be used again.
@@ -48,12 +72,13 @@ package struct StateImport: Sendable {
 
     /// Frees the memory of the earlier parts, also in a cancelled task. Without a majority, they expire instead.
     package func abandon() async {
-        guard hasSentStates else { return }
-        let empty = Repair(request: request, change: .importPart(ImportPart(kind: kind, lines: 1..<1)))
-        let task = Task(executorPreference: repairs.cluster.system.taskExecutor) { [repairs, timeout] in
-            _ = try? await repairs.submit(empty, timeout)
+        for request in unfinished {
+            let empty = Repair(request: request, change: .importPart(ImportPart(kind: kind, lines: 1..<1)))
+            let task = Task(executorPreference: repairs.cluster.system.taskExecutor) { [repairs, timeout] in
+                _ = try? await repairs.submit(empty, timeout)
+            }
+            await task.value
         }
-        await task.value
     }
 
     private mutating func take(_ texts: [[UInt8]], isLast: Bool) async throws -> DurableRepairs.Receipt {
@@ -62,66 +87,131 @@ package struct StateImport: Sendable {
         part.replaces = replaces
         let lines = try await decode(texts)
         nextLine += texts.count
-        for text in texts where !text.isEmpty { content = (content &+ text.revision).mixed }
+        for text in texts where !text.isEmpty { progress.content = (progress.content &+ text.revision).mixed }
         try note(lines, of: part)
-        let rows = lines.compactMap { line in line.entry.map { (entry: $0, revision: line.revision) } }
-        let files = [content, firstKey?.bytes.revision ?? 0]
-        let found = try await repairs.read(timeout) { [kind, request] table in
+        let rows = lines.compactMap { line -> Row? in line.entry.map { ($0, line.revision, line.cluster) } }
+        let found = try await repairs.read(timeout) { [kind, request, repairs] table in
             (
                 states: rows.map { table.state(of: ActorKey(kind: kind, key: $0.entry.key)) },
-                isKindEmpty: table.states(of: kind).allSatisfy(\.isEmpty),
-                earlier: files.compactMap { table.repairs.earlierResult(of: request, file: $0) },
-                checksPlans: table.map.version.checksPlans
+                origin: table.origin,
+                earlier: table.repairs.earlier(request.id),
+                checksPlans: table.map.version.checksPlans && repairs.mayUseGuards
             )
         }
-        guard found.earlier.isEmpty else {
+        if let earlier = found.earlier {
+            let keys = isLast ? Array(lineOfKey.keys) : rows.map(\.entry.key)
+            if keys.contains(where: { $0.bytes.revision == earlier.file }) { progress.hasEarlierKey = true }
+            guard isLast else { return try await pass(nil, checksPlans: found.checksPlans) }
             // Only the whole file tells a repetition from another import.
-            guard !isLast || found.earlier.contains(.repeated) else { throw RepairAnswer.idTaken }
-            return DurableRepairs.Receipt(wasRepeated: isLast)
+            guard repeats(earlier.request, file: earlier.file) else { throw RepairAnswer.idTaken }
+            await abandon()
+            return DurableRepairs.Receipt(wasRepeated: true)
         }
         let replacements = zip(rows, found.states).map { row, old in old.map { Replacement($0, row.entry.state) } }
         if !replaces, let index = found.states.firstIndex(where: { $0 != nil }) {
             return try RepairAnswer(result: .exists, number: rows[index].entry.line).receipt(for: .importPart(part))
         }
         for (row, (state, fields)) in zip(rows, zip(found.states, try await differences(replacements))) {
-            guard state?.version != row.entry.state.version || !fields.isEmpty else {
-                // The table of release 0.4.0 knows a repetition by its first key.
-                if !found.checksPlans, row.entry.key == firstKey { send(row.entry, replacing: state, in: &part) }
-                continue
-            }
-            if replaces, !found.isKindEmpty { try require(row.revision, of: state, line: row.entry.line) }
-            plan.add(state == nil ? .addKey : .changeKey, row.entry.key)
-            plan.add(fields, of: row.entry.key)
-            replaced.add(.state, row.entry.key, state?.bytes.revision ?? 0)
-            if let state { old.add(state.bytes, of: row.entry.key) }
-            send(row.entry, replacing: state, in: &part)
+            guard state?.version != row.entry.state.version || !fields.isEmpty else { continue }
+            try plan(row, replacing: state, fields, origin: found.origin)
+            part.entries.append(row.entry)
         }
-        return try await submit(part, checksPlans: found.checksPlans)
+        guard isLast else { return try await pass(repairs.isDryRun ? nil : part, checksPlans: found.checksPlans) }
+        return try await commit(part, checksPlans: found.checksPlans)
     }
 
-    private mutating func send(_ entry: ImportPart.Entry, replacing state: StoredState?, in part: inout ImportPart) {
-        basis.add(entry, replacing: state)
-        part.entries.append(entry)
+    // MARK: Planning
+
+    private mutating func plan(_ row: Row, replacing state: StoredState?, _ fields: [JSONDifference], origin: String)
+        throws(ClusterError)
+    {
+        var source = FieldQuota.Source.edit
+        if row.cluster ?? origin != origin {
+            let warning = "the export is from another cluster, so it replaces states without a check for later changes"
+            if state != nil { progress.plan.warn(warning) }
+        } else if replaces, let revision = row.revision, revision != state?.bytes.revisionText {
+            guard repairs.isForced else { throw Self.outdated(row.entry.line, isDeleted: state == nil) }
+            source = revision == row.entry.state.bytes.revisionText ? .undoneTurn : .editOrUndoneTurn
+        }
+        let key = row.entry.key
+        progress.plan.add(state == nil ? .addKey : .changeKey, key)
+        progress.plan.add(fields, of: key, from: source, &progress.quota)
+        progress.replaced.add(.state, key, state?.bytes.revision ?? 0)
+        progress.basis.add(row.entry, replacing: state)
     }
 
-    private mutating func submit(_ part: ImportPart, checksPlans: Bool) async throws -> DurableRepairs.Receipt {
-        var repair = Repair(request: request, change: .importPart(part), mayGrow: true)
-        var receipt = DurableRepairs.Receipt(count: lineOfKey.count)
-        guard part.isLast else {
-            guard !repairs.isDryRun else { return receipt }
-            hasSentStates = true
-            let answer = try await repairs.submit(repair, timeout)
-            // An earlier call with this id may have just committed. The last part finds that out.
-            if answer.result != .idTaken { _ = try answer.receipt(for: repair.change) }
+    /// Adds the keys of the lines before `ImportProgress.firstLine`.
+    private mutating func planUnknownLines() async throws {
+        let table = try await repairs.read(timeout) { $0 }
+        let firstLine = progress.firstLine
+        let entries = table.repairs.unfinished(request)?.entries.values.filter { $0.line < firstLine } ?? []
+        for entry in entries.sorted(by: { $0.line < $1.line }) {
+            let isNew = table.state(of: ActorKey(kind: kind, key: entry.key)) == nil
+            progress.plan.add(isNew ? .addKey : .changeKey, entry.key)
+        }
+        progress.keyCount += entries.count
+        progress.plan.warn("other inspectors have taken the lines before \(firstLine), so the plan lacks their fields")
+    }
+
+    /// Of the keys that the plan lists.
+    private func oldValues() async throws -> OldValues {
+        let steps = progress.plan.steps.filter { $0.action == DurableRepairs.Plan.Action.changeKey.rawValue }
+        let actors = try steps.map { ActorKey(kind: kind, key: try ClusterName($0.key)) }
+        var old = OldValues()
+        guard !actors.isEmpty else { return old }
+        let states = try await repairs.read(timeout) { table in actors.map { table.state(of: $0) } }
+        for case (let actor, let state?) in zip(actors, states) { old.add(state.bytes, of: actor.key) }
+        return old
+    }
+
+    // MARK: Committing
+
+    /// Passes a part that is not the last to the table. Without a part, it passes only the progress.
+    private mutating func pass(_ states: ImportPart?, checksPlans: Bool) async throws -> DurableRepairs.Receipt {
+        let receipt = DurableRepairs.Receipt(count: progress.keyCount)
+        var part = states ?? ImportPart(kind: kind, lines: 1..<UInt64(nextLine))
+        if isShared, checksPlans { part.progress = progress.encoded }
+        guard states != nil || !part.progress.isEmpty else { return receipt }
+        let repair = Repair(request: states == nil ? notes : request, change: .importPart(part), mayGrow: states != nil)
+        if !unfinished.contains(repair.request) { unfinished.append(repair.request) }
+        let answer = try await repairs.submit(repair, timeout)
+        // An earlier call with this id may have just committed. The last part finds that out.
+        if answer.result != .idTaken { _ = try answer.receipt(for: repair.change) }
+        return receipt
+    }
+
+    private mutating func commit(_ part: ImportPart, checksPlans: Bool) async throws -> DurableRepairs.Receipt {
+        if progress.firstLine > 1 { try await planUnknownLines() }
+        if progress.keyCount == 0 { progress.plan.warn("the file has no keys. Check that its export has succeeded") }
+        var plan = progress.plan
+        plan.identify(request, progress.content, progress.replaced.value)
+        let receipt = DurableRepairs.Receipt(count: progress.keyCount, plan: plan)
+        guard try repairs.mayCommit(plan) else {
+            await abandon()
             return receipt
         }
-        plan.identify(request, content, replaced.value)
-        receipt.plan = plan
-        guard try repairs.mayCommit(plan) else { return receipt }
-        if checksPlans { repair.planned = Repair.Guard(basis: basis.value, content: content) }
-        let action = "imports \(nextLine - 1) lines into \(kind), and replaces \(old.count) states"
-        repairs.log(request, action, plan, kind: kind, old: old.json)
+        var repair = Repair(request: request, change: .importPart(part), mayGrow: true)
+        if checksPlans, progress.firstLine == 1 {
+            repair.planned = Repair.Guard(basis: progress.basis.value, content: progress.content)
+        } else if plan.counts.isEmpty {
+            await abandon()
+            let empty = ImportPart(kind: kind, lines: 1..<1, isLast: true)
+            repair = Repair(request: requestWithoutChanges, change: .importPart(empty))
+        }
+        let action = "imports \(nextLine - 1) lines into \(kind), and replaces \(plan.count(.changeKey)) states"
+        repairs.log(request, action, plan, kind: kind, old: try await oldValues().json)
         return try await repairs.commit(repair, as: receipt, timeout)
+    }
+
+    /// Without a guard, the table knows an import by the first key that it has stored. If it stores none, this digest
+    /// names the file.
+    private var requestWithoutChanges: Repair.Request {
+        Repair.Request(id: request.id, digest: request.digest.mixed &+ progress.content)
+    }
+
+    private func repeats(_ earlier: Repair.Request, file: UInt64) -> Bool {
+        guard earlier == request else { return earlier == requestWithoutChanges }
+        return file == progress.content || progress.hasEarlierKey || progress.firstLine > 1
     }
 
     // MARK: Checks
@@ -129,18 +219,18 @@ package struct StateImport: Sendable {
     /// Refuses what the file alone shows to be wrong.
     private mutating func note(_ lines: [StateLine], of part: ImportPart) throws {
         for line in lines {
-            if let mark = line.mark { openExports += mark == .begins ? 1 : -1 }
+            if let mark = line.mark { progress.openExports += mark == .begins ? 1 : -1 }
             guard let entry = line.entry else { continue }
-            if firstKey == nil { firstKey = entry.key }
+            progress.keyCount += 1
             guard let other = lineOfKey.updateValue(entry.line, forKey: entry.key) else { continue }
             _ = try RepairAnswer(result: .duplicate, number: entry.line, otherLine: other).receipt(
                 for: .importPart(part)
             )
         }
-        if lineOfKey.count > RepairLimit.importKeys {
+        if progress.keyCount > RepairLimit.importKeys {
             _ = try RepairAnswer(result: .tooLarge).receipt(for: .importPart(part))
         }
-        guard !part.isLast || openExports <= 0 || repairs.acceptsPartialExport else {
+        guard !part.isLast || progress.openExports <= 0 || repairs.acceptsPartialExport else {
             let advice = "Export again, or accept a part of it (--partial)"
             throw ClusterError(
                 .invalid,
@@ -149,12 +239,11 @@ package struct StateImport: Sendable {
         }
     }
 
-    private func require(_ revision: String?, of state: StoredState?, line: UInt64) throws(ClusterError) {
-        guard let revision, revision != state?.bytes.revisionText, !repairs.isForced else { return }
-        let problem = "this key \(state == nil ? "was deleted" : "has changed") since the export"
+    private static func outdated(_ line: UInt64, isDeleted: Bool) -> ClusterError {
+        let problem = "this key \(isDeleted ? "was deleted" : "has changed") since the export"
         let advice =
             "Import only the lines that you have edited, export again, or force the import (--force) to undo that"
-        throw ClusterError(.conflict, "line \(line): \(problem). \(advice)")
+        return ClusterError(.conflict, "line \(line): \(problem). \(advice)")
     }
 
     // MARK: The program's code

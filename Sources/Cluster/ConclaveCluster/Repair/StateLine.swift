@@ -7,7 +7,7 @@ import ConclaveText
     import Foundation
 #endif
 
-/// One line of an export: `{"key":"17","version":0,"revision":"9f…","state":{…}}`.
+/// One line of an export: `{"key":"17","version":0,"revision":"9f…","cluster":"65…","state":{…}}`.
 ///
 /// If the type's JSON would lose anything, `state` is the stored form, and the line also has `kind` and `stored`. That
 /// is the stored state in Base64, which an import takes as it is.
@@ -19,19 +19,26 @@ struct StateLine: Sendable {
 
     /// The last line, if the remaining keys were deleted during the export.
     static let bareEnd = #"{"export":"ends"}"#
-    private static let names = ["key", "version", "revision", "export", "state", "kind", "stored"]
+    private static let names = ["key", "version", "revision", "cluster", "export", "state", "kind", "stored"]
 
     var entry: ImportPart.Entry?
     /// Of the state that was exported.
     var revision: String?
+    /// The `DurableTable.origin` of the export. A revision means nothing in another cluster.
+    var cluster: String?
     var mark: Mark?
 
     /// With a type, it runs the program's code.
-    static func text(of state: StoredState, _ actor: ActorKey, type: (any DurableBehavior.Type)?, mark: Mark? = nil)
-        -> String
-    {
-        let origin =
-            #""revision":"\#(state.bytes.revisionText)""# + (mark.map { #","export":"\#($0.rawValue)""# } ?? "")
+    static func text(
+        of state: StoredState,
+        _ actor: ActorKey,
+        type: (any DurableBehavior.Type)?,
+        cluster: String? = nil,
+        mark: Mark? = nil
+    ) -> String {
+        var origin = #""revision":"\#(state.bytes.revisionText)""#
+        if let cluster { origin += #","cluster":"\#(cluster)""# }
+        if let mark { origin += #","export":"\#(mark.rawValue)""# }
         if let type, let json = type.json(of: state, mustBeExact: true) {
             return #"{"key":\#(actor.key),"version":\#(type.version),\#(origin),"state":\#(DurableRepairs.safe(json))}"#
         }
@@ -61,6 +68,10 @@ struct StateLine: Sendable {
         var result = StateLine(revision: tree["revision"]?.string, mark: tree["export"]?.string.flatMap(Mark.init))
         guard result.revision != nil || tree["revision"] == nil, result.mark != nil || tree["export"] == nil else {
             throw ClusterError(.invalid, "'revision' or 'export' is not what an export writes")
+        }
+        result.cluster = tree["cluster"]?.string
+        guard result.cluster != nil || tree["cluster"] == nil else {
+            throw ClusterError(.invalid, "'cluster' is not what an export writes")
         }
         if result.mark == .ends, tree.members?.count == 1 { return result }
         guard let text = tree["key"]?.string else { throw ClusterError(.invalid, "no string 'key' is there. \(form)") }

@@ -34,6 +34,8 @@ struct InspectOptions: Equatable {
     let json: Bool
     /// Whether the kind of `keys` or `show` is that of a job.
     let isJob: Bool
+    let isDryRun: Bool
+    let plan: String?
     let after: String?
     let limit: Int?
     /// Not nil for `count`, and for `keys` with a filter or `--all`.
@@ -52,12 +54,20 @@ struct InspectOptions: Equatable {
         password = passwordFile?.secret
         warning = passwordFile?.warning
         json = arguments.has("--json")
+        isDryRun = arguments.has("--dry-run")
+        plan = arguments.values["--plan"]
         after = arguments.values["--after"]
         limit = try arguments.integer("--limit", in: 1...1000)
         search = try InspectSearch(arguments)
         isJob = arguments.has("--job")
         if isJob, !["keys", "show", "get", "replace", "remove"].contains(arguments.words.first) {
             throw UsageError(message: "--job is for keys, show, get, replace and remove", verb: .inspect)
+        }
+        let planned = InspectRepair.changes.map(\.rawValue) + ["retry", "discard", "cancel"]
+        if let option = ["--dry-run", "--plan"].first(where: arguments.has),
+            !planned.contains(arguments.words.first ?? "")
+        {
+            throw UsageError(message: "\(option) is only for: \(planned.joined(separator: ", "))", verb: .inspect)
         }
         if let option = ["--after", "--limit"].first(where: arguments.has), !isPaged {
             throw UsageError(message: "\(option) is for actors, keys, show, set-aside and jobs", verb: .inspect)

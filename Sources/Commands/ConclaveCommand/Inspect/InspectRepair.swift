@@ -20,9 +20,9 @@ struct InspectRepair: Equatable {
         }
     }
 
-    private static let changes: [Verb] = [.send, .replace, .delete, .remove, .import]
+    static let changes: [Verb] = [.send, .replace, .delete, .remove, .import]
     private static let verbsOfOptions: KeyValuePairs<String, [Verb]> = [
-        "--revision": [.replace, .delete], "--request-id": changes, "--dry-run": changes, "--plan": changes,
+        "--revision": [.replace, .delete], "--request-id": changes,
         "--force": [.remove, .import, .backup], "--partial": [.import],
         "--replace": [.import], "--name": [.restore], "--id": [.restore],
     ]

@@ -5,12 +5,12 @@ import ConclaveProgram
 /// Returns the output of `conclave inspect`, and adds the text for standard error to `hints`.
 func runInspect(_ options: InspectOptions, hints: inout String) async throws -> String {
     let client = InspectorClient(address: options.address, password: options.password, prefix: options.prefix)
-    func show<Report: Decodable>(isChange: Bool = false, _ text: (Report) throws -> String) throws -> String {
-        let (report, json) = try client.ask(options.target, for: Report.self, isChange: isChange)
+    func show<Report: Decodable>(_ text: (Report) throws -> String) throws -> String {
+        let (report, json) = try client.ask(options.target, for: Report.self)
         if !options.json { hints += (report as? any HintedReport)?.hints ?? "" }
         return options.json ? json : try text(report)
     }
-    func change(_ text: String) throws -> String { try show(isChange: true) { (_: [String: Bool]) in text + "\n" } }
+    func change(_ text: String) throws -> String { try runIntervention(options, client, summary: text) }
     /// Rates and stuck handlers follow from two scans.
     func prepareRates() async throws {
         let tree = try client.ask("/api/actors?depth=1&limit=1", for: TreeReport.self).value
@@ -49,7 +49,7 @@ func runInspect(_ options: InspectOptions, hints: inout String) async throws -> 
     case .show: return try show(InspectText.key)
     case .setAside: return try show(InspectText.setAside)
     case .jobs: return try show(InspectText.jobs)
-    case .repair(let repair): return try RepairRun(repair, client, isJSON: options.json).run()
+    case .repair(let repair): return try RepairRun(repair, client, isJSON: options.json).run(hints: &hints)
     case .retry(let id): return try change("message \(id) is back in its inbox")
     case .discard(let id): return try change("message \(id) is discarded")
     case .retryJob: return try change("the job's pause has ended, unless it waits for a failed server")

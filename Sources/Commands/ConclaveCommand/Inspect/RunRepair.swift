@@ -13,6 +13,8 @@ import ConclaveText
 
 /// Carries out an `InspectRepair`.
 struct RepairRun {
+    static let dryRunResult = "a dry run: nothing has changed"
+
     /// An inspector takes bodies of 4 MiB.
     private static let valueLimits = TextLimits(lineBytes: 4 << 20, fileBytes: 4 << 20)
     private static let importLimits = TextLimits(lineBytes: 3 << 20, fileBytes: 2 << 30)
@@ -29,8 +31,8 @@ struct RepairRun {
         requestID = repair.requestID ?? String(UInt64.random(in: 1 << 60 ... .max), radix: 16)
     }
 
-    /// Returns the output. Data goes to standard output as it is.
-    func run() throws(CommandFailure) -> String {
+    /// Returns the output. Data goes to standard output as it is, and `hints` to standard error.
+    func run(hints: inout String) throws(CommandFailure) -> String {
         let words = repair.words
         switch repair.verb {
         case .get:
@@ -47,7 +49,7 @@ struct RepairRun {
         case .remove:
             return try change("remove") { "the kind is removed, with \($0) \(repair.isJob ? "jobs" : "keys")" }
         case .export: return try export(to: words.dropFirst().first)
-        case .import: return try importLines(of: InputFile(words[1]))
+        case .import: return try importLines(of: InputFile(words[1]), hints: &hints)
         case .backup: return try backup(to: words[0])
         case .restore: return try runRestore(repair, isJSON: isJSON)
         }
@@ -79,7 +81,7 @@ struct RepairRun {
     private func output(_ answer: (value: RepairReport, json: String), _ summary: (Int) -> String) -> String {
         guard !isJSON else { return answer.json }
         let report = answer.value
-        let result = repair.isDryRun ? "a dry run: nothing has changed" : summary(report.count)
+        let result = repair.isDryRun ? Self.dryRunResult : summary(report.count)
         var lines = [report.wasRepeated ? "an earlier request with this id has made the change" : result]
         lines += report.answers.map { $0.valueJSON.map { "answer: \($0)" } ?? "no answer: \($0.error ?? "")" }
         if !report.droppedFields.isEmpty, !repair.isDryRun {
@@ -87,7 +89,7 @@ struct RepairRun {
                 "these fields of the unreadable value are gone: " + report.droppedFields.joined(separator: ", ")
             )
         }
-        return lines.map { $0.printable + "\n" }.joined() + (report.plan.map { "\($0)\n" } ?? "")
+        return (lines.map(\.printable) + (report.plan?.stepLines ?? [])).map { $0 + "\n" }.joined()
     }
 
     // MARK: Transfers
@@ -119,7 +121,7 @@ struct RepairRun {
     }
 
     /// Reads the whole file first, so that an unreadable one takes no memory in the cluster.
-    private func importLines(of file: InputFile) throws(CommandFailure) -> String {
+    private func importLines(of file: InputFile, hints: inout String) throws(CommandFailure) -> String {
         var parts: [(lines: Int, bytes: [UInt8])] = [(0, [])]
         try file.readLines(Self.importLimits) { line in
             if let last = parts.last,
@@ -143,6 +145,7 @@ struct RepairRun {
             )
             do {
                 let answer = try post(target, part.bytes)
+                for warning in answer.value.plan?.warningLines ?? [] { hints += warning + "\n" }
                 if answer.value.nextLine == nil { return output(answer) { "imported \($0) keys" } }
             } catch {
                 guard error.code == .errorReply else { throw error }

@@ -1,5 +1,6 @@
 // Messages that were set aside and jobs that fail, with the buttons that change them.
 
+import { ask } from "./dialog.js";
 import { button, count, element, number } from "./dom.js";
 import { age, alert, due, hint, kindID, kindLabel, keyLink, pill, request, Source, text } from "./parts.js";
 
@@ -7,52 +8,47 @@ export const messageView = ({ messageJSON, bytes }) =>
   (messageJSON === undefined ? hint(`A message of ${number(bytes)} bytes`) : text(messageJSON, { class: "json" }));
 
 export class Attention {
-  /** The item and the path of the change that waits for a second click. */
-  #doubted;
-  #isBusy = false;
-  #error;
-
   constructor(status, isReadable, draw) {
-    Object.assign(this, { status, draw });
+    this.status = status;
     this.messages = new Source("set-aside", () => isReadable() && { limit: 5 }, draw);
     this.jobs = new Source("jobs", () => isReadable() && { limit: 5 }, draw);
   }
 
   get total() { return (this.messages.data?.total ?? 0) + (this.jobs.data?.total ?? 0); }
 
-  async #change(path, parameters) {
-    [this.#doubted, this.#isBusy] = [undefined, true];
-    this.draw();
-    this.#error = await request(path, parameters, "POST").then(() => undefined, error => error.message);
-    await Promise.all([this.messages.load(), this.jobs.load()]);
-    this.#isBusy = false;
-    this.draw();
+  /** A button that shows the plan of a change, and then asks. */
+  #button(name, path, target, dialog) {
+    const act = async ({ parameters: { plan, "dry-run": dryRun } }) => {
+      const report = await request(path, { ...target, plan, "dry-run": dryRun }, "POST");
+      if (report.done) await Promise.all([this.messages.load(), this.jobs.load()]);
+      return report;
+    };
+    const open = () => ask({ ...dialog, plansAtOnce: true, act, outcome: () => [] });
+    return button(name, open, { class: dialog.tone === "good" ? "good" : undefined });
   }
 
-  #buttons(item, parameters, [retryLabel, retryPath], [removeLabel, question, removePath]) {
-    if (!this.status.data?.allowsChanges) return false;
-    // The second half of a double click would hit the row that has moved up.
-    const change = path => !this.#isBusy && (event => { if (event.detail < 2) this.#change(path, parameters); });
-    const doubt = value => () => {
-      this.#doubted = value;
-      this.draw();
-    };
-    const [retry, removal] = [retryPath, removePath].map(path => `${path} ${item}`);
-    return element("p", { class: "row actions" }, this.#doubted === removal
-      ? [button(question, change(removePath), { class: "bad" }), button("Keep", doubt(undefined))]
-      : this.#doubted === retry
-      ? [button(`Yes, ${retryLabel.toLowerCase()}`, change(retryPath), { class: "good" }),
-        button("No", doubt(undefined))]
-      : [button(retryLabel, doubt(retry), { class: "good" }), button(removeLabel, doubt(removal))]);
-  }
+  #row(...buttons) { return this.status.data?.allowsChanges && element("p", { class: "row actions" }, buttons); }
 
   messageButtons({ id }) {
-    return this.#buttons(`message ${id}`, { id }, ["Retry", "retry"], ["Discard", "Discard for good", "discard"]);
+    return this.#row(
+      this.#button("Retry", "retry", { id }, {
+        title: [`Retry message ${id}`], label: "Yes, retry", tone: "good", words: "The key gets the message again.",
+      }),
+      this.#button("Discard", "discard", { id }, {
+        title: [`Discard message ${id}`], label: "Discard for good", tone: "bad", words: "The log gets the message.",
+      }));
   }
 
   jobButtons({ kind, key }) {
-    return this.#buttons(`job ${key}`, { kind, key },
-      ["Run now", "retry-job"], ["Cancel", "Cancel the job", "cancel-job"]);
+    return this.#row(
+      this.#button("Run now", "retry-job", { kind, key }, {
+        title: ["Run the job", kind, key], label: "Yes, run now", tone: "good",
+        words: "This ends the job's pause, unless it waits for a failed server.",
+      }),
+      this.#button("Cancel", "cancel-job", { kind, key }, {
+        title: ["Cancel the job", kind, key], label: "Cancel the job", tone: "bad",
+        words: "An attempt that runs may still succeed.",
+      }));
   }
 
   #message(message) {
@@ -87,7 +83,7 @@ export class Attention {
     const hasMajority = this.status.data.cluster.hasMajority;
     return [
       element("h2", {}, "Needs you", element("small", {}, counts, age(messages?.ageSeconds))),
-      element("div", {}, alert(hasMajority ? this.#error ?? this.messages.error ?? this.jobs.error
+      element("div", {}, alert(hasMajority ? this.messages.error ?? this.jobs.error
         : "Without a majority, this server cannot read durable actors. The page shows what it has last read.")),
       messages && jobs && this.total === 0
         ? element("p", { class: "calm good" }, "No message is set aside, and no job is failing.")

@@ -14,7 +14,8 @@ const drafts = new Map();
 const value = content => text(content ?? "–", { class: "value" });
 const change = (from, to) => [element("del", {}, value(from)), " → ", element("ins", {}, value(to))];
 
-function planView({ steps, counts }, isDone) {
+function planView({ steps, counts, warnings }, isDone) {
+  const omitted = Object.values(counts).reduce((sum, amount) => sum + amount, 0) - steps.length;
   const totals = Object.entries(counts).map(([action, amount]) => action.replace(/\w+$/, noun => count(amount, noun)));
   const mayReturn = counts["remove key"] && (counts["keep message"] || counts["keep job"] || counts["cancel job"]);
   return element("div", { class: "plan" },
@@ -23,6 +24,8 @@ function planView({ steps, counts }, isDone) {
       text(step.key, { class: "name" }), element("small", {}, step.action), step.name && text(step.name),
       element("span", {}, step.action === "change field" ? change(step.old, step.new)
         : value(step.new ?? step.old ?? ""))))),
+    omitted > 0 && hint(`Not listed: ${count(omitted, "step")}.`),
+    warnings.map(warning => element("p", { class: "error" }, text(`Warning: ${warning}.`))),
     mayReturn && element("p", { class: "error" }, "A kept message, or the outcome of a job, may store the key again."));
 }
 

@@ -59,6 +59,19 @@ import Testing
         )
     }
 
+    @Test("an import's progress keeps its stored form, and survives a snapshot")
+    func progress() throws {
+        var part = ImportPart(kind: try ClusterName("k"), lines: 1..<2)
+        part.progress = [9, 8]
+        let request = try Repair.Request("i", for: [])
+        let command = DurableCommand.repair(Repair(request: request, change: .importPart(part)))
+        #expect(command.encoded.first == 3 && command.encoded.suffix(10) == [7, 2, 9, 8, 1, 107, 1, 1, 0, 0])
+        var log = try JobMachine()
+        try log.apply(command)
+        try log.restore(log.snapshot)
+        #expect(log.machine.durable.repairs.unfinished(request)?.progress == [9, 8])
+    }
+
     @Test("the stored snapshot and the stored log give the same states, errors and repairs", arguments: [true, false])
     func opens(fromSnapshot: Bool) throws {
         if !FileManager.default.fileExists(atPath: file.path) {

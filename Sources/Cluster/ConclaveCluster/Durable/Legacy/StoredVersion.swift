@@ -53,6 +53,6 @@ enum StoredVersion: UInt8, Sendable {
     var recordsJobEndings: Bool { includes(.v3) }
     /// In a full cluster, a turn may add as many bytes as it frees by cancelling jobs and timers.
     var creditsCancellations: Bool { includes(.v3) }
-    /// A repair may have a `Repair.Guard`.
+    /// A repair may have a `Repair.Guard`, and a part of an import its progress.
     var checksPlans: Bool { includes(.v3) }
 }

@@ -199,7 +199,7 @@ extension DurableCommand {
             begin(intervention == .retry ? .retryJob : .cancelJob)
             writer.put(job)
         case .repair(let repair):
-            begin(repair.mayGrow ? .repairWithGrowth : .repair, version: repair.planned == nil ? .v2 : .v3)
+            begin(repair.mayGrow ? .repairWithGrowth : .repair, version: repair.version)
             writer.put(repair)
         }
         return writer.bytes

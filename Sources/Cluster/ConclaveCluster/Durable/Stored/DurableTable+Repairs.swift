@@ -188,6 +188,7 @@ extension DurableTable {
         guard part.isLast else {
             all.nextLine = part.lines.upperBound
             all.lastPartAt = now
+            all.progress = part.progress
             if all.nextLine > 1 { repairs.keep(all) }
             return answer
         }

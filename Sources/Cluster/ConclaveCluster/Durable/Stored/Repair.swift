@@ -31,6 +31,12 @@ struct Repair: Equatable, Sendable {
     /// Whether a cluster that is short of space refuses it.
     var mayGrow = false
     var planned: Guard?
+
+    /// What its command needs.
+    var version: StoredVersion {
+        if case .importPart(let part) = change, !part.progress.isEmpty { return .v3 }
+        return planned == nil ? .v2 : .v3
+    }
 }
 
 /// Some lines of an import. The table collects them, and stores all states with the last part.
@@ -48,6 +54,8 @@ struct ImportPart: Equatable, Sendable {
     var isLast = false
     /// Whether keys that have a state may get another.
     var replaces = false
+    /// An `ImportProgress`, which the table keeps until the next part. It needs `StoredVersion.checksPlans`.
+    var progress: [UInt8] = []
 }
 
 /// What became of a repair. It travels as `ClusterAnswer.committed`.
@@ -85,6 +93,8 @@ enum RepairLimit {
     static let importKeys = 1_000_000
     /// Of the keys and the encoded states of one import.
     static let importBytes = 1 << 30
+    /// Of `ImportPart.progress`. The limits of a plan keep it below 3 MiB.
+    static let progressBytes = 4 << 20
     /// An unfinished import is discarded this long after its last part.
     static let importIdleTime: Microseconds = 600_000_000
 }
@@ -153,7 +163,8 @@ extension FieldWriter {
             put(byte: 4)
             put(kind)
         case .importPart(let part):
-            put(byte: 5)
+            put(byte: part.progress.isEmpty ? 5 : 7)
+            if !part.progress.isEmpty { put(blob: part.progress) }
             put(part.kind)
             put(short: part.lines.lowerBound)
             put(count: part.lines.count)
@@ -173,6 +184,10 @@ extension FieldReader {
         try ImportPart.Entry(key: name(), line: short(), state: state())
     }
 
+    mutating func importProgress() throws(UnreadableClusterData) -> [UInt8] {
+        try blob(atMost: RepairLimit.progressBytes)
+    }
+
     mutating func repair(mayGrow: Bool, _ version: StoredVersion) throws(UnreadableClusterData) -> Repair {
         let request = try repairRequest()
         var code = try byte()
@@ -187,18 +202,20 @@ extension FieldReader {
             case 2: try .delete(actor(), revision: number(), isForced: count(atMost: 1) == 1)
             case 3: try .replaceJob(job(), revision: number())
             case 4: try .removeKind(name())
-            case 5: try .importPart(importPart())
+            case 5: try .importPart(importPart(progress: []))
+            case 7 where version.checksPlans: try .importPart(importPart(progress: importProgress()))
             default: throw UnreadableClusterData()
             }
         return Repair(request: request, change: change, mayGrow: mayGrow, planned: planned)
     }
 
-    private mutating func importPart() throws(UnreadableClusterData) -> ImportPart {
+    private mutating func importPart(progress: [UInt8]) throws(UnreadableClusterData) -> ImportPart {
         let kind = try name()
         let first = try short(atMost: DurableLimit.number / 2)
         var part = ImportPart(kind: kind, lines: first..<first + (try short(atMost: DurableLimit.number / 2)))
         part.isLast = try count(atMost: 1) == 1
         part.replaces = try count(atMost: 1) == 1
+        part.progress = progress
         while !isAtEnd { part.entries.append(try importEntry()) }
         try require(!kind.isKindOfJob)
         return part

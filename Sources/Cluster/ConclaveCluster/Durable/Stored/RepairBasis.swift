@@ -1,7 +1,7 @@
 /// A digest of all that a repair will change, in any order. Part of the stored format.
 ///
 /// The server that makes the plan computes it, and the table computes it again before the change.
-struct RepairBasis: Sendable {
+struct RepairBasis: Codable, Sendable {
     enum Part: UInt64 { case state = 1, message, timer, job, newState }
 
     private(set) var value: UInt64 = 0

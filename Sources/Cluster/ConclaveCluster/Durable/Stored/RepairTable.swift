@@ -5,6 +5,8 @@ struct RepairTable: Sendable {
         let kind: ClusterName
         var nextLine: UInt64 = 1
         var lastPartAt: Microseconds = 0
+        /// That of its latest part.
+        var progress: [UInt8] = []
         private(set) var entries: [ClusterName: ImportPart.Entry] = [:]
         /// For `RepairLimit.importBytes`.
         private(set) var contentBytes = 0
@@ -25,16 +27,20 @@ struct RepairTable: Sendable {
     /// The one that has been idle for longest comes first.
     private(set) var imports: [Import] = []
 
-    var sizeBytes: Int { imports.reduce(0) { $0 + $1.memoryBytes } }
+    var sizeBytes: Int { imports.reduce(0) { $0 + $1.memoryBytes + $1.progress.count } }
 
     /// When the next import is discarded.
     var expiresAt: Microseconds? { imports.first.map { $0.lastPartAt + RepairLimit.importIdleTime } }
+
+    func earlier(_ id: ClusterName) -> (request: Repair.Request, file: UInt64)? { done.last { $0.request.id == id } }
+
+    func unfinished(_ request: Repair.Request) -> Import? { imports.first { $0.request == request } }
 
     /// Nil if no repair with this id was made.
     ///
     /// - Parameter file: for an import. It tells another file from a repetition.
     func earlierResult(of request: Repair.Request, file: UInt64? = nil) -> RepairAnswer.Result? {
-        guard let earlier = done.last(where: { $0.request.id == request.id }) else { return nil }
+        guard let earlier = earlier(request.id) else { return nil }
         let isOtherFile = file.map { $0 != earlier.file } == true
         return earlier.request.digest != request.digest || isOtherFile ? .idTaken : .repeated
     }
@@ -56,9 +62,9 @@ struct RepairTable: Sendable {
     }
 }
 
-// The records 30 to 32 of a snapshot.
+// The records 30 to 33 of a snapshot.
 extension RepairTable {
-    static let recordCodes: ClosedRange<UInt8> = 30...32
+    static let recordCodes: ClosedRange<UInt8> = 30...33
 
     /// Calls `record` for each record, with the function that writes it.
     func write(_ record: ((inout FieldWriter) -> Void) throws -> Void) rethrows {
@@ -77,6 +83,12 @@ extension RepairTable {
                 $0.put(short: unfinished.nextLine)
                 $0.put(short: unfinished.lastPartAt)
             }
+            if !unfinished.progress.isEmpty {
+                try record {
+                    $0.put(byte: 33)
+                    $0.put(blob: unfinished.progress)
+                }
+            }
             for entry in unfinished.entries.values.sorted(by: { $0.key < $1.key }) {
                 try record {
                     $0.put(byte: 32)
@@ -94,6 +106,9 @@ extension RepairTable {
             unfinished.nextLine = try from.short()
             unfinished.lastPartAt = try from.short()
             keep(unfinished)
+        case 33:
+            try from.require(!imports.isEmpty)
+            imports[imports.count - 1].progress = try from.importProgress()
         default:
             try from.require(!imports.isEmpty)
             let entry = try from.importEntry()

@@ -1,0 +1,32 @@
+#if canImport(FoundationEssentials)
+    import FoundationEssentials
+#else
+    import Foundation
+#endif
+
+/// What an import has found in its lines so far. The table keeps it between two parts, so any server can take the next.
+struct ImportProgress: Codable, Sendable {
+    /// Nothing is known about the lines before this one. It is above 1 only beside servers of release 0.4.0.
+    var firstLine = 1
+    var plan = DurableRepairs.Plan()
+    var quota = FieldQuota()
+    var basis = RepairBasis()
+    /// The part of `basis` that is the same in a dry run. A new state's bytes may differ, as in the order of a set.
+    var replaced = RepairBasis()
+    /// A digest of all lines.
+    var content: UInt64 = 0
+    var keyCount = 0
+    /// The exports that begin in these lines, less those that end.
+    var openExports = 0
+    /// Whether a line has the key by which the table knows an earlier import with this request id.
+    var hasEarlierKey = false
+
+    var encoded: [UInt8] {
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = .sortedKeys
+        return (try? [UInt8](encoder.encode(self))) ?? []
+    }
+
+    /// Nil if the bytes are empty, or of a release with another form.
+    static func decode(_ bytes: [UInt8]) -> Self? { try? JSONDecoder().decode(Self.self, from: Data(bytes)) }
+}
