@@ -46,7 +46,8 @@ extension DurableBehavior {
 
     /// The state that replaces `old`. As in a turn, it keeps the fields that this build does not know.
     ///
-    /// - Returns: `isFresh` if this build cannot open `old`, so that nothing of it is kept. `hints` are of both.
+    /// - Returns: `isFresh` if this build cannot open `old`, so that nothing of it is kept. `hints` describe
+    ///   the old and the new value.
     static func state(
         from tree: JSONTree,
         replacing old: StoredState,

@@ -108,7 +108,8 @@ struct StateLine: Sendable {
             bytes.count <= DurableLimit.stateBytes, let form = storedForm(bytes)
         else { throw ClusterError(.invalid, "'stored' is damaged, or 'version' is missing") }
         guard try JSONTree(parsing: Array(form.utf8)).matches(json) else {
-            throw ClusterError(.invalid, "'state' differs from 'stored'. To import an edited state, remove 'stored'")
+            let advice = "To import an edited state, remove 'stored', and write its dates as text"
+            throw ClusterError(.invalid, "'state' differs from 'stored'. \(advice)")
         }
         return StoredState(version: version, bytes: bytes)
     }

@@ -308,7 +308,7 @@ struct Consensus: Behavior {
     }
 
     /// Spares the proposed commands of sessions, because their client repeats them and may need the first answer.
-    /// All requests that a server with a full disk has passed on end, because their answers need the link.
+    /// A server with a full disk times out all requests that it has forwarded, because their answers need the link.
     private mutating func timeOutForwarded() {
         let lost = proposals.takeSubmitted { (try? ProposalHeader.decode($0))?.header.purpose == .command }
         for completion in lost { completion.fail(.timeout) }

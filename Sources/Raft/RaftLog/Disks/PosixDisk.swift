@@ -205,6 +205,8 @@ extension PosixDisk {
             try createDirectories(parent, permissions: 0o755, keepsOwner: keepsOwner)
             do { try FileSystem.makeDirectory(path, permissions: permissions) } catch {
                 guard error == .fileExists else { throw failure(.createDirectory, path, error) }
+                // A path with `..` can lead to an older directory, which keeps its owner.
+                return try syncParent(of: path)
             }
         }
         if keepsOwner { try giveToOwnerOfParent(path) }

@@ -85,7 +85,10 @@ final class IndexDefinition: Sendable, CustomStringConvertible {
         let own = entries(for: found.key, Self.values(of: converter.fields, in: bytes, topNames).values)
         guard (try? own.get())?.contains(entry) != true else { return }
         let problem = "decoding changes an indexed value of the key \(found.key)"
-        let advice = "Raise `version`, and let turns store only values that init(from:) keeps"
+        let advice = """
+            If a newer build has stored that value, upgrade this server. Otherwise raise `version`, and let turns \
+            store only values that init(from:) keeps
+            """
         throw ClusterError(.incompatible, "\(self) is wrong, because \(problem). \(advice)")
     }
 

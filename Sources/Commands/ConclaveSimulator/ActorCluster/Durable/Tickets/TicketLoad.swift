@@ -46,7 +46,7 @@ final class TicketLoad: Sendable {
         }
     }
 
-    /// Whether this step may not be committed yet. No later one has begun then.
+    /// Whether this step's outcome is unknown. If so, no later step has begun.
     func isOpen(_ step: Int) -> Bool { model.withLock { $0.known < step } }
 
     // MARK: Steps
@@ -68,7 +68,7 @@ final class TicketLoad: Sendable {
         if runState.isRunning(program.process) { model.withLock { $0.confirm(step) } }
     }
 
-    /// Its revision is from a time when the step was open. So a late repair cannot undo a later step.
+    /// Its revision is from a time when the step's outcome was unknown. So a late repair cannot undo a later step.
     private func repair(_ step: Int, by method: Method, _ program: DurableProgram, timeout: Duration) async throws {
         let repairs = program.cluster.durableRepairs
         let kind = OldTicket.kind
