@@ -36,7 +36,8 @@ final class RepairDesk: Sendable {
     private let repairs: DurableRepairs
     /// Those whose result has not been fetched, the oldest first.
     private let backups = Mutex<[Backup]>([])
-    /// Those that wait for their next part, the longest idle first. Without one, `StateImport.resume` continues too.
+    /// Those that wait for their next part, the longest idle first.
+    /// If an import is missing here, `StateImport.resume` reads its progress from the table.
     private let imports = Mutex<[Import]>([])
     /// Each may hold a body and its decoded values.
     private let running = RequestLimit(4)

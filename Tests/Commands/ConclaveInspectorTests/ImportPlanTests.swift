@@ -60,6 +60,13 @@ struct ImportPlanTests {
         #expect(try [world.till("a")?.total, world.till("b")?.total] == [5, 5])
     }
 
+    @Test("an export names no cluster before the table has its history")
+    func originOfOldTable() throws {
+        #expect(DurableTable().origin == nil)
+        try world.add(1)
+        #expect(try world.export().allSatisfy { $0.contains(#""cluster":""#) })
+    }
+
     @Test("beside servers of 0.4.0, an import writes no key that its plan lacks", arguments: [false, true])
     func withoutGuards(hasEdit: Bool) throws {
         try world.add(1)

@@ -257,7 +257,8 @@ extension [UInt8] {
 
 extension DurableTable {
     /// Names the cluster in an export: the microsecond at which its history began. A restore keeps it.
-    var origin: String { String(history.beganAt.count, radix: 16) }
+    /// Nil while a server of release 0.3.0 is a member, because the history begins only after that.
+    var origin: String? { history.beganAt == 0 ? nil : String(history.beganAt.count, radix: 16) }
 
     /// By the index of their shard.
     func states(of kind: ClusterName) -> [[ClusterName: StoredState]] {

@@ -35,6 +35,7 @@ extension DurableRepairs {
     /// A line needs only `key` and `state`, and blank lines are skipped. In a line with `version`, fields are added and
     /// removed as in stored state. An import has at most a million keys and 1 GiB. Until its end, its states count
     /// toward the memory limit. A cluster collects four imports at a time, and discards one after ten idle minutes.
+    /// An inspector's dry run in several parts counts as one of the four.
     ///
     /// With `replacing`, a line is refused if its key has changed or was deleted since its `revision`: see
     /// ``isForced``. A line from another cluster replaces any state, but a restored cluster counts as the same one. A

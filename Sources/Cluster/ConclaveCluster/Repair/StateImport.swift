@@ -122,11 +122,11 @@ package struct StateImport: Sendable {
 
     // MARK: Planning
 
-    private mutating func plan(_ row: Row, replacing state: StoredState?, _ fields: [JSONDifference], origin: String)
+    private mutating func plan(_ row: Row, replacing state: StoredState?, _ fields: [JSONDifference], origin: String?)
         throws(ClusterError)
     {
         var source = FieldQuota.Source.edit
-        if row.cluster ?? origin != origin {
+        if let cluster = row.cluster, cluster != origin {
             let warning = "the export is from another cluster, so it replaces states without a check for later changes"
             if state != nil { progress.plan.warn(warning) }
         } else if replaces, let revision = row.revision, revision != state?.bytes.revisionText {

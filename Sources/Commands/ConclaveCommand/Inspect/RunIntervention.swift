@@ -3,7 +3,7 @@ import ConclaveHTTP
 import ConclaveInspector
 import ConclaveProgram
 
-/// Carries out `retry`, `discard` or `cancel`, and returns the output.
+/// Runs `retry`, `discard` or `cancel`, and returns the output.
 func runIntervention(_ options: InspectOptions, _ client: InspectorClient, summary: String) throws(CommandFailure)
     -> String
 {
