@@ -69,6 +69,7 @@ final class DurableWorkload: ActorWorkload {
         if program.cluster.id.rawValue == 2, runState.simulation.seed % 4 < 2 {
             return bank.startRead(on: program, &random)
         }
+        if jobs.mayFillMemory { bank.expectFullMemory() }
         jobs.work(on: program)
         if random.oneIn(4) { tickets.work(on: program, &random) }
         switch random.number(1...11) {

@@ -7,8 +7,9 @@ final class BankLoad: Sendable {
     private struct State {
         var model = BankModel()
         /// The latest payments that have a request id. Any server may repeat them, whatever their outcome was: they are
-        /// among the ids that an account always keeps.
+        /// among the ids that an account keeps while memory allows.
         var repeatable: [Int] = []
+        var keepsLastIDs = true
         /// As of the last repair. Nil before the repeating timer is started.
         var tickCount: Int?
     }
@@ -51,6 +52,9 @@ final class BankLoad: Sendable {
         default: flood(key, on: program, &random)
         }
     }
+
+    /// A full cluster forgets request ids after their retention. From now on, no older payment is repeated.
+    func expectFullMemory() { state.withLock { $0.keepsLastIDs = false } }
 
     func startRead(on program: DurableProgram, _ random: inout SimulationRandom) {
         guard let key = random.pick(keys) else { return }
@@ -112,7 +116,12 @@ final class BankLoad: Sendable {
     }
 
     private func pickRepeatable(_ random: inout SimulationRandom) -> BankModel.Payment? {
-        state.withLock { state in random.pick(state.repeatable).map { state.model.payments[$0] } }
+        let now = runState.simulation.time
+        return state.withLock { state in
+            guard let id = random.pick(state.repeatable) else { return nil }
+            let payment = state.model.payments[id]
+            return state.keepsLastIDs || now < payment.start.time + limits.retention ? payment : nil
+        }
     }
 
     // MARK: Calls

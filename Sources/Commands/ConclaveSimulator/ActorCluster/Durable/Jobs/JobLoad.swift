@@ -110,9 +110,19 @@ final class JobLoad: Sendable {
             return state.checkCount
         }
         guard count.isMultiple(of: 3) else { return }
+        await probe(number: count / 3).run(person, runState, jobWork)
+    }
+
+    /// Whether the next probe fills the memory, or an earlier one has.
+    var mayFillMemory: Bool {
+        let next = (state.withLock { $0.checkCount } + 2) / 3
+        return (0...next).contains { probe(number: $0) == .fullMemory }
+    }
+
+    private func probe(number: Int) -> JobProbe {
         let probes = JobProbe.allCases
         let first = Int(runState.simulation.seed % UInt64(probes.count))
-        await probes[(first + count / 3) % probes.count].run(person, runState, jobWork)
+        return probes[(first + number) % probes.count]
     }
 
     func verify(_ programs: [DurableProgram]) async throws {
