@@ -59,7 +59,8 @@ enum Documentation {
     @Test("each line of the articles' examples is compiled, in the same order")
     func examplesAreCompiled() throws {
         let folders = ["Tests/Faults/ConclaveSimulationTests", "Tests/Actors/ConclaveTests/Documentation"]
-        let snippets = lines(try folders.map(Documentation.source).joined(separator: "\n"))
+        let code = try folders.map(Documentation.source).joined(separator: "\n")
+        let snippets = lines(code.replacing(/exampleSeeds\((\d+)\)/) { $0.1 })
         var count = 0
         for name in try Documentation.names() {
             for fenced in try Documentation.article(name).components(separatedBy: "```swift\n").dropFirst() {

@@ -237,7 +237,8 @@ private func refusal(_ call: () async throws -> Any) async -> ClusterError? {
             for name in ["ANN", "bob"] { _ = try await bills.ask(name) { .set(OldBill(name: name), $0) } }
             #expect(try await index.find("ANN").keys == ["ANN"])
             let error = await refusal { try await index.find() }
-            #expect(error?.reason == .incompatible && error?.description.contains(#"key "bob". Raise"#) == true)
+            #expect(error?.reason == .incompatible && error?.description.contains(#"key "bob". If a newer"#) == true)
+            #expect(error?.description.contains("raise `version`") == true)
         }
     }
 
