@@ -6,7 +6,7 @@ import unittest
 from pathlib import Path
 
 SCRIPT = Path(__file__).resolve().parents[2] / "Scripts" / "contract"
-ARTICLE = "Sources/Actors/Conclave/Conclave.docc/Contract.md"
+ARTICLE = "Sources/Manual/Reference/Contract.md"
 PAGE = "Sources/Internals/Asks.md"
 TESTS = "Tests/Actors/AskTests.swift"
 CLEAN = {

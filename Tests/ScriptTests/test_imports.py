@@ -41,6 +41,7 @@ CLEAN = {
     "Sources/Actors/Conclave/Runtime/Cell/Cell.swift": "internal import Glibc\nclass Cell { var ring: Ring }",
     "Sources/Actors/Conclave/Patterns/Agent.swift": "public struct Agent { let cell: Cell }",
     "Sources/Internals/README.md": "# Internals",
+    "Sources/Manual/Actors/Supervision.md": "# Supervision",
     "Sources/Actors/Net/Socket.swift": "import Conclave",
     "Sources/Raft/Core/Core.swift": "// import Net",
     "Demos/Echo/Echo.swift": "import Conclave\nimport ConclaveNet\nimport Darwin",

@@ -6,15 +6,19 @@ import unittest
 from pathlib import Path
 
 SCRIPT = Path(__file__).resolve().parents[2] / "Scripts" / "rules" / "links"
-PAGE = "Sources/Actors/One/One.docc/Page.md"
-OTHER = "../../../Raft/Two/Two.docc"
+PAGE = "Sources/Manual/Actors/Page.md"
+ONE = "Sources/Actors/One/One.docc/One.md"
+TWO = "Sources/Raft/Two/Two.docc/Two.md"
+TOPICS_OF_ONE = "## Topics\n- [a](../../../Manual/Actors/Page.md)\n- [a](../../../Manual/Actors/Jobs.md)\n"
 FILES = {
     "README.md": "# Read me\n",
     ".build/Ignored.md": "[a](Missing.md)\n",
-    "Sources/Actors/One/One.docc/Jobs.md": "# Jobs\n## A job's `key`\n## Limits\n## Limits\n```\n# comment\n```\n",
-    "Sources/Actors/One/One.docc/Resources/job.svg": "<svg/>",
-    "Sources/Raft/Two/Two.docc/Two.md": "# ``Two``\n",
-    "Sources/Raft/Two/Two.docc/Log.md": "# Log\n## From 0.3.0\n",
+    ONE: f"# ``One``\n{TOPICS_OF_ONE}",
+    TWO: "# ``Two``\n[a](../../../Manual/Actors/Jobs.md)\n## Topics\n- [a](../../../Manual/Raft/Log.md)\n",
+    PAGE: "# Page\n",
+    "Sources/Manual/Actors/Jobs.md": "# Jobs\n## A job's `key`\n## Limits\n## Limits\n```\n# comment\n```\n",
+    "Sources/Manual/Actors/Resources/job.svg": "<svg/>",
+    "Sources/Manual/Raft/Log.md": "# Log\n## From 0.3.0\n",
 }
 
 
@@ -73,13 +77,24 @@ class LinkTests(unittest.TestCase):
             ("[a](Jobs.md#a-jobs-key), [b](#title)", "[a](doc:Jobs#A-jobs-key), [b](doc:Page#Title)"),
             ("## Topics\n- [Jobs](Jobs.md)", "## Topics\n- <doc:Jobs>"),
             ("![a](Resources/job.svg)", "![a](job.svg)"),
-            (f"[a]({OTHER}/Two.md)", "[a](/documentation/two)"),
-            (f"[a]({OTHER}/Log.md#from-030)", "[a](/documentation/two/log#From-030)"),
-            ("[a](../../../../README.md#read-me)", "a (`README.md` in the repository)"),
+            (f"[a](../../../{TWO})", "[a](/documentation/two)"),
+            ("[a](../Raft/Log.md#from-030)", "[a](/documentation/two/log#From-030)"),
+            ("[a](../../../README.md#read-me)", "a (`README.md` in the repository)"),
             (unchanged, unchanged),
         ]:
             with self.subTest(text):
                 result, site = self.run_on(text)
                 self.assertEqual(result.returncode, 0, result.stdout + result.stderr)
                 self.assertEqual((site / "One.docc/Page.md").read_text(), f"# Title\n{expected}\n")
-                self.assertTrue((site / "One.docc/Resources/job.svg").is_file())
+                self.assertEqual((site / "One.docc/Resources/job.svg").is_file(), "job.svg" in text)
+
+    def test_exactly_one_module_lists_each_page(self) -> None:
+        for text, page, count in [("", ONE, 0), (TOPICS_OF_ONE, TWO, 2)]:
+            with self.subTest(count):
+                result, _ = self.run_on(text, page=page)
+                self.assertEqual(result.returncode, 1)
+                self.assertIn(f"{PAGE}: {count} modules list this page", result.stdout)
+
+    def test_two_pages_of_a_module_need_different_names(self) -> None:
+        result, _ = self.run_on("", page="Sources/Actors/One/One.docc/Jobs.md")
+        self.assertIn("One has another page of this name", result.stdout)

@@ -5,12 +5,11 @@ import Testing
 enum Documentation {
     static let modules = ["ConclaveActorSimulation", "ConclaveLinearizability", "ConclaveSimulation"]
 
-    /// The articles about simulations. Those about `conclave sim` are in the command's catalogue.
+    /// The articles about simulations.
     private static func files() throws -> [URL] {
-        try ["Faults/ConclaveActorSimulation", "Faults/ConclaveSimulation", "Commands/ConclaveCommand"].flatMap {
-            let module = repositoryRoot.appending(path: "Sources/\($0)")
-            let catalogue = module.appending(path: "\(module.lastPathComponent).docc")
-            return try FileManager.default.contentsOfDirectory(at: catalogue, includingPropertiesForKeys: nil)
+        try ["Testing", "Store"].flatMap {
+            let folder = repositoryRoot.appending(path: "Sources/Manual/\($0)")
+            return try FileManager.default.contentsOfDirectory(at: folder, includingPropertiesForKeys: nil)
         }
         .filter { $0.pathExtension == "md" }
     }

@@ -1,4 +1,4 @@
-// What ConclaveRaft.docc describes, compiled and run. DocumentationTests compares the articles' examples with it.
+// The examples of Sources/Manual/Raft, compiled and run.
 
 import ClockTestSupport
 import ConclaveRaft

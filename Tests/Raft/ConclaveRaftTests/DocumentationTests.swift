@@ -1,11 +1,11 @@
 import ConclaveTestSupport
-// Compares ConclaveRaft.docc with the code.
+// Compares Sources/Manual/Raft with the code.
 
 import Foundation
 import Testing
 
 @Suite struct DocumentationTests {
-    private static let catalogue = repositoryRoot.appending(path: "Sources/Raft/ConclaveRaft/ConclaveRaft.docc")
+    private static let catalogue = repositoryRoot.appending(path: "Sources/Manual/Raft")
 
     private static func articles() throws -> [(name: String, text: String)] {
         try FileManager.default.contentsOfDirectory(at: catalogue, includingPropertiesForKeys: nil)

@@ -6,7 +6,7 @@ import Testing
 
 /// Checks the articles against the code: examples and symbols.
 @Suite struct DocumentationTests {
-    private static let catalogue = repositoryRoot.appending(path: "Sources/Actors/Conclave/Conclave.docc")
+    private static let catalogue = repositoryRoot.appending(path: "Sources/Manual/Actors")
 
     private static func text(_ file: URL) throws -> String { try String(contentsOf: file, encoding: .utf8) }
 

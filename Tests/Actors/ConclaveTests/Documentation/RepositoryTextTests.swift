@@ -7,7 +7,7 @@ import Testing
     /// The paths of the articles in all catalogues, from the root.
     private static func articles() throws -> [String] {
         try FileManager.default.subpathsOfDirectory(atPath: repositoryRoot.appending(path: "Sources").path)
-            .filter { $0.contains(".docc/") && $0.hasSuffix(".md") }
+            .filter { ($0.contains(".docc/") || $0.hasPrefix("Manual/")) && $0.hasSuffix(".md") }
             .map { "Sources/\($0)" }
     }
 

@@ -10,7 +10,7 @@ func expectExamples(of name: String, in path: String) throws {
             .filter { !$0.isEmpty && !$0.hasPrefix("//") && !$0.hasPrefix("@testable import ") }
     }
     let file = URL(filePath: path)
-    let article = repositoryRoot.appending(path: "Sources/Cluster/ConclaveCluster/ConclaveCluster.docc/\(name).md")
+    let article = repositoryRoot.appending(path: "Sources/Manual/Durable/\(name).md")
     let code = try String(contentsOf: file, encoding: .utf8)
     let source = lines(code.replacing(/exampleSeeds\((\d+)\)/) { $0.1 })
     let examples = try String(contentsOf: article, encoding: .utf8).components(separatedBy: "```swift\n")

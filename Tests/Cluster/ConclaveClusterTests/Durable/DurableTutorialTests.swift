@@ -105,7 +105,7 @@ private func serve() async throws {
     func codeIsCompiled() throws {
         try expectExamples(of: "DurableBank", in: #filePath)
         let article = repositoryRoot.appending(
-            path: "Sources/Cluster/ConclaveCluster/ConclaveCluster.docc/DurableBank.md"
+            path: "Sources/Manual/Durable/DurableBank.md"
         )
         let parts = try String(contentsOf: article, encoding: .utf8).components(separatedBy: "```")
         let lines = stride(from: 1, to: parts.count, by: 2).flatMap { parts[$0].split(separator: "\n") }

@@ -388,7 +388,7 @@ private struct Member: DurableBehavior {
         func text(_ path: String) throws -> String {
             try String(contentsOf: repositoryRoot.appending(path: path), encoding: .utf8)
         }
-        let blocks = try text("Sources/Cluster/ConclaveCluster/ConclaveCluster.docc/OutsideWorld.md")
+        let blocks = try text("Sources/Manual/Durable/OutsideWorld.md")
             .components(separatedBy: "```swift\n")[1...3]
         let shown = blocks.flatMap { $0.components(separatedBy: "```")[0].split(separator: "\n") }
         let demo = try text("Demos/ConclaveShopDemo/Shop.swift").split(separator: "\n").dropFirst()
