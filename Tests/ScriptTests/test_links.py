@@ -9,12 +9,17 @@ SCRIPT = Path(__file__).resolve().parents[2] / "Scripts" / "rules" / "links"
 PAGE = "Sources/Manual/Actors/Page.md"
 ONE = "Sources/Actors/One/One.docc/One.md"
 TWO = "Sources/Raft/Two/Two.docc/Two.md"
-TOPICS_OF_ONE = "## Topics\n- [a](../../../Manual/Actors/Page.md)\n- [a](../../../Manual/Actors/Jobs.md)\n"
+INDEX = "Sources/Manual/README.md"
+TOPICS_OF_ONE = "## Topics\n" + "".join(f"- [a](../../../Manual/{name}.md)\n"
+                                        for name in ["README", "Actors/Page", "Actors/Jobs"])
 FILES = {
     "README.md": "# Read me\n",
     ".build/Ignored.md": "[a](Missing.md)\n",
     ONE: f"# ``One``\n{TOPICS_OF_ONE}",
     TWO: "# ``Two``\n[a](../../../Manual/Actors/Jobs.md)\n## Topics\n- [a](../../../Manual/Raft/Log.md)\n",
+    INDEX: f"# Manual\n[a](Actors/Page.md) [a](Actors/Jobs.md) [a](Raft/Log.md) [a](../../{ONE}) [a](../../{TWO})\n",
+    "Sources/Actors/One/Job.swift": "struct Job { func run(times: Int) {} }",
+    "Sources/Raft/Two/Log.swift": "struct Log {}",
     PAGE: "# Page\n",
     "Sources/Manual/Actors/Jobs.md": "# Jobs\n## A job's `key`\n## Limits\n## Limits\n```\n# comment\n```\n",
     "Sources/Manual/Actors/Resources/job.svg": "<svg/>",
@@ -80,6 +85,8 @@ class LinkTests(unittest.TestCase):
             (f"[a](../../../{TWO})", "[a](/documentation/two)"),
             ("[a](../Raft/Log.md#from-030)", "[a](/documentation/two/log#From-030)"),
             ("[a](../../../README.md#read-me)", "a (`README.md` in the repository)"),
+            ("[a](../README.md)", "[a](doc:Manual)"),
+            ("``Job/run(times:)``", "``Job/run(times:)``"),
             (unchanged, unchanged),
         ]:
             with self.subTest(text):
@@ -94,6 +101,18 @@ class LinkTests(unittest.TestCase):
                 result, _ = self.run_on(text, page=page)
                 self.assertEqual(result.returncode, 1)
                 self.assertIn(f"{PAGE}: {count} modules list this page", result.stdout)
+
+    def test_the_index_links_to_each_page(self) -> None:
+        result, _ = self.run_on("[a](Actors/Jobs.md)", page=INDEX)
+        self.assertEqual(result.returncode, 1)
+        for page in [PAGE, ONE]:
+            self.assertIn(f"{page}: {INDEX} has no link to this page", result.stdout)
+
+    def test_a_symbol_is_declared_in_the_area_of_its_page(self) -> None:
+        for symbol in ["``Log``", "``Job/stop()``", "``Jo``"]:
+            with self.subTest(symbol):
+                result, _ = self.run_on(symbol)
+                self.assertEqual((result.returncode, result.stdout), (1, f"{PAGE}: {symbol} is not declared in One\n"))
 
     def test_two_pages_of_a_module_need_different_names(self) -> None:
         result, _ = self.run_on("", page="Sources/Actors/One/One.docc/Jobs.md")

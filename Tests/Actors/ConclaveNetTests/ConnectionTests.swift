@@ -1,3 +1,5 @@
+// Examples of Sources/Manual/Actors/Connections.md
+
 import ConclaveSystem
 import ConclaveTestSupport
 // The public interface: a listener, and connections whose behaviour a user writes.
@@ -8,7 +10,7 @@ import Foundation
 import SocketTestSupport
 import Testing
 
-/// What the documentation shows. See `documentation` below.
+/// What the documentation shows.
 private enum Documentation {
     struct Echo: ConnectionBehavior {
         typealias Message = Never
@@ -212,23 +214,6 @@ extension Loopback {
             _ = send([1], on: client.socket)
             #expect(client.untilClosed() == [])
             await system.shutdown()
-        }
-
-        @Test("the examples of the documentation are compiled")
-        func documentation() throws {
-            func lines(_ text: some StringProtocol) -> [String] {
-                text.split(separator: "\n").map { $0.trimmingCharacters(in: .whitespaces) }
-            }
-            let source = Set(lines(try String(contentsOf: URL(filePath: #filePath), encoding: .utf8)))
-            let article = repositoryRoot.appending(path: "Sources/Actors/ConclaveNet/ConclaveNet.docc/ConclaveNet.md")
-            let examples = try String(contentsOf: article, encoding: .utf8).components(separatedBy: "```swift\n")
-                .dropFirst()
-            #expect(examples.count == 3)
-            for example in examples {
-                for line in lines(example.components(separatedBy: "```")[0]) {
-                    #expect(source.contains(line), "not compiled: \(line)")
-                }
-            }
         }
     }
 }

@@ -1,3 +1,5 @@
+// Examples of README.md
+
 import ConclaveTestSupport
 import ClockTestSupport
 import Conclave
@@ -63,7 +65,6 @@ private enum Readme {
 @Suite struct ReadmeExampleTests {
     private func check(_ heading: String, _ run: ((Any) -> Void) async throws -> Void) async throws {
         let example = try ReadmeExample(heading)
-        #expect(try example.firstMissingLine() == nil)
         var printed: [String] = []
         try await withPauselessClock { try await run { printed.append("\($0)") } }
         #expect(printed.joined(separator: "\n") == example.output)

@@ -1,3 +1,6 @@
+// Examples of Sources/Manual/Actors/*.md
+// Examples of Sources/Manual/Testing/*.md
+
 import Conclave
 import ConclaveRaft
 import ConclaveSimulation
@@ -5,7 +8,7 @@ import ConclaveTestSupport
 import RaftCore
 import Testing
 
-/// The examples of the documentation. `DocumentationTests` compares them with the articles.
+/// The examples of the documentation.
 @Suite struct DocumentationSnippets {
     private struct Saver: Behavior {
         enum Message { case minute, total(Reply<Int>) }

@@ -1,4 +1,5 @@
-// The examples of the Raft article "Getting started". They must compile without Conclave and RaftCore.
+// Examples of Sources/Manual/Raft/*.md
+// They must compile without Conclave and RaftCore.
 
 import ClockTestSupport
 import ConclaveRaft

@@ -1,3 +1,5 @@
+// Examples of README.md
+
 import Conclave
 import ConclaveActorSimulation
 import ConclaveTestSupport
@@ -42,7 +44,6 @@ private enum Readme {
     @Test("the README's test with faults is compiled here, and prints its story", .proves("shape-2"))
     func story() throws {
         let example = try ReadmeExample("A test with injected faults")
-        #expect(try example.firstMissingLine() == nil)
         var printed: [String] = []
         Readme.explore { printed.append("\($0)") }
         #expect(printed == [example.output])

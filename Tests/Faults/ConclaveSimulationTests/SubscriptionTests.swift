@@ -1,3 +1,4 @@
+// Examples of Sources/Manual/Testing/*.md
 // The code of "Skip time" in the article "Testing your code".
 
 import ConclaveCluster

@@ -1,3 +1,5 @@
+// Examples of README.md
+
 import ConclaveCluster
 
 struct Account: DurableBehavior {

@@ -1,4 +1,4 @@
-// The examples of Sources/Manual/Raft, compiled and run.
+// Examples of Sources/Manual/Raft/*.md
 
 import ClockTestSupport
 import ConclaveRaft

@@ -1,5 +1,6 @@
-// The examples of the articles, compiled here and run by DocumentationTests. The tests fail if a line of an article is
-// missing here or out of order.
+// Examples of Sources/Manual/Actors/*.md
+// Examples of Sources/Manual/Reference/FromSwiftActors.md
+// DocumentationTests runs them.
 
 import Conclave
 import Foundation

@@ -1,4 +1,5 @@
-// More examples of the articles: see DocumentationSnippets.swift.
+// Examples of Sources/Manual/Actors/*.md
+// Examples of Sources/Manual/Testing/*.md
 
 import Conclave
 import Testing

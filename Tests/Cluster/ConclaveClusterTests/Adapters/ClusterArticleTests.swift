@@ -1,3 +1,4 @@
+// Examples of Sources/Manual/Durable/ActorsAcrossMachines.md
 // The examples of "Actors across machines", compiled and run.
 
 import ConclaveDistributed
@@ -93,6 +94,7 @@ distributed actor Greeter {
             try await cluster.register(cart, as: "carts/42")
             do {
                 let cluster = pair.away
+                // On any server:
                 let found = try await cluster.find("carts/42", of: Cart.Message.self)
                 found.send(.add(price: 5))
                 let total = try await found.ask { .total($0) }
@@ -116,6 +118,7 @@ distributed actor Greeter {
             try await actors.register(greeter, as: "greeter")
             do {
                 let actors = ClusterActorSystem(pair.away)
+                // On any server:
                 let greeting = try await actors.find("greeter", of: Greeter.self).greet("Ann")
                 #expect(greeting == "Hello, Ann")
             }
@@ -155,10 +158,5 @@ distributed actor Greeter {
         let billing = try #require(shop.program(on: NodeID(2)))
         let token = try simulation.run { try await billing.ask { .token($0) } }
         #expect(token > 0)
-    }
-
-    @Test("each example in the cluster's articles is in this file, line by line")
-    func examplesAreCompiled() throws {
-        try expectExamples(of: "ActorsAcrossMachines", in: #filePath)
     }
 }

@@ -1,3 +1,5 @@
+// Examples of Sources/Manual/Durable/DurableActors.md
+
 import ConclaveCluster
 import ConclaveSimulation
 import ConclaveTestSupport
@@ -149,10 +151,5 @@ private struct Report: DurableBehavior {
             if !isRestored { try await cluster.saveBackup(to: path, timeout: patience) }
             await system.shutdown()
         }
-    }
-
-    @Test("each example in the article on durable actors is in this file, line by line")
-    func examplesAreCompiled() throws {
-        try expectExamples(of: "DurableActors", in: #filePath)
     }
 }

@@ -1,8 +1,8 @@
-import ConclaveTestSupport
-// The code of the tutorial "A durable bank".
+// Examples of Sources/Manual/Durable/DurableBank.md
 
 import ConclaveCluster
 import ConclaveSimulation
+import ConclaveTestSupport
 import Foundation
 import Testing
 
@@ -101,12 +101,9 @@ private func serve() async throws {
         #expect("\(failure.cause)".contains("each order is paid once"), "\(failure)")
     }
 
-    @Test("the tutorial has fewer than 100 lines of code, and this file compiles them")
-    func codeIsCompiled() throws {
-        try expectExamples(of: "DurableBank", in: #filePath)
-        let article = repositoryRoot.appending(
-            path: "Sources/Manual/Durable/DurableBank.md"
-        )
+    @Test("the tutorial has fewer than 100 lines of code")
+    func length() throws {
+        let article = repositoryRoot.appending(path: "Sources/Manual/Durable/DurableBank.md")
         let parts = try String(contentsOf: article, encoding: .utf8).components(separatedBy: "```")
         let lines = stride(from: 1, to: parts.count, by: 2).flatMap { parts[$0].split(separator: "\n") }
         let count = lines.count { $0 != "swift" }

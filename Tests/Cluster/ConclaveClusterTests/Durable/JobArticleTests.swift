@@ -1,3 +1,4 @@
+// Examples of Sources/Manual/Durable/Jobs.md
 // The code of the article "Jobs".
 
 import ConclaveCluster
@@ -169,7 +170,4 @@ private struct Services {
             }
         }
     }
-
-    @Test("the article's code is compiled")
-    func codeIsCompiled() throws { try expectExamples(of: "Jobs", in: #filePath) }
 }

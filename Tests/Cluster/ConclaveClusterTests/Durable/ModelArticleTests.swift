@@ -1,3 +1,5 @@
+// Examples of Sources/Manual/Durable/ModelsAndTests.md
+
 public import ConclaveCluster
 import ConclaveSimulation
 import Foundation
@@ -155,7 +157,4 @@ private struct Stool: DurableBehavior {
 
     @Test("a secret from a text has its UTF-8")
     func secret() { #expect(Secret("é") == Secret([0xc3, 0xa9])) }
-
-    @Test("each example in the article on models is in this file, line by line")
-    func examplesAreCompiled() throws { try expectExamples(of: "ModelsAndTests", in: #filePath) }
 }

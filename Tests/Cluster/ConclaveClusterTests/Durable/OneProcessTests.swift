@@ -186,7 +186,8 @@ import Testing
     func readme() async throws {
         let source = repositoryRoot.appending(path: "Tests/Programs/ReadmeBank/main.swift")
         let readme = try String(contentsOf: repositoryRoot.appending(path: "README.md"), encoding: .utf8)
-        #expect(try readme.contains("```swift\n" + String(contentsOf: source, encoding: .utf8) + "```"))
+        let program = try String(contentsOf: source, encoding: .utf8).trimmingPrefix("// Examples of README.md\n\n")
+        #expect(readme.contains("```swift\n\(program)```"))
         try FileManager.default.createDirectory(atPath: root, withIntermediateDirectories: true)
         let first = try await runReadme()
         #expect(first.count == 2 && first[0].contains("bank-data had no data") && first[1] == "true 90", "\(first)")

@@ -1,3 +1,6 @@
+// Examples of Sources/Manual/Durable/OutsideWorld.md
+// Examples of Sources/Manual/Durable/ReadsAndIndexes.md
+
 import ConclaveTestSupport
 // The code of the article "Durable actors and the outside world".
 
@@ -381,10 +384,8 @@ private struct Member: DurableBehavior {
         }
     }
 
-    @Test("the article's shop is the demo's, in fewer than 100 lines, and is compiled")
-    func codeIsCompiled() throws {
-        try expectExamples(of: "OutsideWorld", in: #filePath)
-        try expectExamples(of: "ReadsAndIndexes", in: #filePath)
+    @Test("the article's shop is the demo's, in fewer than 100 lines")
+    func shopIsTheDemos() throws {
         func text(_ path: String) throws -> String {
             try String(contentsOf: repositoryRoot.appending(path: path), encoding: .utf8)
         }
