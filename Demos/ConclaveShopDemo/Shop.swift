@@ -91,7 +91,8 @@ protocol Partners: Sendable {
 }
 
 func openShop(on cluster: ActorCluster, _ partners: some Partners) throws {
-    _ = try (cluster.host(Order.self), cluster.host(Stock.self))
+    try cluster.host(Order.self)
+    try cluster.host(Stock.self)
     try cluster.run(Charge.self, limit: 16, timeout: .seconds(5), attempts: 3) { job, attempt in
         try await partners.charge(job.cents, order: job.order, key: attempt.key)
     }

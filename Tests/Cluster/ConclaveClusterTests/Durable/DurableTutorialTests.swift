@@ -31,7 +31,7 @@ private struct Account: DurableBehavior {
 
 private struct Bank: Sendable {
     @TaskLocal static var omitsRequestID = false
-    let accounts: ActorRef<KeyedMessage<String, Account.Message>>
+    let accounts: DurableRef<Account>
 
     init(_ cluster: ActorCluster) throws { accounts = try cluster.host(Account.self) }
 

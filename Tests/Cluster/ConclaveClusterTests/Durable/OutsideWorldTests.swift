@@ -1,11 +1,10 @@
+// Examples of Sources/Manual/Durable/ModelsAndTests.md
 // Examples of Sources/Manual/Durable/OutsideWorld.md
 // Examples of Sources/Manual/Durable/ReadsAndIndexes.md
 
-import ConclaveTestSupport
-// The code of the article "Durable actors and the outside world".
-
 import ConclaveCluster
 import ConclaveSimulation
+import ConclaveTestSupport
 import Foundation
 import Synchronization
 import Testing
@@ -98,7 +97,8 @@ private protocol Partners: Sendable {
 }
 
 private func openShop(on cluster: ActorCluster, _ partners: some Partners) throws {
-    _ = try (cluster.host(Order.self), cluster.host(Stock.self))
+    try cluster.host(Order.self)
+    try cluster.host(Stock.self)
     try cluster.run(Charge.self, limit: 16, timeout: .seconds(5), attempts: 3) { job, attempt in
         try await partners.charge(job.cents, order: job.order, key: attempt.key)
     }
@@ -369,6 +369,17 @@ private struct Member: DurableBehavior {
             #expect(isHers && members.entries.map(\.key) == ["ann"])
             #expect(try await addresses.ask("ann@example.com") { .claim(member: "bob", $0) } == false)
         }
+    }
+
+    @Test("an order reserves its item, and then starts its charge")
+    func testTurns() throws {
+        let now = Date(timeIntervalSince1970: 1000)
+        let placed = try TestTurn(Order(), key: "17", at: now) { .place(item: "lamp", cents: 500, $0) }
+        let sends = try placed.sends(to: Stock.self)
+        #expect(sends.map(\.key) == ["lamp"])
+        let reserved = try TestTurn(placed.state, key: "17", at: now, message: .reserved(true))
+        let charges = try reserved.jobs(of: Charge.self)
+        #expect(charges.map(\.input.cents) == [500])
     }
 
     @Test("a list is split into pages")
