@@ -1,4 +1,4 @@
-// The service, as the article "Durable actors and the outside world" builds it.
+// The service, as the article "A shop" builds it.
 
 import ConclaveCluster
 import Foundation

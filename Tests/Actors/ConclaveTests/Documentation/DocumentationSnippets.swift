@@ -1,4 +1,5 @@
 // Examples of Sources/Manual/Actors/*.md
+// Examples of Sources/Manual/Concepts.md
 // Examples of Sources/Manual/Reference/FromSwiftActors.md
 // DocumentationTests runs them.
 

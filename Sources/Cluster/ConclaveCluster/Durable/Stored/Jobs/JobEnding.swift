@@ -28,7 +28,7 @@ enum JobEnding: UInt8, CaseIterable, Sendable {
         let place: Place
     }
 
-    /// Nil if no attempt follows. The article "Jobs" prints this table. A change needs a new `StoredVersion`.
+    /// Nil if no attempt follows. The page "Failures" prints this table. A change needs a new `StoredVersion`.
     var rule: Rule? {
         switch self {
         case .returned: nil
