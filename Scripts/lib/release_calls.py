@@ -75,6 +75,15 @@ WRITTEN_CALLS = [
         "delete kind key", "delete kind key --revision 1 --request-id id", "remove kind",
         "remove --job kind --request-id id", "export kind", "export kind -", "export kind export", "import kind -",
         "import kind {file} --replace --request-id id", "backup inspected")),
+    *(f"conclave inspect {words} {option} -p {{closed}}" for option in ("--dry-run", "--plan 1") for words in (
+        "retry 1", "discard 1", "retry kind key", "cancel kind key", "send kind key 1", "replace kind key @{file}",
+        "delete kind key", "remove kind", "import kind {file}")),
+    *(f"conclave inspect {words} -p {{closed}}" for words in (
+        "remove kind --force", "import kind {file} --replace --force --partial", "backup inspected --force",
+        "backup -", "keys kind --where patience>90s")),
+    "conclave inspect restore - {file}/data --name name",
+    "conclave snapshot save - -p {closed}",
+    *(f"conclave recover -d {{file}}/data --yes --kind {kind}" for kind in ("store", "program")),
     *(f"conclave inspect actors --sort {order} -p {{closed}}" for order in ACTOR_ORDERS),
     *(f"conclave inspect keys kind --idle {time} -p {{closed}}" for time in ("90s", "15min", "1h", "7d")),
     "conclave inspect --url http://127.0.0.1:{closed}/shop/ --password-file {file}",

@@ -28,6 +28,7 @@ INCOMPLETE = [
     "POST /api/replace", "POST /api/delete", "POST /api/remove", "POST /api/import", "POST /api/backup",
     "GET /api/backup-part",
 ]  # fmt: skip
+DRY_RUN = "POST /api/delete?kind=notebook&key=both&request=plan&dry-run=1"
 
 
 def expect(port: int, line: str) -> None:
@@ -44,6 +45,7 @@ def expect(port: int, line: str) -> None:
 
 def record(release: pathlib.Path, port: int) -> None:
     lines = [f"200 GET {path}" for path in PAGES] + [f"400 {request}" for request in INCOMPLETE]
+    lines.append(f"200 {DRY_RUN}")
     for line in lines:
         expect(port, line)
     lines += [f"metric {name}" for name in metrics(port)]
