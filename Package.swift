@@ -505,7 +505,11 @@ for target in package.targets where !writtenInC.contains(target.name) {
 // These modules of the command are not on a hot path. The optimizer would triple their build time.
 // No library product contains them.
 let unoptimized = ["ConclaveAdmin", "ConclaveCommand", "ConclaveLauncher", "ConclaveStoreNode", "ConclaveTorture"]
-for target in package.targets where unoptimized.contains(target.name) {
+// `Scripts/test --optimized` sets this variable. Tests and demos spend their time in the libraries.
+let optimizesOnlySources = Context.environment["CONCLAVE_OPTIMIZE_ONLY_SOURCES"] != nil
+for target in package.targets {
+    let isInSources = target.path?.hasPrefix("Sources/") == true
+    guard unoptimized.contains(target.name) || optimizesOnlySources && !isInSources else { continue }
     target.swiftSettings?.append(.unsafeFlags(["-Onone"], .when(configuration: .release)))
 }
 

@@ -9,6 +9,8 @@
 background_pids=()
 background_logs=()
 are_steps_done=false
+# The steps that this run leaves out, one in each line.
+omitted_steps=""
 
 # Empties the folder for the steps' logs. From here on, the shell prints the last line when it exits.
 begin_steps() {
@@ -25,18 +27,47 @@ end_steps() {
     are_steps_done=true
 }
 
+# usage: list_steps FUNCTION
+# Prints the names of a function's steps in their order, and runs none.
+# shellcheck disable=SC2317  # FUNCTION calls the replacements.
+list_steps() (
+    build_step() { echo "$1"; }
+    in_background() { "$@"; }
+    await_background() { :; }
+    two_at_a_time() { "$1" && "$2"; }
+    "$1"
+)
+
+# usage: omit_steps_before NAME FUNCTION
+# Fails if the function has no such step. The last line names what is left out.
+omit_steps_before() {
+    local names
+    names=$(list_steps "$2")
+    if ! grep -qxF -- "$1" <<<"$names"; then
+        printf "There is no step '%s'. Use one of these:\n%s\n" "$1" "$names" >&2
+        return 2
+    fi
+    omitted_steps=$(NAME=$1 awk '$0 == ENVIRON["NAME"] { exit } { print }' <<<"$names")
+    [[ -z $omitted_steps ]] || echo "skipped: the checks before '$1': --from" >"$step_logs/from.step"
+}
+
 # usage: step NAME COMMAND...
-step() {
-    local name=$1 start=$SECONDS
+step() { grep -qxF -- "$1" <<<"$omitted_steps" || build_step "$@"; }
+
+# A step that is never left out, because later steps must not use an outdated build.
+build_step() {
+    local name=$1 wall user system TIMEFORMAT='%0R %0U %0S'
     shift
     # Does not start another step after one has failed in the background.
     [[ ! -e $step_logs/failed ]] || exit 1
     echo "== $name: $*"
-    if ! "$@" 2>&1 | tee -a "$step_logs/$name.step"; then
+    if ! { time "$@" 2>&1 | tee -a "$step_logs/$name.step"; } 2>"$step_logs/$name.time"; then
         echo "$name" >>"$step_logs/failed"
         exit 1
     fi
-    echo "== $name: done in $((SECONDS - start)) s"
+    read -r wall user system <"$step_logs/$name.time"
+    printf '%7d %9d  %s\n' "$wall" $((user + system)) "$name" >>"$step_logs/seconds"
+    echo "== $name: done in $wall s"
 }
 
 # usage: in_background FUNCTION [ARGUMENT...]
@@ -102,7 +133,7 @@ reported() {
 
 joined() { awk '{ printf "%s%s", (NR > 1 ? "; " : ""), $0 }'; }
 
-# Stops the background, prints the last line, and exits.
+# Stops the background, prints the time of each step and the last line, and exits.
 sum_up() {
     local status=$1 failed="" skipped place
     [[ ! -e $step_logs/failed ]] || failed=$(joined <"$step_logs/failed")
@@ -110,6 +141,10 @@ sum_up() {
         kill -- "-${background_pids[place]}" 2>/dev/null || true
         show_background "${background_logs[place]}"
     done
+    if [[ -e $step_logs/seconds ]]; then
+        echo "seconds processor  step"
+        sort -k 2 -n -r "$step_logs/seconds"
+    fi
     skipped=$(reported 'skipped|missing')
     if ! $are_steps_done || ((status != 0)); then
         echo "== failed after $SECONDS s${failed:+: $failed}${skipped:+. Skipped: $skipped}"

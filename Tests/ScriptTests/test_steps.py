@@ -83,6 +83,24 @@ class StepsTests(unittest.TestCase):
     def test_a_failure_in_the_second_list_fails_the_run(self):
         self.expect('second() { step broken "$@" false; }\ntwo_at_a_time true second', False, 1, "broken")
 
+    def test_each_step_has_its_time_on_record(self):
+        lines = self.expect("step idle true\nstep busy python3 -c 'import time\nwhile time.process_time() < 1.5: pass'",
+                            False, 0, "all checks passed")
+        self.assertRegex("\n".join(lines[-4:-1]), r"seconds processor  step\n +\d+ +[1-9]  busy\n +\d+ +0  idle")
+
+    def test_a_run_from_a_step_builds_and_names_what_it_leaves_out(self):
+        steps = ('early() { step rules false; }\nfirst() { step one false; }\nsecond() { step two "$@" echo ran; }\n'
+                 'in_own_network() { "$@"; }\nall() { in_background early; build_step build echo built; '
+                 "two_at_a_time first second; step last echo ended; }\n")
+        lines = self.expect(f"{steps}omit_steps_before two all\nall", True, 0, "the checks before 'two'")
+        self.assertLessEqual({"built", "ran", "ended"}, set(lines))
+        self.assertIn("rules", self.expect(f"{steps}omit_steps_before three all\nall", False, 2, "failed"))
+
+    def test_the_steps_of_the_check_have_different_names(self):
+        names = subprocess.check_output([LIB.parent / "check", "--full", "--list"], encoding="utf-8").splitlines()
+        self.assertIn("oldest Swift", names)
+        self.assertCountEqual(names, set(names))
+
     def test_an_early_exit_is_a_failure(self):
         self.expect("exit 0", False, 1, "failed")
 

@@ -102,6 +102,8 @@ class TestScriptTests(unittest.TestCase):
         for words, built in [
             (["Raft"], "built Raft ['build', '--scratch-path', '.build-quick'"),
             (["Tests/Raft/LogTests/", "-c", "debug"], "built Raft/LogTests ['build', '-c', 'debug', '--build-tests']"),
+            (["--optimized", "Raft"], "built Raft ['build', '-c', 'release'"),
+            (["--optimized"], "'-assert-config', '-Xswiftc', 'Debug', '--scratch-path', '.build-optimized'"),
             (["--scratch-path", "Raft"], "built None ['build', '--scratch-path', 'Raft', '--build-tests']"),
         ]:
             with self.subTest(words):
@@ -134,7 +136,7 @@ class TestScriptTests(unittest.TestCase):
                          ["ConclaveActorSimulation", "ConclaveSimulationPlatform"])
 
     def test_first_with_an_area_or_after_an_option_builds_nothing(self):
-        for words in (["--first", "Raft"], ["Raft", "--first"], ["-c", "debug", "--first"]):
+        for words in (["--first", "Raft"], ["Raft", "--first"], ["-c", "debug", "--first"], ["Raft", "--optimized"]):
             with self.subTest(words):
                 code, [line] = self.run_script(["M.A/a()"], *words)
                 self.assertEqual(code, 2)

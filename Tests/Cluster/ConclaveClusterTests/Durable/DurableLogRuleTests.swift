@@ -176,11 +176,3 @@ import Testing
         }
     }
 }
-
-extension ActorClusterOptions {
-    func with(inboxLimit: Int) -> Self {
-        var options = self
-        options.durable.inboxLimit = inboxLimit
-        return options
-    }
-}

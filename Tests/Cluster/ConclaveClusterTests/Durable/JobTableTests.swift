@@ -247,7 +247,10 @@ struct JobMachine {
         #expect(try log.jobs[JobMachine.id("a")]?.state == .waiting)
     }
 
-    @Test("the cost of a job hardly grows with the backlog", .enabled(if: Steps.areCounted))
+    @Test(
+        "the cost of a job hardly grows with the backlog",
+        .enabled(if: Steps.areCounted, "this build or system cannot count steps")
+    )
     func cost() throws {
         func steps(backlog: Int) throws -> Int {
             var log = try JobMachine()
