@@ -41,6 +41,7 @@ struct PendingReads<Completion> {
     }
 
     mutating func expire(at now: UInt64) -> [Completion] {
+        guard let oldest = started.first, oldest.deadline <= now else { return [] }
         let expired = started.prefix { $0.deadline <= now }.flatMap(\.completions)
         started.removeAll { $0.deadline <= now }
         count -= expired.count

@@ -42,7 +42,9 @@ package struct Configuration: Hashable, Sendable {
     package func isVoter(_ id: NodeID) -> Bool { voters.contains(id) || outgoing.contains(id) }
 
     /// Voters and learners, in ascending order.
-    package var members: [NodeID] { Array(Set(voters + outgoing + learners)).sorted() }
+    package var members: [NodeID] {
+        outgoing.isEmpty && learners.isEmpty ? voters : Set(voters + outgoing + learners).sorted()
+    }
 
     package func record(of id: NodeID) -> MemberRecord? { records.first { $0.id == id } }
 

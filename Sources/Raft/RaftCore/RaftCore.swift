@@ -269,8 +269,8 @@ extension RaftCore {
         // Without optimization, each `||` would copy the whole core. Simulations in tests call this after every step.
         if replicationDue { return true }
         if hardStateChanged { return true }
-        if handedToDisk < releasedIndex { return true }
-        if mayApply { return true }
+        if handedToDisk < log.lastIndex, handedToDisk < releasedIndex { return true }
+        if handedToApply < commitIndex, mayApply { return true }
         guard output.messages.isEmpty, output.messagesAfterPersist.isEmpty, output.events.isEmpty,
             output.readsReady.isEmpty, output.readsFailed.isEmpty,
             output.chunksToSend.isEmpty, output.chunksToStore.isEmpty, output.snapshotToInstall == nil
