@@ -250,6 +250,8 @@ public struct ActorClusterOptions: Sendable {
         raft.internals.forwardsWithFullDisk = true
         // Each command of the cluster is repeated until it has a result.
         raft.internals.timesOutWithLink = true
+        // Each renewal of the lease is a query, so an idle server would check deadlines at each tick.
+        raft.internals.expiresOnlyWaitingReads = true
         return raft
     }
 }

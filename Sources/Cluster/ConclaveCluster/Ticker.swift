@@ -1,22 +1,26 @@
 import Conclave
 
-/// Sends an actor its ticks. On a server that runs alone, they pause while the actor has nothing to do.
+/// Sends an actor its ticks. They pause while the actor has nothing to do.
 ///
-/// The actor falls asleep only at a tick. Any message, any change of the replica and its next deadline wake it.
+/// The actor falls asleep only at a tick. Any message, any change of the replica and its next deadline wake it. In a
+/// cluster, a lease can also end and a clock can step. The membership actor never sleeps there, and looks for both at
+/// its own ticks: see `ClusterParts.wakeSleepers`.
 struct Ticker<Message: Sendable> {
     private let parts: ClusterParts
     private let tick: Message
     private var timer: ActorTimer?
     private(set) var isAsleep = false
-    /// The time and the replica's revision at the last tick.
-    private var last: (at: Nanoseconds, revision: Int)
-    /// Whether this batch has a tick, and the replica has not changed since the tick before it.
+    /// The end of the ticks that `ticked` has reported.
+    private var countedUntil: Nanoseconds
+    /// The replica's revision at the last tick.
+    private var revision = 0
+    /// Whether this batch has a tick, the replica has not changed since the tick before it, and the server is steady.
     private(set) var maySleep = false
 
     init(_ parts: ClusterParts, sending tick: Message) {
         self.parts = parts
         self.tick = tick
-        last = (parts.now, 0)
+        countedUntil = parts.now
     }
 
     mutating func start(_ context: borrowing Context<Message>) {
@@ -26,41 +30,61 @@ struct Ticker<Message: Sendable> {
     /// Call this at each tick, before reading the replica. Returns how many ticks it stands for.
     @discardableResult
     mutating func ticked() -> Int {
-        guard parts.runsAlone else { return 1 }
-        let before = exchange(&last, with: (parts.now, parts.replicaView.content.revision))
-        maySleep = before.revision == last.revision
-        return max(1, Int((last.at - before.at).count / parts.times.tick.count))
+        let before = exchange(&revision, with: parts.replicaView.revision)
+        maySleep = before == revision && (parts.runsAlone || parts.isSteady)
+        let now = parts.now
+        let count = max(1, now.since(countedUntil).count / parts.times.tick.count)
+        countedUntil = min(now, countedUntil + count * parts.times.tick)
+        return Int(count)
     }
 
-    /// - Parameter idleTime: for how many nanoseconds the actor needs no tick; `.max` without a deadline, and 0 unless
-    ///   `maySleep`.
-    mutating func batchEnded(idleTime: Nanoseconds, _ context: borrowing Context<Message>) {
+    /// - Parameter rest: for how long the actor needs no tick. Nil if it needs each, and unless `maySleep`.
+    mutating func batchEnded(rest: Rest?, _ context: borrowing Context<Message>) {
         maySleep = false
-        let sleeps = idleTime > 2 * parts.times.tick
+        let idleTime = rest.map(parts.idleTime) ?? 0
+        let sleeps = idleTime > parts.times.shortestSleep
         guard sleeps || isAsleep else { return }
         let myself = context.myself
         if let timer = timer.take() { context.cancel(timer) }
         if exchange(&isAsleep, with: sleeps) { stop(context) }
-        guard sleeps else { return start(context) }
-        if idleTime < .max { timer = context.after(.nanoseconds(idleTime), send: tick) }
-        parts.replicaView.addSleeper(ActorHandle(myself)) { [tick] in myself.send(tick) }
-        if parts.replicaView.content.revision != last.revision { myself.send(tick) }
+        guard sleeps, let rest else { return start(context) }
+        let time = parts.runsAlone ? idleTime : rest.time
+        if time < .max { timer = context.after(.nanoseconds(time), send: tick) }
+        parts.replicaView.addSleeper(ActorHandle(myself), until: rest.logTime) { [tick] in myself.send(tick) }
+        if parts.replicaView.revision != revision { myself.send(tick) }
     }
 
     /// Call this when the actor stops.
     func stop(_ context: borrowing Context<Message>) { parts.replicaView.removeSleeper(ActorHandle(context.myself)) }
 }
 
+/// An actor needs no tick until the first of these two deadlines.
+struct Rest {
+    /// From now on.
+    var time = Nanoseconds.max
+    /// See `LogTime`.
+    var logTime: Microseconds?
+}
+
 extension ClusterParts {
-    /// A step of the time of day and a sleep of the machine ring no timer. So a stored deadline is checked this often.
+    /// A step of the time of day and a sleep of the machine ring no timer. So a server that runs alone checks a stored
+    /// deadline this often.
     private static let clockCheckInterval: Microseconds = 5_000_000
+
+    /// Whether the server has a lease, and knows of no step of the clocks that the log lacks.
+    fileprivate var isSteady: Bool { epoch != nil && replicaView.steadyClock.isSettled }
+
+    /// In a cluster, call this at each tick. It wakes the actors that need their own ticks again.
+    func wakeSleepers() {
+        replicaView.wakeSleepers(dueBy: isSteady ? replicaView.logTime + times.shortestSleep.microseconds : .max)
+    }
 
     /// The nanoseconds until a value of `now`.
     func idleTime(until time: Nanoseconds) -> Nanoseconds { time.since(now) }
 
-    /// For how many nanoseconds an actor may sleep that waits for this `LogTime`.
-    func idleTime(untilLogTime time: Microseconds?) -> Nanoseconds {
-        guard let time else { return .max }
-        return min(time.since(replicaView.logTime), Self.clockCheckInterval).nanoseconds
+    fileprivate func idleTime(_ rest: Rest) -> Nanoseconds {
+        guard let due = rest.logTime else { return rest.time }
+        let limit = runsAlone ? Self.clockCheckInterval : Nanoseconds.max.microseconds
+        return min(rest.time, min(due.since(replicaView.logTime), limit).nanoseconds)
     }
 }

@@ -79,6 +79,7 @@ struct ClusterLog {
     mutating func follow(_ new: Ownership, at now: Nanoseconds) {
         guard parts.hasMajority else { return }
         if exchange(&hasMajority, with: true) != true { parts.log(.info, "a majority answers") }
+        guard new != ownership else { return }
         let old = exchange(&ownership, with: new)
         for membership in old.memberships where new.membership(epoch: membership.epoch) == nil {
             let text = "\(membership.server) has left or was evicted. Its names are free, and its singletons move"

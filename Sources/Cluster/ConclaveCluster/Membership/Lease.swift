@@ -13,6 +13,8 @@ struct Lease: Sendable {
     /// Until when the last answered query counts as contact with a majority.
     private(set) var confirmedUntil: Nanoseconds = 0
     private var held: (epoch: UInt64, until: Nanoseconds)?
+    /// Like `deadline`, but it stays when the lease ends.
+    private(set) var latestDeadline: Nanoseconds?
     /// Epochs up to this one are over for this process, even if the cluster has not noticed.
     private(set) var lastEnded: UInt64 = 0
     /// The server stops gracefully, and takes no lease again.
@@ -54,6 +56,7 @@ struct Lease: Sendable {
         guard until > now else { return }
         if current != membership.epoch { end(through: membership.epoch - 1) }
         held = (membership.epoch, max(until, held?.until ?? 0))
+        latestDeadline = deadline
     }
 
     mutating func end(through epoch: UInt64) {

@@ -95,7 +95,7 @@ struct MembershipActor: Behavior {
         case .silence(let silence):
             voters.silence = silence.unanswered.mapValues { Nanoseconds(count: $0) }
             let suspects = watch.suspects(
-                in: parts.replicaView.content.ownership.memberships,
+                in: parts.replicaView.ownership.memberships,
                 silence: silence.outOfDate.mapValues { Nanoseconds(count: $0) },
                 at: now
             )
@@ -124,14 +124,15 @@ struct MembershipActor: Behavior {
     }
 
     mutating func batchEnded(_ context: borrowing Context<Message>) throws {
-        let ownership = parts.replicaView.content.ownership
+        let ownership = parts.replicaView.ownership
         let now = Nanoseconds(context.now)
         let own = ownership.membership(of: parts.id)
         followLease(own, at: now, context)
         if own == nil { hurryJoin(at: now, context) }
         // A server that has left still passes its waiting messages to the new owners.
         singletons.route(ownership, isCurrent: lease.epoch != nil || stop != nil && own == nil, context)
-        reportDrained(ownership)
+        let areAllActive = ownership.memberships.allSatisfy { $0.phase == .active }
+        if !areAllActive { reportDrained(ownership) }
         if stop != nil { continueStopping(ownership, at: now, context) }
 
         var commands = membershipCommand(own, at: now).map { [$0] } ?? []
@@ -139,13 +140,13 @@ struct MembershipActor: Behavior {
             commands += try singletons.run(ownership, epoch: epoch, at: now, context)
         }
         let evictions = watch.evictions(in: ownership.memberships, at: now)
-        if raft.role == .leader {
+        if raft.role == .leader, !areAllActive {
             commands += (evictions.due + supersededEpochs(in: ownership)).map { .evict(epoch: $0) }
         }
         for command in commands { propose(command, at: now, context) }
         if let next = evictions.next { check(at: next, now: now, context) }
         log.follow(ownership, at: now)
-        ticker.batchEnded(idleTime: commands.isEmpty ? idleTime(ownership) : 0, context)
+        ticker.batchEnded(rest: commands.isEmpty ? rest(ownership) : nil, context)
     }
 
     func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
@@ -170,7 +171,7 @@ struct MembershipActor: Behavior {
 
     private mutating func tick(at now: Nanoseconds, _ context: borrowing Context<Message>) {
         let myself = context.myself
-        ticker.ticked()
+        if parts.runsAlone { ticker.ticked() } else { parts.wakeSleepers() }
         followRaft(context)
         if !proposed.isEmpty { proposed = proposed.filter { $0.value > now } }
         if lease.epoch == nil || now >= renewsAt && !parts.runsAlone { renew(at: now, context) }
@@ -180,16 +181,16 @@ struct MembershipActor: Behavior {
             parts.replicaView.watches.fail(openedBy: now - parts.times.lease, with: .noMajority)
         }
         // A server that runs alone may still find the memberships of servers that were removed.
-        let hasOthers = !parts.runsAlone || parts.replicaView.content.ownership.memberships.count > 1
+        let hasOthers = !parts.runsAlone || parts.replicaView.ownership.memberships.count > 1
         if raft.role == .leader, hasOthers { parts.server.reportSilence { myself.send(.silence($0)) } }
     }
 
-    /// See `Ticker`.
-    private func idleTime(_ ownership: Ownership) -> Nanoseconds {
+    /// See `Ticker`. Only on a server that runs alone, because others renew their leases.
+    private func rest(_ ownership: Ownership) -> Rest? {
         guard ticker.maySleep, lease.epoch != nil, stop == nil, proposed.isEmpty, ownership.memberships.count == 1,
             !singletons.hasEndedInstance
-        else { return 0 }
-        return log.idleTime
+        else { return nil }
+        return Rest(time: log.idleTime)
     }
 
     private mutating func followRaft(_ context: borrowing Context<Message>) {
@@ -198,7 +199,7 @@ struct MembershipActor: Behavior {
         followPeers()
         if raft.role != .leader { voters.silence = [:] }
         guard raft.role == .leader, !isChangingVoters, stop == nil,
-            let step = voters.nextStep(from: raft.configuration, parts.replicaView.content.ownership)
+            let step = voters.nextStep(from: raft.configuration, parts.replicaView.ownership)
         else { return }
         isChangingVoters = true
         parts.server.change(step, from: raft.configuration, AdminCompletion { _ in myself.send(.votersChanged) })

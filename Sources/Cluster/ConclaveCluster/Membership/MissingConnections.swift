@@ -9,6 +9,7 @@ struct MissingConnections {
 
     /// Takes the servers that are missing now. Returns those to warn of, once for each outage.
     mutating func overdue(among missing: [NodeID], at now: Nanoseconds) -> [NodeID] {
+        if missing.isEmpty, warnsAt.isEmpty { return [] }
         let before = exchange(&warnsAt, with: [:])
         return missing.filter { server in
             let time = before[server] ?? now + Self.graceNanoseconds

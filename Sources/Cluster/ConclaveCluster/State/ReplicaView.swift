@@ -21,6 +21,13 @@ package final class ReplicaView: Sendable {
         var someNames: [(key: ClusterName, value: NameBinding)] = []
     }
 
+    private struct Sleeper {
+        let actor: ActorHandle
+        /// The log time at which it has work.
+        let due: Microseconds
+        let wake: @Sendable () -> Void
+    }
+
     static let listedNameLimit = 100
 
     /// Published when memberships, singletons, shards or Raft's members may have changed.
@@ -35,7 +42,7 @@ package final class ReplicaView: Sendable {
     let clock: AgreedClock
     let steadyClock: SteadyClock
     private let latest = Guarded(Content())
-    private let sleepers = Guarded<[(actor: ActorHandle, wake: @Sendable () -> Void)]>([])
+    private let sleepers = Guarded<[Sleeper]>([])
 
     init(clock: AgreedClock) {
         self.clock = clock
@@ -50,9 +57,24 @@ package final class ReplicaView: Sendable {
 
     var content: Content { latest.withLock { $0 } }
 
-    /// Calls `wake` once, at the next revision. Read the revision afterwards, to find a change that came before.
-    func addSleeper(_ actor: ActorHandle, wake: @escaping @Sendable () -> Void) {
-        sleepers.withLock { $0.append((actor, wake)) }
+    /// These two copy less than `content`.
+    var ownership: Ownership { latest.withLock { $0.ownership } }
+    var revision: Int { latest.withLock { $0.revision } }
+
+    /// Calls `wake` once, at the next revision or in `wakeSleepers`. Read the revision afterwards, to find a change
+    /// that came before.
+    func addSleeper(_ actor: ActorHandle, until due: Microseconds?, wake: @escaping @Sendable () -> Void) {
+        sleepers.withLock { $0.append(Sleeper(actor: actor, due: due ?? .max, wake: wake)) }
+    }
+
+    /// - Parameter time: a log time; `.max` wakes all.
+    func wakeSleepers(dueBy time: Microseconds) {
+        let woken = sleepers.withLock { sleepers in
+            let woken = sleepers.filter { $0.due <= time }
+            if !woken.isEmpty { sleepers.removeAll { $0.due <= time } }
+            return woken
+        }
+        for sleeper in woken { sleeper.wake() }
     }
 
     func removeSleeper(_ actor: ActorHandle) { sleepers.withLock { $0.removeAll { $0.actor == actor } } }

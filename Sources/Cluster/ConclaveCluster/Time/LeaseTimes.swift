@@ -6,6 +6,8 @@ struct LeaseTimes: Sendable {
 
     /// Raft's heartbeat, and the interval of retries: 100 ms.
     var tick: Nanoseconds { lease / 20 }
+    /// 200 ms: an actor that needs a tick within this time does not pause its ticks.
+    var shortestSleep: Nanoseconds { 2 * tick }
     /// The interval of renewals: 200 ms.
     var renewal: Nanoseconds { lease / 10 }
     /// For the drift of clocks, and for killed actors to end: 200 ms.

@@ -25,6 +25,8 @@ package struct NodeInternals: Sendable {
     package var ignoresUnseenFounders = false
     /// See `ConsensusOptions.timesOutWithLink`.
     package var timesOutWithLink = false
+    /// See `ConsensusOptions.expiresOnlyWaitingReads`.
+    package var expiresOnlyWaitingReads = false
     /// See `RaftServerConfiguration.hasStandby`.
     package var hasStandby = true
     /// The limit of connections from peers. Nil keeps the transport's default.

@@ -107,6 +107,7 @@ public struct RaftNodeOptions: Sendable {
         consensus.memberLimit = internals.memberLimit
         consensus.forwardsWithFullDisk = internals.forwardsWithFullDisk
         consensus.timesOutWithLink = internals.timesOutWithLink
+        consensus.expiresOnlyWaitingReads = internals.expiresOnlyWaitingReads
         consensus.ignoresUnseenFounders = internals.ignoresUnseenFounders
         consensus.snapshotPolicy.shortLogBytes = internals.shortLogBytes
         consensus.snapshotPolicy.logBytes = snapshotAfterBytes

@@ -176,11 +176,13 @@ struct Consensus: Behavior {
         core.applied(status.appliedIndex)
         repeat {
             while core.hasOutput { perform(core.takeOutput(), context) }
-            if !membership.isIdle { membership.proceed(&core) }
+            if membership.isIdle { break }
+            membership.proceed(&core)
         } while core.hasOutput
         if !health.isEmpty { advanceHealthChecks(context) }
-        for sealed in transfers.received { snapshots.send(.discard(sealed)) }
-        transfers.received.removeAll()
+        if !transfers.received.isEmpty {
+            for sealed in exchange(&transfers.received, with: []) { snapshots.send(.discard(sealed)) }
+        }
         setTimer(context)
         ticking.isBatchOpen = false
     }
@@ -211,17 +213,13 @@ struct Consensus: Behavior {
     private mutating func checkTimeouts() {
         ticking.timer = nil
         core.checkTimeouts()
-        let neverProposed: RaftError = core.leader == nil || lacksLinkToLeader ? .noLeader : .overloaded
-        let transfer = core.leader.map { _ in (term: core.term, bytesPerTick: options.slowestBytesPerTick) }
-        for (completion, mayBeDone) in proposals.expire(at: now, transfer: transfer) {
-            completion.fail(mayBeDone ? .timeout : neverProposed)
-        }
+        if proposals.count > 0 { expireProposals() }
         retryHeld()
         // The leader does not announce a failed transfer, so followers resubmit on every timer.
         if core.leader != nil, core.role != .leader || isHoldingBack { submitWaiting() }
         handOverForSpace()
         compareClocks()
-        expireRemoteRequests(at: now)
+        if remoteRequests.count > 0 { expireRemoteRequests(at: now) }
         // Reads would hang on a leader that reaches a quorum but cannot commit its term's first entry.
         fail(reads.expire(at: now))
         if applierDeadline > 0 {
@@ -232,6 +230,14 @@ struct Consensus: Behavior {
         if !transfers.sent.isEmpty { endSending() }
         publishStatus()
         ticking.isStatusCurrent = true
+    }
+
+    private mutating func expireProposals() {
+        let neverProposed: RaftError = core.leader == nil || lacksLinkToLeader ? .noLeader : .overloaded
+        let transfer = core.leader.map { _ in (term: core.term, bytesPerTick: options.slowestBytesPerTick) }
+        for (completion, mayBeDone) in proposals.expire(at: now, transfer: transfer) {
+            completion.fail(mayBeDone ? .timeout : neverProposed)
+        }
     }
 
     private mutating func chunkStored(_ stored: ReceivedChunk, _ sealed: SealedSnapshot?) {
@@ -358,6 +364,7 @@ struct Consensus: Behavior {
 
     mutating func submitWaiting() {
         isHoldingBack = false
+        guard proposals.count > 0 else { return }
         for sequence in proposals.waiting(upToBytes: Self.retriedBytes) { submit(sequence) }
     }
 
@@ -497,7 +504,9 @@ struct Consensus: Behavior {
         }
         guard let waiting = reads.take(read.id) else { return health.readEnded(read.id, at: read.index) }
         leaderWait.reset()
-        applierDeadline = max(applierDeadline, waiting.deadline)
+        if !options.expiresOnlyWaitingReads || read.index > status.appliedIndex {
+            applierDeadline = max(applierDeadline, waiting.deadline)
+        }
         applier.send(.read(waiting.completions, at: read.index, deadline: waiting.deadline))
     }
 

@@ -103,7 +103,7 @@ struct JobRunner: Behavior {
         core.flush(at: now, logTime: parts.replicaView.logTime, reserveBytes: parts.valueReserveBytes)
         performEffects(context)
         let sleeps = ticker.maySleep && core.isIdle
-        ticker.batchEnded(idleTime: sleeps ? parts.idleTime(untilLogTime: core.outbox.claimsAt) : 0, context)
+        ticker.batchEnded(rest: sleeps ? Rest(logTime: core.outbox.claimsAt) : nil, context)
         if drained != nil, core.isDrained(at: now, hasMajority: parts.hasMajority) { drained.take()?() }
     }
 
@@ -127,8 +127,10 @@ struct JobRunner: Behavior {
 
     private mutating func readLease() {
         let now = parts.leaseTime
-        let deadline = parts.shared.withLock { $0.lease.epoch(at: now) == nil ? nil : $0.lease.deadline }
-        core.followLease(until: deadline, at: now)
+        let (isHeld, deadline) = parts.shared.withLock { ($0.lease.epoch(at: now) != nil, $0.lease.latestDeadline) }
+        // The grace of a stall counts from the last renewal, which this actor may have missed in its sleep.
+        if ticker.isAsleep { core.followLease(until: deadline, at: now) }
+        core.followLease(until: isHeld ? deadline : nil, at: now)
     }
 
     private mutating func beginGrace() {

@@ -132,7 +132,7 @@ struct DurableOwner: Behavior {
         if shutdownWait?.routers.contains(where: { parts.reaches($0.server, process: $0.process) }) == false {
             shutdownWait.take()?.reply()
         }
-        ticker.batchEnded(idleTime: idleTime, context)
+        ticker.batchEnded(rest: rest, context)
     }
 
     mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
@@ -181,8 +181,10 @@ struct DurableOwner: Behavior {
     }
 
     /// See `Ticker`.
-    private var idleTime: Nanoseconds {
-        guard ticker.maySleep, runners.isEmpty, let next = core.nextWork else { return 0 }
-        return min(next.after, parts.idleTime(untilLogTime: next.orAtLogTime), backlogs.idleTime(core.owned.content))
+    private var rest: Rest? {
+        guard ticker.maySleep, runners.isEmpty, outboxes.isEmpty, shutdownWait == nil, let next = core.nextWork else {
+            return nil
+        }
+        return Rest(time: min(next.after, backlogs.idleTime(core.owned.content)), logTime: next.orAtLogTime)
     }
 }

@@ -14,6 +14,9 @@ struct Outboxes {
 
     init(_ parts: ClusterParts) { self.parts = parts }
 
+    /// False from the first outcome or packet for a router until `removeEmpty` finds that all have left.
+    var isEmpty: Bool { outboxes.isEmpty }
+
     var hasOutcomes: Bool { outboxes.indices.contains { !outboxes[$0].outcomes.isEmpty } }
 
     mutating func add(_ outcome: CallOutcome, of call: Call) {

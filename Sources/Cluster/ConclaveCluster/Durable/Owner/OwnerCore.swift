@@ -59,7 +59,7 @@ struct OwnerCore {
 
     /// When the next tick is needed, unless an event comes first. Nil if each tick is.
     var nextWork: (after: Nanoseconds, orAtLogTime: Microseconds?)? {
-        guard isIdle, offers.areRecorded(for: owned.membership), upkeep.hasSettledClocks(owned.view) else { return nil }
+        guard isIdle, offers.areRecorded(for: owned.membership), upkeep.isSettled(owned.view) else { return nil }
         let sweep = gates.isEmpty ? .max : UInt64(settings.idleTicks - ticksSinceSweep) * settings.times.tick
         return (sweep, [owned.dueQueue.next, upkeep.dueAt(owned.view)].compactMap(\.self).min())
     }

@@ -51,9 +51,10 @@ struct Upkeep {
         quietUntil = now + (gap?.found == nil ? settings.times.tick / 2 : settings.times.patience)
     }
 
-    /// Whether no command is needed for the clocks.
-    func hasSettledClocks(_ view: OwnerView) -> Bool {
+    /// Whether no command is needed for the clocks or for an upgrade.
+    func isSettled(_ view: OwnerView) -> Bool {
         latestEpoch == view.content.ownership.memberships.map(\.epoch).max() && view.isClockSettled
+            && view.content.shards.version == .latest
     }
 
     /// The log time at which another command is due, unless the replica changes.

@@ -93,7 +93,7 @@ struct DurableRouter: Behavior {
         }
         if core.pendingCalls.isEmpty, fronts.isEmpty { drained.take()?() }
         let isIdle = ticker.maySleep && core.pendingCalls.isEmpty && unhosted.isEmpty
-        ticker.batchEnded(idleTime: isIdle ? .max : 0, context)
+        ticker.batchEnded(rest: isIdle && connections.allSatisfy(\.queue.isEmpty) ? Rest() : nil, context)
     }
 
     mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
