@@ -58,11 +58,25 @@ extension ActorCluster {
     }
 
     /// The state of a durable actor in this server's replica, which may be out of date. Nil if the server has failed.
-    package func replicatedState<Actor: DurableBehavior>(of type: Actor.Type, key: String) throws -> Actor? {
+    package func replicatedState(of type: (some DurableBehavior).Type, key: String) throws -> ReplicatedState? {
         guard let table = parts.server.simulatedReplica?.machine.durable else { return nil }
-        let actor = try ActorKey(kind: Actor.kind, key: key)
-        let fields = table.map.kinds[actor.kind]?.fields[UInt64(clamping: Actor.version)]
-        return try OpenedState<Actor>(table.state(of: actor), of: actor, fieldsOfVersion: fields ?? []).value
+        let actor = try ActorKey(kind: type.kind, key: key)
+        let fields = table.map.kinds[actor.kind]?.fields[UInt64(clamping: type.version)]
+        return ReplicatedState(actor: actor, stored: table.state(of: actor), fieldsOfVersion: fields ?? [])
+    }
+}
+
+/// All that determines the value of a durable actor for one type.
+package struct ReplicatedState: Equatable, Sendable {
+    fileprivate let actor: ActorKey
+    fileprivate let stored: StoredState?
+    fileprivate let fieldsOfVersion: Set<UInt64>
+
+    /// A value is shareable if it comes from stored bytes, and has decoded no instance of a class.
+    package func decode<Actor: DurableBehavior>(as type: Actor.Type) throws -> (value: Actor, isShareable: Bool) {
+        guard let stored else { return (Actor(), false) }
+        let opened = try OpenedState<Actor>(stored, of: actor, fieldsOfVersion: fieldsOfVersion, willSave: false)
+        return (opened.value, !opened.mayHoldObjects)
     }
 }
 

@@ -17,11 +17,13 @@ struct ActorWorld<Program: Sendable>: Sendable {
     let clocks: WrongClocks
     let surprises: Surprises?
     let setUp: @Sendable (ActorCluster) async throws -> Program
+    let onReplicaChange: @Sendable () -> Void
 
     init(
         _ simulation: Simulation,
         _ options: ActorClusterOptions,
-        _ setUp: @escaping @Sendable (ActorCluster) async throws -> Program
+        _ setUp: @escaping @Sendable (ActorCluster) async throws -> Program,
+        onReplicaChange: @escaping @Sendable () -> Void
     ) throws {
         var raft = try options.raftOptions()
         // Short runs should take and send snapshots too.
@@ -45,6 +47,7 @@ struct ActorWorld<Program: Sendable>: Sendable {
         if simulation.world.isExplored { options.durable.witness = StoryWitness(world: simulation.world) }
         self.options = options
         self.setUp = setUp
+        self.onReplicaChange = onReplicaChange
     }
 
     var networks: [SimulatedNetwork] { [site.network, network] }
@@ -82,7 +85,8 @@ final class ActorHost<Program: Sendable>: Sendable {
             founders: founders,
             at: world.site,
             on: "server-\(id.rawValue)",
-            configure: { [weak self, consensus = world.consensus] configuration in
+            configure: { [weak self, consensus = world.consensus, onChange = world.onReplicaChange] configuration in
+                configuration.onReplicaChange = onChange
                 configuration.options = consensus
                 configuration.runsAlone = self?.runsAlone == true
                 let address = configuration.runsAlone ? "" : address

@@ -18,10 +18,9 @@ internal import Synchronization
 /// Faults affect both Raft's links and the actors' links. Raft's invariants are checked after every step.
 public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     private let world: ActorWorld<Program>
+    private let states = CommittedStates()
     private let hosts = Mutex<[ActorHost<Program>]>([])
     private let retired = Mutex<Set<NodeID>>([])
-    /// The latest entry whose effect `state(of:key:)` has shown.
-    private let shownIndex = Mutex(LogIndex.zero)
 
     /// Creates a cluster and starts its servers.
     ///
@@ -42,7 +41,7 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
         precondition((1...9).contains(count), "a cluster has 1 to 9 servers, not \(count)")
         var common = ActorClusterOptions(directory: "", isNewCluster: false)
         options(&common)
-        world = try ActorWorld(simulation, common, setUp)
+        world = try ActorWorld(simulation, common, setUp) { [states] in states.noteChange() }
         let ids = (1...count).map { NodeID(UInt64($0)) }
         let records = ids.map { MemberRecord($0, peerAddress: ActorHost<Program>.address(of: $0)) }
         for id in ids { try start(id, founders: Configuration(voters: ids, records: records)) }
@@ -62,16 +61,28 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     /// It reads the replica that is furthest ahead, without a message. So the calls of one condition see the same
     /// moment, and a later call never sees an earlier one. A key without state gives the value of `init()`.
     ///
+    /// Each call decodes the state again, unless its type is `Sendable`.
+    ///
     /// - Returns: nil if no running server has caught up with an earlier call, as after a power cut of all.
     /// - Throws: `ClusterError`, with `invalid` for an invalid key, or `incompatible` for an unreadable state.
     public func state<Actor: DurableBehavior>(of type: Actor.Type, key: String) throws -> Actor? {
-        let replicas = hosts.withLock { $0 }.compactMap { host in
-            host.server?.running?.simulatedReplica.map { (host: host, index: $0.index) }
+        try states.state(of: type, key: key, isSendable: false) { replicas }
+    }
+
+    /// The committed state of a durable actor whose type is `Sendable`. An unchanged state costs only a lookup.
+    ///
+    /// Calls share the decoded value, as those of `ActorCluster.state` do, unless it has a stored instance of a class.
+    ///
+    /// - Returns: nil if no running server has caught up with an earlier call, as after a power cut of all.
+    /// - Throws: `ClusterError`, with `invalid` for an invalid key, or `incompatible` for an unreadable state.
+    public func state<Actor: DurableBehavior & Sendable>(of type: Actor.Type, key: String) throws -> Actor? {
+        try states.state(of: type, key: key, isSendable: true) { replicas }
+    }
+
+    private var replicas: [CommittedStates.Replica] {
+        hosts.withLock { $0 }.compactMap { host in
+            host.server?.running?.simulatedReplica.map { (cluster: host.cluster, index: $0.index) }
         }
-        guard let latest = replicas.max(by: { $0.index < $1.index }), latest.index >= shownIndex.withLock({ $0 })
-        else { return nil }
-        shownIndex.withLock { [index = latest.index] in $0 = index }
-        return try latest.host.cluster?.replicatedState(of: type, key: key)
     }
 
     /// The machine of a server, to pause it, slow its disk or change its clock. To crash it, use `kill` or `cutPower`.

@@ -58,25 +58,30 @@ struct Applier<Machine: StateMachine>: Behavior {
     private let files: SnapshotFiles
     private let snapshots: ActorRef<SnapshotMessage>
     private let status: StatusBoard
+    private let onChange: (@Sendable () -> Void)?
     private var waiting: [WaitingReads] = []
     /// The number of `awaitRestore` messages whose `restore` has not arrived yet.
     private var restoresDue = 0
     /// Messages that wait for the last `restore`, in arrival order.
     private var postponed: [ApplierMessage] = []
 
-    /// - Parameter fresh: a machine that has applied nothing, for restoring later snapshots.
+    /// - Parameters:
+    ///   - fresh: a machine that has applied nothing, for restoring later snapshots.
+    ///   - onChange: called at the start, and after each change of `state`.
     init(
         _ state: AppliedState<Machine>,
         fresh: Machine,
         files: SnapshotFiles,
         snapshots: ActorRef<SnapshotMessage>,
-        status: StatusBoard
+        status: StatusBoard,
+        onChange: (@Sendable () -> Void)? = nil
     ) {
         self.state = state
         self.fresh = fresh
         self.files = files
         self.snapshots = snapshots
         self.status = status
+        self.onChange = onChange
     }
 
     private var applied: LogIndex { state.last.index }
@@ -119,6 +124,7 @@ struct Applier<Machine: StateMachine>: Behavior {
             for position in entries.indices { try apply(entries[position], completions[position]) }
             try state.machine.batchEnded()
             status.setApplied(applied, sizeBytes: state.memoryBytes)
+            onChange?()
             consensus?.send(.applied)
             if !waiting.isEmpty { answerWaiting() }
         case .read(let completions, let index, let deadline):
@@ -178,6 +184,7 @@ struct Applier<Machine: StateMachine>: Behavior {
         status.setApplied(applied, sizeBytes: state.memoryBytes)
         status.setLogTime(state.sessions.time)
         status.setVersionInUse(state.sessions.versionInUse)
+        onChange?()
     }
 
     // MARK: Entries

@@ -28,6 +28,8 @@ package struct RaftServerConfiguration: Sendable {
     package var hasStandby = true
     /// Observes and may change the messages to the server's actors. Only for tests.
     package var probe: (any ServerProbe)?
+    /// Called when `RaftServer.simulatedReplica` may have changed. Only for simulations.
+    package var onReplicaChange: (@Sendable () -> Void)?
     /// Called once with the content of the log, before the server's actors start.
     package var onOpen: @Sendable (Recovered) -> Void = { _ in }
     /// Called for each event. Must return quickly and never block.

@@ -42,9 +42,11 @@ struct ServerActors<Machine: StateMachine>: Sendable {
         let sender = try node.spawn("snapshot-sender") { [files, snapshot] in
             SnapshotSender(files, current: snapshot, outbox: outbox)
         }
+        let onChange = configuration.onReplicaChange
         let applier = try node.spawn("applier") { [self] in
-            Applier(state.take(), fresh: machine, files: files, snapshots: keeper, status: status)
+            Applier(state.take(), fresh: machine, files: files, snapshots: keeper, status: status, onChange: onChange)
         }
+        if let onChange { ActorHandle(applier).watch { _ in onChange() } }
         let writer = try startLogWriter(under: node, outbox, keeper, sender, applier)
         let consensus = try startConsensus(under: node, outbox, keeper, sender, applier, writer)
         node.link(keeper)

@@ -56,6 +56,8 @@ final class OpenedState<Actor: DurableBehavior> {
         self.value = consume value
     }
 
+    var mayHoldObjects: Bool { form.mayHoldObjects }
+
     /// Whether the value encodes as it did when it was opened or last saved.
     var isUnchanged: Bool { (try? Self.encode(value, limit: max(DurableLimit.stateBytes, baseline.count))) == baseline }
 
