@@ -7,6 +7,7 @@ struct MachineClock {
 
     /// This clock's reading at world time `world`, which must not precede the last rate change or jump.
     func own(at world: UInt64) -> UInt64 {
+        if partsPerMillion == 0 { return ownBase &+ (world - worldBase) }
         let passed = Int64(clamping: world - worldBase)
         // Multiplied in two parts, so that no product overflows.
         let ahead = passed / 1_000_000 * partsPerMillion + passed % 1_000_000 * partsPerMillion / 1_000_000

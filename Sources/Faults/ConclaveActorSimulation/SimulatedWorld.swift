@@ -11,7 +11,7 @@ internal import Synchronization
 package final class SimulatedWorld: @unchecked Sendable {
     // SAFETY: `guarded` is only accessed under `lock`, which is never held while an actor, a job or an alarm runs.
 
-    private struct Guarded {
+    private struct Guarded: ~Copyable {
         var state: WorldState
         var homeThread: SystemThread?
         var isInterferedWith = false
@@ -28,6 +28,8 @@ package final class SimulatedWorld: @unchecked Sendable {
     private let crashNotice: String
     private let messagesPerBatch: Int
     private let keepsTrace: Bool
+    // Relaxed: it changes only between two steps.
+    private let isSkipping = Atomic(false)
     package let isExplored: Bool
     let properties = Properties()
     /// The threads that run the loop while a step is interrupted.
@@ -99,6 +101,12 @@ package final class SimulatedWorld: @unchecked Sendable {
     }
 
     // MARK: Called by the simulation
+
+    /// From now on, an actor that yields after its last message becomes idle in the same step, and not in one of its
+    /// own. That saves almost half of the steps. It is not the default, because saved scenarios depend on the steps.
+    package func skipEmptyBatches() { isSkipping.store(true, ordering: .relaxed) }
+
+    var skipsEmptyBatches: Bool { isSkipping.load(ordering: .relaxed) }
 
     func addMachine(_ name: String) -> Int { locked { $0.addMachine(name) } }
 
@@ -243,25 +251,33 @@ package final class SimulatedWorld: @unchecked Sendable {
 
     /// Waits until no step is interrupted and no other thread runs the loop. Returns the participant that ran last.
     private func endExploredStep() -> Int? {
-        // A nested call interrupts no step. It may run on a helper thread, which must not wait for itself.
-        if locked({ $0.explored?.nesting == 0 }) {
-            runWhileInterrupted()?.resume()
-            helpers.wait()
+        var participant: Int?
+        let waitsForHelpers = lock.withLock { _ in
+            guard let run = guarded.state.explored else { return false }
+            // A nested call interrupts no step. It may run on a helper thread, which must not wait for itself.
+            if run.hasHelpers, run.nesting == 0 { return true }
+            if run.hasHelpers { guarded.homeThread = .current }
+            participant = run.endStep()
+            return false
         }
+        guard waitsForHelpers else { return participant }
+        runWhileInterrupted()?.resume()
+        helpers.wait()
         return lock.withLock { _ in
             guarded.homeThread = .current
-            guard let run = guarded.state.explored else { return nil }
-            run.isFiring = false
-            return run.running.take()
+            guarded.state.explored?.hasHelpers = false
+            return guarded.state.explored?.endStep()
         }
     }
 
     func run(_ runnable: Runnable) {
         switch runnable {
-        case .actor(let cell, let machine, _):
+        case .actor(let cell, let machine, let usesDisk):
             // Read the path first, because the actor may be gone after the batch.
             let path = keepsTrace ? cell.path : ""
-            let yields = cell.runBatch()
+            var yields = cell.runBatch()
+            // A batch that waits for the disk takes time even if it is empty.
+            if yields, !usesDisk, skipsEmptyBatches, cell.hasYieldedWithoutMail { yields = cell.runBatch() }
             if keepsTrace { locked { $0.record(yields ? .runAndYield : .run, machine, path) } }
             if yields { add(runnable) }
             if isExplored, yields, messagesPerBatch > 1 { locked { $0.explored?.busySteps += messagesPerBatch - 1 } }

@@ -9,7 +9,7 @@ extension Simulation {
     /// time. <doc:SimulatingYourActors> has an example and the limits.
     ///
     /// Without a limit, the search ends after 10,000 seeds or 10 s. Progress goes to standard error every 15 s, and
-    /// so does a line with what was tested.
+    /// so does a line with what was tested. That line warns if the time ran out after fewer than 20 seeds.
     ///
     /// - Parameters:
     ///   - seeds: the maximum number of runs, at least 1. With only this limit, the result is the same on any machine,
@@ -39,7 +39,7 @@ extension Simulation {
         _ body: (Simulation) throws -> Void
     ) throws(ExplorationFailure) -> Int {
         let coverage = try cover(seeds: seeds, for: time, startingAt: first, body)
-        printNotice("passed; \(coverage)")
+        printNotice(coverage.passLine)
         return coverage.runs
     }
 
@@ -72,6 +72,7 @@ extension Simulation {
             }
         }
         coverage.seeds = (first, seed)
+        coverage.isOutOfTime = coverage.runs < limit.seeds
         guard coverage.unreached.isEmpty else { throw ExplorationFailure(missing: coverage) }
         return coverage
     }
@@ -106,6 +107,9 @@ extension Simulation {
             return 0
         }
     }
+
+    /// The quick size of this package's tests turns it off, to report a failure as it was found.
+    @TaskLocal package static var shrinksFailures = true
 
     private static let noticeInterval = Duration.seconds(15)
 

@@ -129,18 +129,23 @@ final class Properties: Sendable {
     /// Checks all conditions. Returns the complaint about the first invariant that does not hold.
     func check() -> String? {
         guard hasConditions.load(ordering: .relaxed) else { return nil }
-        for (name, condition) in state.withLock({ $0.goals }) where (try? condition()) == true {
-            state.withLock { state in
-                state.reached[name] = true
-                state.goals.removeAll { $0.name == name }
-            }
-        }
-        for (name, condition) in state.withLock({ $0.invariants }) {
+        let (goals, invariants) = state.withLock { ($0.goals, $0.invariants) }
+        if goals.count > 0 { check(goals: goals) }
+        for (name, condition) in invariants {
             do { if try !condition() { return "\"\(name)\" does not hold" } } catch {
                 return "\"\(name)\" does not hold: \(error)"
             }
         }
         return nil
+    }
+
+    private func check(goals: [(name: String, condition: @Sendable () throws -> Bool)]) {
+        for (name, condition) in goals where (try? condition()) == true {
+            state.withLock { state in
+                state.reached[name] = true
+                state.goals.removeAll { $0.name == name }
+            }
+        }
     }
 
     func removeAll() { withExtendedLifetime(state.withLock { exchange(&$0, with: State()) }) {} }

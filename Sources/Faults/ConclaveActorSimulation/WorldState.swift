@@ -27,7 +27,9 @@ struct Ready {
 }
 
 /// What is ready, what is pending, and what time it is. Decides what the loop does next, and runs nothing itself.
-struct WorldState {
+///
+/// It is not copyable, because a debug build would copy it for each call, and tests run in debug builds.
+struct WorldState: ~Copyable {
     enum Next {
         case run(Runnable)
         case call(@Sendable () -> Void)
@@ -87,7 +89,8 @@ struct WorldState {
         /// Whether this is due before `other`, which must belong to a machine with a lower number. At equal deadlines,
         /// the end of a pause does not overtake `other`.
         func isBefore(_ other: Due) -> Bool {
-            isPause ? deadline < other.deadline : (deadline, order) < (other.deadline, other.order)
+            if deadline != other.deadline { return deadline < other.deadline }
+            return !isPause && order < other.order
         }
     }
 
@@ -175,7 +178,7 @@ extension WorldState {
         Ready(runnable: runnable, participant: participant(of: runnable), since: stepCount)
     }
 
-    var nextEventMoment: UInt64 { events.last?.deadline ?? .max }
+    var nextEventMoment: UInt64 { events.count == 0 ? .max : events[events.count - 1].deadline }
 
     /// When the next event, alarm or end of a pause is due.
     var nextMoment: UInt64 { mutating get { min(nextDue().deadline, nextEventMoment) } }
@@ -228,8 +231,11 @@ extension WorldState {
 
     private func findDue() -> Due {
         var best = Due.never
-        for machine in machines.indices {
+        var machine = 0
+        // A loop over a range is slow in a debug build.
+        while machine < machines.count {
             if let due = ownDue(machine), due.isBefore(best) { best = due }
+            machine += 1
         }
         return best
     }

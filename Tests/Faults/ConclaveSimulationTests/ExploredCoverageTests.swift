@@ -94,6 +94,17 @@ private struct Cache: Behavior {
         #expect(try Simulation.explore(seeds: 2, startingAt: .max, body) == 2)
     }
 
+    @Test("a pass says if the time ran out after few seeds, and how to get more")
+    func fewSeeds() throws {
+        var coverage = try Simulation.cover(seeds: 100, for: .zero) { _ in }
+        let line = coverage.passLine
+        #expect(line.hasPrefix("passed, but the time ran out after only 1 seed. "))
+        #expect(line.tells("one server", "-c release", "longer time", "runs: 1"))
+        coverage.runs = 20
+        #expect(coverage.passLine.hasPrefix("passed; runs: 20"))
+        #expect(try Simulation.cover(seeds: 1, for: .zero) { _ in }.passLine.hasPrefix("passed; runs: 1"))
+    }
+
     @Test("a pass counts its seeds, and its faults by kind")
     func counts() throws {
         let coverage = try Simulation.cover(seeds: 20, startingAt: 5) { simulation in

@@ -1,6 +1,11 @@
 /// What the runs of an exploration have tested. A pure value.
 package struct Coverage: CustomStringConvertible {
+    /// With fewer runs than this, a search that has run out of time says so.
+    private static let fewRuns = 20
+
     package var runs = 0
+    /// Whether the time has ended the search before its limit of seeds.
+    package var isOutOfTime = false
     /// The first seed and the last.
     package var seeds: (first: UInt64, last: UInt64) = (0, 0)
     /// The faults of `injectFaults`, by kind.
@@ -42,5 +47,12 @@ package struct Coverage: CustomStringConvertible {
         }
         parts += reached.sorted { $0.key < $1.key }.map { "runs in which \($0.key.debugDescription): \($0.value)" }
         return parts.joined(separator: "; ")
+    }
+
+    /// The line of an exploration that has found no failure.
+    package var passLine: String {
+        guard isOutOfTime, runs < Self.fewRuns else { return "passed; \(self)" }
+        return "passed, but the time ran out after only \(runs) \(runs == 1 ? "seed" : "seeds"). For more, simulate "
+            + "one server, build with -c release, or pass a longer time to explore(for:); \(self)"
     }
 }

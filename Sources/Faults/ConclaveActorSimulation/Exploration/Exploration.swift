@@ -9,6 +9,8 @@ struct Exploration {
         var decisions: [Decision]
         var batch: Int
         var hasCluster: Bool
+        /// See `SimulatedWorld.skipEmptyBatches`.
+        var skipsEmptyBatches: Bool
         var steps: Int
         var lastIdleStep: Int
         var sendPoints: Int
@@ -43,8 +45,9 @@ struct Exploration {
         var canRun: Bool { runsLeft > 0 && stepsLeft > 0 }
     }
 
-    /// Shrinking takes at most this many runs, and about this many steps in all. A cluster's steps are slower.
-    private static let shrinkingLimit = (runs: 1_500, steps: 500_000, clusterSteps: 300_000)
+    /// Shrinking takes at most this many runs, and about this many steps in all. A cluster's steps are slower,
+    /// and more so if none of them is an empty batch.
+    private static let shrinkingLimit = (runs: 1_500, steps: 500_000, clusterSteps: 300_000, fullSteps: 135_000)
     /// Of these, a cluster gets at most this many after its faults and interruptions have been removed.
     private static let clusterReorderingRuns = 4
     /// While several faults remain, their removal gets this many times those steps in addition.
@@ -53,7 +56,8 @@ struct Exploration {
     private static let moveLimit = 200
     /// A surprise is tried alone at this many of the first occasions for it.
     private static let earlierOfferLimit = 3
-    /// A run with a moved fault is given up if it does not fail soon, but it gets at least this many steps for that.
+    /// A cluster's run is given up if it does not fail soon after a moved fault, or soon after the best run has failed.
+    /// It gets at least this many steps for that.
     private static let leastStepsToFail = 3_000
     /// With more decisions than this, shrinking first looks for another strategy that fails with fewer.
     private static let manyDecisions = 30
@@ -138,6 +142,10 @@ struct Exploration {
         if case .livelock = failure as? SimulationError {
             throw report(replay(outcome, Story(livelockFrom: outcome.lastIdleStep)), of: outcome, isSame: true)
         }
+        guard Simulation.shrinksFailures else {
+            let told = tell(outcome)
+            throw report(told, of: outcome, isSame: told.steps == outcome.steps)
+        }
         if let condition = outcome.unmetCondition, condition.isSlow {
             // The replay waits for the full time. If the condition then holds, the hurried runs were misleading.
             let shrunk = shrink(outcome, seed: seed, strategy, hurrying: condition.name)
@@ -208,6 +216,12 @@ struct Exploration {
         -> Bool
     {
         guard state.canRun else { return false }
+        var schedule = schedule
+        schedule.decisionLimit = limit
+        // A failure that takes twice as long would not make a better story.
+        let lateStep = state.best.steps + max(Self.leastStepsToFail, state.best.steps)
+        let endsIfLate = state.best.hasCluster && schedule.stepLimit == .max
+        if endsIfLate { schedule.stepLimit = lateStep }
         var outcome = run(
             seed: state.seed,
             batch: batch ?? state.best.batch,
@@ -215,9 +229,10 @@ struct Exploration {
             hurrying: state.hurriedCondition
         )
         state.userMoments = outcome.userMoments
+        // A late run counts as a whole one, so that its early end saves time instead of paying for further runs.
+        let steps = endsIfLate && outcome.steps > lateStep ? max(outcome.steps, length.steps) : outcome.steps
         // A stuck run has waited for half a second.
-        let cost =
-            outcome.stuckStep == nil ? (runs: 1, steps: outcome.steps) : (runs: 200, steps: 200 * state.found.steps)
+        let cost = outcome.stuckStep == nil ? (runs: 1, steps: steps) : (runs: 200, steps: 200 * state.found.steps)
         state.runsLeft -= cost.runs
         state.stepsLeft -= cost.steps
         guard Self.failAlike(outcome, state.found), outcome.decisions.count <= limit else { return false }
@@ -292,7 +307,8 @@ struct Exploration {
     }
 
     private static func stepLimit(for found: Outcome) -> Int {
-        found.hasCluster ? shrinkingLimit.clusterSteps : shrinkingLimit.steps
+        if found.skipsEmptyBatches { return shrinkingLimit.fullSteps }
+        return found.hasCluster ? shrinkingLimit.clusterSteps : shrinkingLimit.steps
     }
 
     private func shrink(_ found: Outcome, seed: UInt64, _ strategy: Strategy, hurrying condition: String?) -> Outcome {
@@ -405,6 +421,7 @@ struct Exploration {
                 decisions: run.schedule.decisions,
                 batch: batch,
                 hasCluster: run.schedule.participants.hasCluster,
+                skipsEmptyBatches: simulation.world.skipsEmptyBatches,
                 steps: state.stepCount,
                 lastIdleStep: run.lastIdleStep,
                 sendPoints: run.schedule.pointCount,

@@ -61,6 +61,8 @@ final class ExploredRun {
     var nesting = 0
     /// The number of interrupted steps. They are also in `WorldState.ready`.
     var interruptedCount = 0
+    /// Whether a helper thread has started since the end of the last step.
+    var hasHelpers = false
     /// Steps that wait until all interrupted ones have ended.
     var waiting: [Interruption] = []
     /// The step that did not end while another one was interrupted, probably because that one holds a lock.
@@ -107,6 +109,14 @@ final class ExploredRun {
         self.stepTimeoutMilliseconds = stepTimeoutMilliseconds
     }
 
+    var hasInterruptedSteps: Bool { interruptedCount > 0 || !waiting.isEmpty }
+
+    /// Returns the participant that has run.
+    func endStep() -> Int? {
+        isFiring = false
+        return running.take()
+    }
+
     /// The time that the busy steps have taken: 10 ms for 5,000, 1 s for 50,000 and 25 s for 250,000.
     ///
     /// Later steps take longer, so that an actor that polls for a distant timer gets it before `livelockSteps`.
@@ -128,7 +138,10 @@ final class ExploredRun {
         if time > userMoments.last?.time ?? 0 { userMoments.append(Moment(time: time, step: step, isTurn: isTurn)) }
     }
 
-    func isUser(_ participant: Int?) -> Bool { participant.map { schedule.participants.all[$0].role } == .user }
+    func isUser(_ participant: Int?) -> Bool {
+        guard let participant else { return false }
+        return schedule.participants.all[participant].role == .user
+    }
 
     /// Whether one of the user's actors or tasks has asked an actor that may pass the request to another server.
     func isForwarded(_ ask: Ask) -> Bool { ask.asker != Participants.test && isUser(ask.asker) && !isUser(ask.asked) }

@@ -45,6 +45,8 @@ struct ExploredSchedule {
     }
 
     private struct Progress {
+        let key: UInt64
+        let isUser: Bool
         var turn = 0
         var offer = 0
         var points = 0
@@ -69,11 +71,14 @@ struct ExploredSchedule {
     private(set) var hasSkippedInterruption = false
     /// The run ends without a verdict after this many steps.
     var stepLimit = Int.max
+    /// The run ends without a verdict when it has made more decisions than this.
+    var decisionLimit = Int.max
     /// Nil in a replay.
     private(set) var strategy: Strategy?
     /// The decisions of a replay apart from its faults, in a short form that holds only for exactly this run. The key
     /// counts the points at which a decision was possible. The value is 0, or the index of the participant that ran.
     private(set) var choices: [Int: Int] = [:]
+    private var strategyFavoursUsers = false
     private var choicePoint = 0
     private var script: Set<Decision> = []
     private(set) var admitsAllFaults = false
@@ -85,6 +90,7 @@ struct ExploredSchedule {
     /// - Parameter faults: the only ones to admit; nil for all.
     init(_ strategy: Strategy, faults: [Decision]? = nil) {
         self.strategy = strategy
+        strategyFavoursUsers = strategy.favoursUsers
         admitsAllFaults = faults == nil
         script = Set(faults ?? [])
     }
@@ -105,16 +111,24 @@ struct ExploredSchedule {
         addNewParticipants()
         let usual = ready.count - 1
         var oldest = 0
-        for index in ready.indices where ready[index].since < ready[oldest].since { oldest = index }
+        if usual > 0 {
+            for index in 1...usual where ready[index].since < ready[oldest].since { oldest = index }
+        }
         let limit = busySteps < Self.unfairSteps ? Self.longestWaitSteps : 2 * ready.count
         if step - ready[oldest].since > limit { return run(oldest, of: ready) }
 
         let next = ready[usual].participant
-        let moment = Decision.Moment(participant: key(next), turn: progress[next].turn, offer: progress[next].offer)
+        let own = progress[next]
+        let moment = Decision.Moment(participant: own.key, turn: own.turn, offer: own.offer)
         progress[next].offer += 1
         if case .overdue = timer, decide(.timerFirst(moment), rate: strategy?.overdueTimerRate) { return .timerFirst }
-        let favoured = favoured(among: ready)
-        if favoured?.isEmpty == true { return run(usual, of: ready) }
+        var favoured: [Int]?
+        if strategyFavoursUsers, participants.hasCluster {
+            if usual == 0, !own.isUser { return run(usual, of: ready) }
+            // Only these may overtake others.
+            favoured = ready.indices.filter { progress[ready[$0].participant].isUser }
+            if favoured == [] { return run(usual, of: ready) }
+        }
         if case .mayBeFirst(let delay) = timer, decide(.timerFirst(moment), rate: strategy?.timerRate(delay: delay)) {
             return .timerFirst
         }
@@ -140,7 +154,7 @@ struct ExploredSchedule {
         pointCount += 1
         let decision = Decision.interrupt(participant: key(participant), point: progress[participant].points)
         guard isAnotherReady, interruptionCount < Self.interruptionLimit,
-            !favoursUsers || participants.all[participant].role == .user,
+            !strategyFavoursUsers || !participants.hasCluster || progress[participant].isUser,
             decide(decision, rate: strategy?.interruptionRate)
         else { return false }
         if lockHolders.contains(key(participant)) {
@@ -163,13 +177,6 @@ struct ExploredSchedule {
         guard admitsAllFaults || script.contains(fault) else { return false }
         decisions.append(fault)
         return true
-    }
-
-    private var favoursUsers: Bool { participants.hasCluster && strategy?.favoursUsers == true }
-
-    /// The indices of the only participants that may overtake others; nil if all may.
-    private func favoured(among ready: [Ready]) -> [Int]? {
-        favoursUsers ? ready.indices.filter { participants.all[ready[$0].participant].role == .user } : nil
     }
 
     private mutating func decide(_ decision: Decision, rate: Double?) -> Bool {
@@ -229,6 +236,9 @@ struct ExploredSchedule {
     private func key(_ participant: Int) -> UInt64 { participants.all[participant].key }
 
     private mutating func addNewParticipants() {
-        while progress.count < participants.all.count { progress.append(Progress()) }
+        while progress.count < participants.all.count {
+            let participant = participants.all[progress.count]
+            progress.append(Progress(key: participant.key, isUser: participant.role == .user))
+        }
     }
 }

@@ -49,11 +49,12 @@ extension SimulatedWorld {
         let (receiver, ask, isNeeded) = locked { state -> (Int?, ObjectIdentifier?, Bool) in
             guard let run = state.explored else { return (nil, nil, false) }
             let receiver = run.schedule.participants.number(of: target)
-            let ask = sender.flatMap { run.unsentAsks.removeValue(forKey: $0) }
+            let ask = run.unsentAsks.isEmpty ? nil : sender.flatMap { run.unsentAsks.removeValue(forKey: $0) }
             if let ask { run.asks[ask]?.asked = receiver }
-            return (receiver, ask, state.recordsStory && (state.belongsToUser(sender) || state.belongsToUser(receiver)))
+            guard run.isUser(sender) || run.isUser(receiver) else { return (receiver, ask, false) }
+            run.noteMoment(at: state.clock, step: state.stepCount, isTurn: false)
+            return (receiver, ask, state.recordsStory)
         }
-        noteMessage(from: sender, to: receiver)
         guard isNeeded else { return }
         let isOfCluster = !locked { $0.belongsToUser(receiver) } && Participants.isOfCluster(target.messageType)
         let key = messageKey(message)
@@ -166,7 +167,7 @@ extension SimulatedWorld {
 
     /// Adds a line about the running participant.
     private func addEvent(isRoutine: Bool = false, _ text: () -> String) {
-        guard let participant = source(), locked({ $0.recordsStory && $0.belongsToUser(participant) }) else { return }
+        guard let participant = source(), locked({ $0.belongsToUser(participant) && $0.recordsStory }) else { return }
         let text = text()
         locked { $0.addToStory(.event(of: participant), text, isRoutine: isRoutine) }
     }

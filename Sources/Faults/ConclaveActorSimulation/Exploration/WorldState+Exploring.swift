@@ -23,11 +23,6 @@ extension WorldState {
         }
     }
 
-    var hasInterruptedSteps: Bool {
-        guard let run = explored else { return false }
-        return run.interruptedCount > 0 || !run.waiting.isEmpty
-    }
-
     mutating func next(in run: ExploredRun, until deadline: UInt64) -> Next {
         let next = chooseNext(in: run, until: deadline)
         if case .call = next {
@@ -39,12 +34,14 @@ extension WorldState {
 
     /// The next step while one is interrupted. Returns `nothing` once all interrupted steps have ended.
     mutating func nextWhileInterrupted() -> Next {
-        guard let run = explored, hasInterruptedSteps else { return .nothing }
+        guard let run = explored, run.hasInterruptedSteps else { return .nothing }
         return next(in: run, until: 0)
     }
 
     private mutating func chooseNext(in run: ExploredRun, until deadline: UInt64) -> Next {
-        if failure == nil, stepCount > run.schedule.stepLimit {
+        if stepCount > run.schedule.stepLimit || run.schedule.decisions.count > run.schedule.decisionLimit,
+            failure == nil
+        {
             run.isFailureIgnored = true
             fail(.stalled)
         }
@@ -62,13 +59,14 @@ extension WorldState {
             return finishInterruptedStep(in: run)
         }
         // Time stands still while a step is interrupted, so that no fault finds a handler half done.
-        let due = hasInterruptedSteps ? .max : max(clock, nextMoment)
+        let next = nextMoment
+        let due = run.hasInterruptedSteps ? .max : max(clock, next)
         if run.busySteps > ExploredSchedule.unfairSteps, due <= min(deadline, run.busySince + run.busyTime) {
             return fireEarly(in: run, at: due)
         }
         var timer = ExploredSchedule.Timer.mustWait
         if mayFireEarly(in: run, at: due, until: deadline) { timer = .mayBeFirst(delay: due - clock) }
-        if due == clock, nextMoment < clock { timer = .overdue }
+        if due == clock, next < clock { timer = .overdue }
         switch run.schedule.choose(among: ready, step: stepCount, busySteps: run.busySteps, timer: timer) {
         case .run(let index):
             countStep(UInt64(index) << 32 | UInt64(ready.count))
@@ -107,10 +105,11 @@ extension WorldState {
 
     private mutating func begin(_ entry: Ready, in run: ExploredRun) -> Next {
         run.running = entry.participant
-        if belongsToUser(entry.participant) { run.lastUserStep = stepCount }
+        let isUser = run.isUser(entry.participant)
+        if isUser { run.lastUserStep = stepCount }
         if entry.isInterrupted {
             run.interruptedCount -= 1
-        } else if hasInterruptedSteps, belongsToUser(entry.participant) {
+        } else if isUser, run.hasInterruptedSteps {
             addToStory(.turn(of: entry.participant), "runs")
         }
         return .run(entry.runnable)
@@ -166,10 +165,7 @@ extension WorldState {
 
     // MARK: The story
 
-    func belongsToUser(_ participant: Int?) -> Bool {
-        guard let participant, let run = explored else { return false }
-        return run.schedule.participants.all[participant].role == .user
-    }
+    func belongsToUser(_ participant: Int?) -> Bool { explored?.isUser(participant) == true }
 
     /// Whether the story needs lines about the current step.
     var recordsStory: Bool { failure == nil && stepCount >= explored?.story?.firstStep ?? .max }

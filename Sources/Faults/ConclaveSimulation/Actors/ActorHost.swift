@@ -26,6 +26,7 @@ struct ActorWorld<Program: Sendable>: Sendable {
         onReplicaChange: @escaping @Sendable () -> Void
     ) throws {
         var raft = try options.raftOptions()
+        simulation.world.skipEmptyBatches()
         // Short runs should take and send snapshots too.
         raft.snapshotAfterEntries = 100
         raft.logTailEntries = 20

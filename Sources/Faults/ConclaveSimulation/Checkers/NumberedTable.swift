@@ -16,28 +16,28 @@ package struct NumberedTable<Key: SmallNumber, Value> {
 
     package subscript(key: Key) -> Value? {
         _read {
-            if key.number < places.count { yield places[Int(key.number)] } else { yield nil }
+            let place = Self.place(of: key)
+            if place < places.count { yield places[place] } else { yield nil }
         }
         _modify {
-            reserve(key)
-            yield &places[Int(key.number)]
+            let place = reserve(key)
+            yield &places[place]
         }
     }
 
     package subscript(key: Key, default value: @autoclosure () -> Value) -> Value {
         get { self[key] ?? value() }
         _modify {
-            reserve(key)
-            let place = Int(key.number)
+            let place = reserve(key)
             if places[place] == nil { places[place] = value() }
             yield &places[place]!
         }
     }
 
     package mutating func updateValue(_ value: Value, forKey key: Key) -> Value? {
-        reserve(key)
-        defer { places[Int(key.number)] = value }
-        return places[Int(key.number)]
+        let place = reserve(key)
+        defer { places[place] = value }
+        return places[place]
     }
 
     /// The keys in ascending order.
@@ -47,9 +47,17 @@ package struct NumberedTable<Key: SmallNumber, Value> {
 
     package mutating func removeAll() { places.removeAll(keepingCapacity: true) }
 
-    private mutating func reserve(_ key: Key) {
-        precondition(key.number < 1 << 16, "a simulated server's number must be below 65,536, not \(key)")
-        while places.count <= key.number { places.append(nil) }
+    /// Returns the key's place.
+    private mutating func reserve(_ key: Key) -> Int {
+        let place = Self.place(of: key)
+        precondition(place < 65_536, "a simulated server's number must be below 65,536, not \(key)")
+        while places.count <= place { places.append(nil) }
+        return place
+    }
+
+    /// Avoids the generic conversions and comparisons of integers, which are slow in a debug build.
+    private static func place(of key: Key) -> Int {
+        key.number < 65_536 ? Int(bitPattern: UInt(truncatingIfNeeded: key.number)) : .max
     }
 }
 

@@ -54,7 +54,8 @@ package final class SimulatedNetwork: Sendable {
         var senderGeneration: Int
     }
 
-    private struct State {
+    /// It is not copyable, because a debug build would copy it for each call.
+    private struct State: ~Copyable {
         var random: SimulationRandom
         var faults = NetworkFaults() {
             didSet { delay = Self.nanoseconds(faults.delay) }
@@ -86,8 +87,8 @@ package final class SimulatedNetwork: Sendable {
 
         /// The receiver at the end of a link; nil if it is down or the link is cut.
         func listener(of link: Link) -> (any TransportSink)? {
-            guard !self[link].isCut, endpoints[link.to]?.machine.isUp == true else { return nil }
-            return endpoints[link.to]?.sink
+            guard !self[link].isCut, let receiver = endpoints[link.to], receiver.machine.isUp else { return nil }
+            return receiver.sink
         }
 
         func ends(of link: Link) -> [Handshake] { [link.from, link.to].compactMap { endpoints[$0]?.handshake } }
@@ -265,8 +266,9 @@ package final class SimulatedNetwork: Sendable {
         let link = Link(from: sender, to: receiver)
         guard let connection = connection(for: link, generation) else { return }
         let (waits, isFirst) = state.withLock { state in
-            let isFirst = state[link].thin?.connection != connection
-            if isFirst, state[link].bitsPerSecond == nil { return (false, false) }
+            let known = state[link]
+            let isFirst = known.thin?.connection != connection
+            if isFirst, known.bitsPerSecond == nil { return (false, false) }
             if isFirst { state[link].thin = ThinLink(connection: connection, patience: linkPatience) }
             state[link].thin?.add(frame, isUrgent: isUrgent)
             return (true, isFirst)
@@ -303,9 +305,10 @@ package final class SimulatedNetwork: Sendable {
     /// Exposes a frame to the faults of the network, and schedules its arrival.
     private func carry(_ frame: [UInt8], _ link: Link, _ connection: Int) {
         let now = world.now
-        if state.withLock({ $0[link].isCut }) { return stall(link, connection) }
+        let known = state.withLock { $0[link] }
+        if known.isCut { return stall(link, connection) }
         let (arrival, second): (UInt64?, UInt64?) = state.withLock { state in
-            guard now >= state[link].carriesAt else { return (nil, nil) }
+            guard now >= known.carriesAt else { return (nil, nil) }
             if state.random.happens(perMille: state.faults.dropsPerMille) {
                 state.faultCount += 1
                 return (nil, nil)

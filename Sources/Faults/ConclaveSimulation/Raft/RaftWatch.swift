@@ -39,7 +39,8 @@ final class RaftWatch: Sendable {
         }
     }
 
-    private struct Checkers {
+    /// It is not copyable, because a debug build would copy it for each call.
+    private struct Checkers: ~Copyable {
         var elections = ElectionSafetyChecker()
         var logs = LogMatchingChecker()
         var committed = CommittedEntriesChecker()

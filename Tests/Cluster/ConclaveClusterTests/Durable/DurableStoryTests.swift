@@ -131,8 +131,11 @@ private struct Oracle: Behavior {
         #expect(((try? result.get()) == nil) == isReal, "\(result)")
     }
 
+    /// About one seed in a hundred finds the kept reply. The quick size begins with one that does.
+    private let firstSeed: UInt64 = testSize(quick: 219, full: 0)
+
     private func ask(answersAnyway: Bool, seeds: Int) throws(ExplorationFailure) {
-        try Simulation.explore(seeds: seeds) { simulation in
+        try Simulation.explore(seeds: seeds, startingAt: firstSeed) { simulation in
             let servers = try SimulatedActorCluster(simulation, servers: 2) { _ in }
             try simulation.advance(by: .seconds(2))
             let home = try #require(servers.cluster(on: NodeID(1)))
@@ -148,8 +151,8 @@ private struct Oracle: Behavior {
 
     @Test("a reply that is kept on another server fails the run, and a late one does not")
     func keptReply() throws {
-        let failure = try #require(throws: ExplorationFailure.self) { try ask(answersAnyway: false, seeds: 100) }
+        let failure = try #require(throws: ExplorationFailure.self) { try ask(answersAnyway: false, seeds: 400) }
         #expect(failure.description.contains("oracle on server-1 keeps its reply"), "\(failure)")
-        try ask(answersAnyway: true, seeds: Int(failure.seed) + 1)
+        try ask(answersAnyway: true, seeds: Int(failure.seed - firstSeed) + 1)
     }
 }

@@ -83,6 +83,25 @@ private struct Meter: DurableBehavior {
         #expect("\(failure.cause)".contains("no meter is negative"))
     }
 
+    @Test("shrinking gives up a run that has not failed long after the best one")
+    func lateCandidates() throws {
+        var ends: [Duration] = []
+        let failure = try #require(throws: ExplorationFailure.self) {
+            try Simulation.explore(repeating: 1) { simulation in
+                defer { ends.append(simulation.time) }
+                // Seed 0 only measures the length of a run.
+                guard simulation.seed != 0 else { return }
+                let servers = try start(simulation)
+                servers.injectFaults(for: .seconds(20))
+                let first = try #require(servers.cluster(on: NodeID(1)))
+                simulation.always("the server never restarts") { servers.cluster(on: NodeID(1)) === first }
+                try simulation.advance(by: .seconds(600))
+            }
+        }
+        #expect("\(failure.cause)".contains("never restarts"))
+        #expect(ends.count > 3 && ends.allSatisfy { $0 < .seconds(100) }, "\(ends)")
+    }
+
     @Test("the committed state never goes back while servers replay their logs")
     func replay() throws {
         let simulation = Simulation(seed: 1)

@@ -1,3 +1,5 @@
+internal import Synchronization
+
 /// A thread that runs actors for a simulation. A message count, not the clock, limits how long an actor runs.
 package enum SimulatedThread {
     /// Makes actors on the calling thread yield after `messagesPerBatch` messages.
@@ -32,6 +34,17 @@ extension RunnableCell {
     /// The actor's path in its system's tree. The caller holds the right to run the actor.
     package var path: String { header.pointee.cell.path }
     package var info: ActorInfo { ActorInfo(header.pointee.cell) }
+
+    /// Whether the actor has yielded after its last message, so that its next batch will only make it idle. The caller
+    /// holds the right to run the actor, and no other thread sends to it.
+    package var hasYieldedWithoutMail: Bool {
+        guard header.pointee.isReceiving, !header.pointee.runtime.runsHandlersInTasks, let last = header.pointee.head,
+            !incarnation.pointee.needsAttention, !incarnation.pointee.owesBatchEnd, last.pointee.kind == .hollow
+        else { return false }
+        // Relaxed: no other thread writes them.
+        return last.pointee.next.load(ordering: .relaxed) == 0
+            && header.pointee.systemLane.load(ordering: .relaxed) == 0
+    }
 }
 
 extension ActorSystem {
