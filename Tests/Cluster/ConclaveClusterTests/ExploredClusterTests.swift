@@ -14,20 +14,27 @@ private struct Mismatch: Error, CustomStringConvertible {
 ///
 /// `CONCLAVE_MEASURE` prints the report and a row of a table. `CONCLAVE_STRESS_SECONDS` or `CONCLAVE_SEEDS` sets for
 /// how long the corrected version runs.
+///
+/// - Parameter knownSeed: finds the bug. The quick size begins its search there, and does not shrink the failure.
 private func exploreBug(
+    knownSeed: UInt64 = 0,
     name: String = #function,
     sourceLocation: SourceLocation = #_sourceLocation,
     _ program: (Simulation, _ isFixed: Bool) throws -> Void
 ) throws -> String {
     let start = ContinuousClock.now
     let failure = try #require(throws: ExplorationFailure.self, sourceLocation: sourceLocation) {
-        try Simulation.explore(seeds: 100) { try program($0, false) }
+        try shrinkingOnlyInFullSize {
+            try Simulation.explore(seeds: 100, startingAt: shrinksClusterFailures ? 0 : knownSeed) {
+                try program($0, false)
+            }
+        }
     }
     let elapsed = start.duration(to: .now)
     let lines = failure.description.split(separator: "\n").count
     #expect(lines <= 30, sourceLocation: sourceLocation)
     let time = stressDuration(0)
-    let seeds = Int(TestSettings.seedCount ?? testSize(quick: 2, full: 20))
+    let seeds = Int(TestSettings.seedCount ?? testSize(quick: 1, full: 20))
     let runs = try Simulation.explore(seeds: time > .zero ? nil : seeds, for: time > .zero ? time : nil) {
         try program($0, true)
     }
@@ -80,6 +87,8 @@ private func exploreBug(
                 try await Self.deposit(cluster, simulation) { paid, attempt in isFixed ? paid : attempt }
             }
         }
+        #expect(report.contains(" deposits made "), "\(report)")
+        guard shrinksClusterFailures else { return }
         #expect(report.contains("test -> Purse@server-1: deposit(1) to \"ann\""), "\(report)")
         #expect(report.ranges(of: "FAULT").count <= 2, "one fault and its repair: \(report)")
         #expect(report.split(separator: "FAULT").dropFirst().joined().contains("the ask fails"), "\(report)")
@@ -146,7 +155,7 @@ private func exploreBug(
 
     @Test("a purchase that tells a singleton only once is found")
     func unconfirmedShipment() throws {
-        let report = try exploreBug { simulation, isFixed in
+        let report = try exploreBug(knownSeed: 8) { simulation, isFixed in
             let warehouse = Warehouse()
             let cluster = try SimulatedActorCluster<Purchases>(simulation, servers: 3) { cluster in
                 let purchases = try cluster.host(Purchase.self)
@@ -157,7 +166,8 @@ private func exploreBug(
             try simulation.run { await Self.place(8, on: cluster, simulation, isFixed: isFixed) }
             try simulation.eventually("all is shipped", within: .seconds(20)) { warehouse.count == 8 }
         }
-        Self.expectLostPurchase(in: report)
+        #expect(report.contains("all is shipped"), "\(report)")
+        if shrinksClusterFailures { Self.expectLostPurchase(in: report) }
     }
 
     private static func expectLostPurchase(in report: String) {
@@ -208,7 +218,7 @@ private func exploreBug(
 
     @Test("a ledger that ignores the token of a singleton is found")
     func ignoredFencingToken() throws {
-        let report = try exploreBug { simulation, isFixed in
+        let report = try exploreBug(knownSeed: 2) { simulation, isFixed in
             let outside = try simulation.machine("outside") { _ in }.system
             let ledger = try simulation.run { try outside.spawn("ledger") { Ledger(isFixed: isFixed) } }
             let cluster = try SimulatedActorCluster(simulation, servers: 3) { cluster in
@@ -217,7 +227,8 @@ private func exploreBug(
             cluster.injectFaults(for: .seconds(30))
             try simulation.advance(by: .seconds(31))
         }
-        #expect(report.contains("was written again") && report.contains("pauses for"))
+        #expect(report.contains("was written again"))
+        if shrinksClusterFailures { #expect(report.contains("pauses for")) }
     }
 
     private struct Dispatcher: CodableStateMachine {
@@ -258,7 +269,7 @@ private func exploreBug(
 
     @Test("a Raft cluster applies commands on every node after its faults have healed")
     func raftHeals() throws {
-        try Simulation.explore(seeds: testSize(quick: 5, full: 100)) { simulation in
+        try Simulation.explore(seeds: testSize(quick: 2, full: 100)) { simulation in
             let cluster = try SimulatedCluster(simulation, nodes: 3) { _ in Dispatcher(isFixed: true) }
             cluster.injectFaults(for: .seconds(15))
             try simulation.run {

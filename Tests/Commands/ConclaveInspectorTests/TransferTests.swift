@@ -104,7 +104,8 @@ struct TransferTests {
     @Test("a server that is killed during a change leaves it made once or not at all", .proves("durable-32"))
     func kills() throws {
         var outcomes: Set<Bool> = []
-        for seed in 0..<UInt64(testSize(quick: 24, full: 120)) {
+        // The quick size has each kind of change once, and each delay.
+        for seed: UInt64 in testSize(quick: [0, 7, 14, 21, 4, 23], full: Array(0..<120)) {
             outcomes.insert(try KilledRepair(seed: seed, lines: Array(lines.prefix(501))).run())
         }
         #expect(outcomes == [false, true], "the test needs both outcomes")

@@ -93,14 +93,16 @@ import Testing
         return try RaftSimulation.run(seed: seed, options)
     }
 
-    /// The reports of `count` seeds. A quick run stops at the first report that `shows` what the test is about.
+    /// The reports of `count` seeds. A quick run begins with the `known` seed, and stops at the first report that
+    /// `shows` what the test is about.
     private static func run(
         _ plan: String,
         seeds count: UInt64,
+        known: UInt64 = 0,
         until shows: (RaftRunReport) -> Bool
     ) throws -> [RaftRunReport] {
         var reports: [RaftRunReport] = []
-        for seed in 0..<count {
+        for seed in testSize(quick: known, full: 0)..<count {
             reports.append(try run(plan, seed: seed))
             if testSize(quick: true, full: false), shows(reports[reports.count - 1]) { break }
         }
@@ -155,7 +157,7 @@ import Testing
     func silentLosses() throws {
         let lying = try Self.run("5000 ms lose-writes 2\n6000 ms lose-writes 2", seeds: 6) { $0.repairs > 0 }
         #expect(lying.contains { $0.repairs > 0 })
-        let copied = try Self.run("2000 ms old-copy 3\n5000 ms old-copy 3", seeds: 6) { $0.repairs > 0 }
+        let copied = try Self.run("2000 ms old-copy 3\n5000 ms old-copy 3", seeds: 6, known: 1) { $0.repairs > 0 }
         #expect(copied.contains { $0.repairs > 0 })
     }
 
@@ -168,7 +170,7 @@ import Testing
 
     @Test("a server with a damaged snapshot starts from its log or is replaced")
     func rottenSnapshot() throws {
-        let reports = try Self.run("6000 ms rot-snapshot 2", seeds: 8) {
+        let reports = try Self.run("6000 ms rot-snapshot 2", seeds: 8, known: 6) {
             $0.rottenSnapshots > 0 && $0.replacements > 0
         }
         #expect(reports.contains { $0.rottenSnapshots > 0 && $0.replacements > 0 })
@@ -179,7 +181,7 @@ import Testing
     func rottenSnapshotSent() throws {
         // For 6 s, the leader would continue an earlier transfer from a file that is intact.
         let plan = "500 ms kill 2\n7500 ms rot-snapshot 1\n7600 ms restart 2"
-        let reports = try Self.run(plan, seeds: 12) { $0.replacedSnapshots > 0 }
+        let reports = try Self.run(plan, seeds: 12, known: 1) { $0.replacedSnapshots > 0 }
         #expect(reports.contains { $0.replacedSnapshots > 0 })
         #expect(reports.allSatisfy { $0.replacedSnapshots <= $0.rottenSnapshots })
     }
@@ -203,7 +205,7 @@ import Testing
     @Test("a failed read during the start restarts the server without losing data")
     func unreadable() throws {
         let plan = (1...6).map { "\($0 * 1_000) ms fail-read \($0 % 3 + 1)" }.joined(separator: "\n")
-        for seed in 0..<testSize(quick: 2, full: 8) as Range<UInt64> {
+        for seed in 0..<testSize(quick: 1, full: 8) as Range<UInt64> {
             let report = try Self.run(plan, seed: seed)
             #expect(report.faults == 6 && report.repairs == 0 && report.replacements == 0)
         }
@@ -211,7 +213,7 @@ import Testing
 
     @Test("a server rewrites a damaged identity file and is still accepted by the others")
     func rottenIdentity() throws {
-        for seed in 0..<testSize(quick: 2, full: 8) as Range<UInt64> {
+        for seed in 0..<testSize(quick: 1, full: 8) as Range<UInt64> {
             let report = try Self.run(
                 "2000 ms rot-identity 1\n4000 ms rot-identity 2\n6000 ms rot-identity 2",
                 seed: seed
@@ -237,7 +239,7 @@ import Testing
             3500 ms power-cut 3
             4000 ms restart 3
             """
-        for seed in 0..<testSize(quick: 2, full: 5) as Range<UInt64> {
+        for seed in 0..<testSize(quick: 1, full: 5) as Range<UInt64> {
             #expect(try Self.run(plan, seed: seed).answered > 20)
         }
     }

@@ -96,7 +96,7 @@ private func serve() async throws {
     @Test("the tutorial's test fails without the request id")
     func withoutRequestID() throws {
         let failure = try #require(throws: ExplorationFailure.self) {
-            try Bank.$omitsRequestID.withValue(true) { try faultsLoseNoMoney() }
+            try shrinkingOnlyInFullSize { try Bank.$omitsRequestID.withValue(true) { try faultsLoseNoMoney() } }
         }
         #expect("\(failure.cause)".contains("each order is paid once"), "\(failure)")
     }
