@@ -34,6 +34,21 @@ func appended(_ bytes: [UInt8], to buffer: inout SendBuffer) -> Bool { buffer.ap
 extension Loopback {
     @Suite("Sockets")
     struct SocketTests {
+        #if os(Linux)
+            // A subprocess has a duplicate of each descriptor until it has loaded its program.
+            @Test("a released listener frees its port although a subprocess has inherited it")
+            func inheritedListener() throws {
+                func listen() throws -> (address: SocketAddress, inherited: FileDescriptor) {
+                    let listener = try Socket.listen(on: .loopback(port: 0))
+                    let inherited = FileDescriptor(dup(listener.descriptor.rawValue))
+                    return (try #require(listener.localAddress), inherited)
+                }
+                let (address, inherited) = try listen()
+                defer { inherited.close() }
+                #expect(try Socket.listen(on: address).localAddress == address)
+            }
+        #endif
+
         @Test("bytes, no bytes and the end of the stream are different results")
         func transfers() throws {
             let pair = try Pair()

@@ -1,7 +1,9 @@
-import ConclaveRaftLog
 import ConclaveSystem
+import Foundation
 import RaftCore
 import Testing
+
+@testable import ConclaveRaftLog
 
 @Suite("The lock and the modes of a directory") final class DirectoryTests {
     private let root = TemporaryDirectory()
@@ -29,6 +31,30 @@ import Testing
         defer { file.close() }
         try file.lock()
         #expect(throws: LogError.alreadyInUse(location: path, processID: nil)) { try self.openLog() }
+    }
+
+    // A subprocess has a duplicate of each descriptor until it has loaded its program.
+    @Test("closing releases a lock whose descriptors a subprocess has inherited")
+    func inheritedLock() throws {
+        let disk = try PosixDisk(directory: path, createIfMissing: true)
+        let lock = try disk.lock()
+        let inherited = [lock.number, try #require(lock.lockedDirectory)].map { FileDescriptor(dup($0)) }
+        defer { for descriptor in inherited { descriptor.close() } }
+        disk.close(lock)
+        disk.close(try disk.lock())
+    }
+
+    @Test("a partial file counts as abandoned although a subprocess has inherited it")
+    func inheritedPartialFile() throws {
+        try FileSystem.makeDirectory(path)
+        func abandon() throws -> FileDescriptor {
+            let file = try PartialFile(for: path + "/backup")
+            return withExtendedLifetime(file) { FileDescriptor(dup(file.descriptor.rawValue)) }
+        }
+        let inherited = try abandon()
+        defer { inherited.close() }
+        try PartialFile(for: path + "/backup").discard()
+        #expect(try FileSystem.list(path) == [])
     }
 
     @Test("a new directory and its files are private")

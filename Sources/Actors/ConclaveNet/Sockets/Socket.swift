@@ -15,6 +15,8 @@ package enum Transfer: Equatable, Sendable {
 public final class Socket: Sendable {
     /// Closed only in `deinit`, so that no owner uses the number after the kernel has reassigned it.
     package let descriptor: FileDescriptor
+    /// Relaxed: it is set before another thread knows the socket.
+    private let isListening = Atomic(false)
     private let closing = Mutex<AsyncStream<Never>.Continuation?>(nil)
 
     /// Also takes an epoll set or an event counter, which can be watched like a socket.
@@ -23,6 +25,8 @@ public final class Socket: Sendable {
     }
 
     deinit {
+        // Frees the port on Linux even if a child process has a duplicate of the descriptor.
+        if isListening.load(ordering: .relaxed) { shutdown() }
         descriptor.close()
         closing.withLock { $0?.finish() }
     }
@@ -60,6 +64,7 @@ extension Socket {
         do { try socket.descriptor.startListening(backlog: backlog) } catch {
             throw SocketError(.listen, error, address)
         }
+        socket.isListening.store(true, ordering: .relaxed)
         return socket
     }
 

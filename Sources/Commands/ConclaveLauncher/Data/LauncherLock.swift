@@ -25,7 +25,7 @@ struct LauncherLock {
         }
     }
 
-    func close() { for descriptor in descriptors.reversed() { descriptor.close() } }
+    func close() { for descriptor in descriptors.reversed() { descriptor.unlockAndClose() } }
 
     private mutating func keep(_ descriptor: FileDescriptor) -> FileDescriptor {
         descriptors.append(descriptor)

@@ -59,7 +59,7 @@ package final class PosixDisk: Disk {
             file.lockedDirectory = folder.rawValue
             return file
         } catch {
-            folder.close()
+            folder.unlockAndClose()
             throw error
         }
     }
@@ -119,8 +119,12 @@ package final class PosixDisk: Disk {
     package func dropCache(of file: DiskFile) -> Bool { file.descriptor.dropCache() }
 
     package func close(_ file: DiskFile) {
-        file.descriptor.close()
-        if let number = file.lockedDirectory { FileDescriptor(number).close() }
+        if let number = file.lockedDirectory {
+            file.descriptor.unlockAndClose()
+            FileDescriptor(number).unlockAndClose()
+        } else {
+            file.descriptor.close()
+        }
     }
 
     package func rename(_ name: String, to newName: String) throws(DiskError) {

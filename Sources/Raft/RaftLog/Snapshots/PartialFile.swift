@@ -18,7 +18,7 @@ package final class PartialFile: Sendable {
         try? descriptor.lock()
     }
 
-    deinit { descriptor.close() }
+    deinit { descriptor.unlockAndClose() }
 
     /// Does nothing once the file is renamed.
     package func discard() { try? FileSystem.remove(path) }
@@ -31,7 +31,7 @@ package final class PartialFile: Sendable {
                 let file = try? FileDescriptor.open(target + infix + suffix, [.readWrite, .noFollow, .nonBlocking])
             else { continue }
             if (try? file.lock()) != nil { try? FileSystem.remove(target + infix + suffix) }
-            file.close()
+            file.unlockAndClose()
         }
     }
 }

@@ -4,8 +4,9 @@
     import Darwin
 #endif
 
-/// An open file, directory, pipe or socket. Its owner closes it. Child processes do not inherit it.
+/// An open file, directory, pipe or socket. Its owner closes it.
 ///
+/// A child process has a duplicate until it has loaded its program. So closing alone may not free a lock or a port.
 /// Reads and writes are repeated if a signal interrupts them.
 @usableFromInline
 package struct FileDescriptor: Hashable, Sendable {
@@ -67,8 +68,14 @@ package struct FileDescriptor: Hashable, Sendable {
 
     func closeOnExec() throws(Errno) { try checked { fcntl(rawValue, F_SETFD, FD_CLOEXEC) } }
 
-    /// Takes the file's advisory lock until the descriptor is closed. Throws `wouldBlock` if another one holds it.
+    /// Takes the file's advisory lock until `unlockAndClose`. Throws `wouldBlock` if another descriptor holds it.
     package func lock() throws(Errno) { try checked { flock(rawValue, LOCK_EX | LOCK_NB) } }
+
+    /// Releases the lock, if this descriptor holds it, even if a child process has a duplicate.
+    package func unlockAndClose() {
+        flock(rawValue, LOCK_UN)
+        close()
+    }
 
     /// Locks an open directory, which stays locked if a script removes its lock file.
     /// Returns false if the lock is held.
