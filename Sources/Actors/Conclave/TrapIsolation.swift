@@ -34,11 +34,19 @@ extension ActorSystem {
         Platform.hasTrapIsolation && (scheduler as? DispatchScheduler)?.traps.areSurvived == false
     }
 
-    /// Nil unless the program has asked for trap isolation on a platform that has none.
+    /// Nil unless the program has asked to survive more traps than the platform or its limits allow.
     var trapIsolationWarning: LogLine? {
-        guard (scheduler as? DispatchScheduler)?.traps.isUnavailable == true else { return nil }
-        let text = "trap isolation works only on Linux. Here an actor that traps ends the process"
-        return LogLine(.warning, text, event: "trapIsolationUnavailable")
+        guard let traps = (scheduler as? DispatchScheduler)?.traps, traps.wanted > 0 else { return nil }
+        guard traps.areSurvived else {
+            let text = "trap isolation works only on Linux. Here an actor that traps ends the process"
+            return LogLine(.warning, text, event: "trapIsolationUnavailable")
+        }
+        let possible = ThreadAllowance.current.forTraps
+        guard possible < traps.wanted else { return nil }
+        let text =
+            "this process has threads to survive only \(possible) traps. "
+            + "Raise `ulimit -u` or the container's limit of pids."
+        return LogLine(.warning, text, event: "threadsLimited", ["count": "\(possible)"])
     }
 
     /// Makes a system on real threads with this one's settings, but with trap isolation. The caller shuts it down.

@@ -2,6 +2,7 @@
     import ConclaveSystem
     import ConclaveTestSupport
     import Dispatch
+    import Foundation
     import Glibc
     import Testing
 
@@ -20,8 +21,7 @@
         )
         func fewThreads() async {
             await #expect(processExitsWith: .success) {
-                var limit = rlimit(rlim_cur: 64, rlim_max: 64)
-                try #require(setuid(54322) == 0 && setrlimit(Int32(__RLIMIT_NPROC.rawValue), &limit) == 0)
+                try Self.limitThreads(to: 64, asUser: 54322)
                 let system = ActorSystem("limited", workers: 2)
                 let events = Journal<String?>()
                 system.onLog { if $0.fields["event"] != "workerBlocked" { events.note($0.fields["event"]) } }
@@ -33,6 +33,100 @@
                 #expect(DispatchThreads.inUse <= 32)
                 for _ in agents { gate.signal() }
                 for agent in agents { #expect(await agent.settled()) }
+            }
+        }
+
+        @Test(
+            "with 128 threads, 100 traps are survived and blocking code still runs",
+            .proves("worker-7", "worker-9"),
+            .enabled(if: canChangeUser, "this user cannot become another one")
+        )
+        func trapsWithFewThreads() async {
+            await #expect(processExitsWith: .success) {
+                try Self.limitThreads(to: 128, asUser: 54324)
+                let system = ActorSystem("limited", workers: 2, trapIsolation: .upTo(128), failureOutput: .none)
+                try await Self.trap(times: 100, in: system)
+                let agent = Agent(0, in: system)
+                agent.sendBlocking { $0 = 1 }
+                #expect(try await agent.get(timeout: .seconds(45)) == 1)
+            }
+        }
+
+        @Test(
+            "if traps use up the threads, the process warns and ends instead of hanging",
+            .proves("worker-7"),
+            .enabled(if: canChangeUser, "this user cannot become another one")
+        )
+        func trapsBeyondThreads() async {
+            let result = await #expect(processExitsWith: .failure, observing: [\.standardErrorContent]) {
+                try Self.limitThreads(to: 64, asUser: 54325)
+                let system = ActorSystem("limited", workers: 2, trapIsolation: .upTo(128))
+                try await Self.trap(times: 64, in: system)
+            }
+            let printed = String(decoding: result?.standardErrorContent ?? [], as: UTF8.self)
+            #expect(printed.contains("survive only 54 traps"))
+            #expect(printed.contains("survived trap 54") && !printed.contains("survived trap 55"))
+        }
+
+        @Test(
+            "ulimit -u does not limit root",
+            .proves("worker-9"),
+            .enabled(if: canChangeUser, "this user is not root")
+        )
+        func root() async {
+            await #expect(processExitsWith: .success) {
+                try Self.limitThreads(to: 16, asUser: 0)
+                #expect(ThreadShares.limit > 8)
+            }
+        }
+
+        @Test(
+            "threads that the user has already count toward ulimit -u",
+            .proves("worker-9"),
+            .enabled(if: canChangeUser, "this user cannot become another one")
+        )
+        func otherThreads() async {
+            await #expect(processExitsWith: .success) {
+                try Self.limitThreads(to: 128, asUser: 54326)
+                for _ in 0..<80 { Thread.detachNewThread { DispatchSemaphore(value: 0).wait() } }
+                #expect((16...24).contains(ThreadShares.limit))
+            }
+        }
+
+        @Test("ulimit -u counts the threads of one user, and exempts root outside a namespace", .proves("worker-9"))
+        func allowance() {
+            func threads(user: Int, capabilities: String = "0", map: String = "0 0 4294967295") -> [Int] {
+                let files = [
+                    "/proc/self/status": "Uid:\t\(user)\t9\t9\t9\nCapEff:\t\(capabilities)\n",
+                    "/proc/self/uid_map": map,
+                    "/proc/1/status": "Uid:\t7\t0\t0\t0\nThreads:\t28\n",
+                    "/proc/2/status": "Uid:\t8\t7\t7\t7\nThreads:\t50\n",
+                ]
+                let allowance = ThreadAllowance(userLimit: 128, groupsLeave: nil) {
+                    files[$0] ?? ""
+                } processes: {
+                    ["1", "2", "3", "self"]
+                }
+                return [allowance.forActors(afterLosing: 0), allowance.forActors(afterLosing: 40), allowance.forTraps]
+            }
+            #expect(threads(user: 7) == [50, 30, 118])
+            #expect(threads(user: 0) == [352, 352, 256])
+            #expect(threads(user: 7, capabilities: "0000000001000000") == [352, 352, 256])
+            #expect(threads(user: 0, capabilities: "000001ffffffffff", map: "0 1000 1") == [64, 44, 118])
+        }
+
+        private static func limitThreads(to count: rlim_t, asUser user: uid_t) throws {
+            var limit = rlimit(rlim_cur: count, rlim_max: count)
+            try #require(setuid(user) == 0 && setrlimit(Int32(__RLIMIT_NPROC.rawValue), &limit) == 0)
+        }
+
+        private static func trap(times: Int, in system: ActorSystem) async throws {
+            for number in 1...times {
+                let options = SpawnOptions(runsOn: number % 2 == 0 ? .workers : .ownThread)
+                let actor = try system.spawn(options: options) { Puppet() }
+                actor.act { _ in fatalError("planned") }
+                _ = try await actor.terminated()
+                FileHandle.standardError.write(Data("survived trap \(number)\n".utf8))
             }
         }
 

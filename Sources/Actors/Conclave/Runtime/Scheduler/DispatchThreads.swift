@@ -1,4 +1,3 @@
-internal import ConclaveSystem
 internal import Dispatch
 internal import Synchronization
 
@@ -78,7 +77,7 @@ package enum DispatchThreads {
         if let pool { submit(request, to: pool) }
     }
 
-    /// Code that traps never returns, and so keeps its share.
+    /// Code that traps never returns: see `noteTrap`.
     private static func submit(_ request: Request, to pool: ThreadShares.Pool) {
         var request = request
         if ThreadShares.areScarce {
@@ -89,13 +88,17 @@ package enum DispatchThreads {
         let queue = pool == .ordinary ? request.queue : DispatchQueue(label: request.queue.label, qos: .userInitiated)
         PriorityRelay.shared.submit(to: queue) { [code = request.code] in
             code()
-            giveBack(pool)
+            changeShares { $0.giveBack(pool) }
         }
     }
 
-    private static func giveBack(_ pool: ThreadShares.Pool) {
+    /// Called for each thread that has trapped.
+    static func noteTrap() { changeShares { $0.noteTrap() } }
+
+    /// Starts the code that has waited longest, if `change` frees a share.
+    private static func changeShares(_ change: (inout ThreadShares) -> Void) {
         let next: (request: Request, pool: ThreadShares.Pool)? = state.withLock { state in
-            state.shares.giveBack(pool)
+            change(&state.shares)
             guard !state.waiting.isEmpty, let free = state.shares.take(), let request = state.waiting.popFirst() else {
                 return nil
             }
@@ -121,23 +124,23 @@ package struct ThreadShares {
     static var overflowLimit: Int { 224 }
     static var mostThreads: Int { ordinaryLimit + overflowLimit }
 
-    /// Half of the threads that the operating system allows. The others are for the host, for timers, and for the idle
-    /// threads that Dispatch keeps. If Dispatch cannot start a thread, it blocks the caller until it can.
-    package static let limit: Int = {
-        let limits = [CurrentProcess.threadLimit, ControlGroups.current.remainingThreads(read: FileSystem.text)]
-        return limits.compactMap(\.self).reduce(mostThreads) { min($0, max(4, $1 / 2)) }
-    }()
+    /// The limit before any trap.
+    package static let limit = ThreadAllowance.current.forActors(afterLosing: 0)
 
     static var areScarce: Bool { limit < mostThreads }
 
     private var ordinary = 0
     private var overflow = 0
+    /// The threads among `taken` that have trapped. They stay in their pools.
+    private var lost = 0
 
     var taken: Int { ordinary + overflow }
 
     /// Returns nil at the limit.
     mutating func take() -> Pool? {
-        guard taken < Self.limit else { return nil }
+        guard taken < Self.mostThreads, taken - lost < ThreadAllowance.current.forActors(afterLosing: lost) else {
+            return nil
+        }
         if ordinary < Self.ordinaryLimit {
             ordinary += 1
             return .ordinary
@@ -151,6 +154,8 @@ package struct ThreadShares {
         ordinary += 1
         return .ordinary
     }
+
+    mutating func noteTrap() { lost += 1 }
 
     mutating func giveBack(_ pool: Pool) {
         if pool == .ordinary { ordinary -= 1 } else { overflow -= 1 }

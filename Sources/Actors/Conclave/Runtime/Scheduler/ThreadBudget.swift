@@ -9,11 +9,13 @@ package enum ThreadBudget {
 
     private struct State {
         var taken = 0
-        /// Callers that wait for a thread, oldest first. Invariant: empty while `taken` is below `limit`.
+        /// The threads among `taken` that have trapped.
+        var lost = 0
+        /// Callers that wait for a thread, oldest first. Invariant: empty while `take` would succeed.
         var waiting = WaitingLine<@Sendable () -> Void>()
 
         mutating func take() -> Bool {
-            if taken >= limit { return false }
+            guard taken < usualLimit, taken - lost < livingLimit(afterLosing: lost) else { return false }
             taken += 1
             return true
         }
@@ -22,8 +24,12 @@ package enum ThreadBudget {
 
     /// Leaves a worker for each processor, and 128 more for other systems and for standby threads. It shrinks in
     /// proportion if the operating system allows fewer threads.
-    package static let limit = max(2, usualLimit * ThreadShares.limit / ThreadShares.mostThreads)
+    package static let limit = livingLimit(afterLosing: 0)
     private static var usualLimit: Int { max(32, ThreadShares.mostThreads - 128 - ActorSystem.allowedProcessors) }
+
+    private static func livingLimit(afterLosing lost: Int) -> Int {
+        max(2, usualLimit * ThreadAllowance.current.forActors(afterLosing: lost) / ThreadShares.mostThreads)
+    }
 
     /// Reserves one thread. Returns false if none is left.
     package static func take() -> Bool {
@@ -43,15 +49,21 @@ package enum ThreadBudget {
     /// Ends a wait. Does nothing if its turn has already come.
     static func withdraw(_ ticket: Ticket) { _ = state.withLock { $0.waiting.leave(ticket) } }
 
-    /// Counts a lost thread, even beyond the limit.
-    static func takeBeyondLimit() { state.withLock { $0.taken += 1 } }
+    /// Counts a thread that has trapped, even beyond the limit. If it has a reservation, it keeps that one.
+    static func noteTrap(hasReservation: Bool) {
+        change { state in
+            if !hasReservation { state.taken += 1 }
+            state.lost += 1
+        }
+    }
 
-    package static func giveBack() {
+    package static func giveBack() { change { $0.taken -= 1 } }
+
+    /// Serves the caller that has waited longest, if `body` frees a thread.
+    private static func change(_ body: (inout State) -> Void) {
         let next: (@Sendable () -> Void)? = state.withLock { state in
-            // Lost threads may have raised the count above the limit.
-            if state.taken <= limit, let next = state.waiting.popFirst() { return next }
-            state.taken -= 1
-            return nil
+            body(&state)
+            return !state.waiting.isEmpty && state.take() ? state.waiting.popFirst() : nil
         }
         // Run `next` on another thread, because the caller may hold a lock.
         if let next { PriorityRelay.shared.submit(to: turns, next) }

@@ -15,14 +15,13 @@ final class TrapWatch: @unchecked Sendable {
     private var source: (any DispatchSourceRead)?
     /// Shared with the search for overdue code, which must not run while a trapped thread is given up.
     private let queue = DispatchScheduler.watchQueue
-    /// The program has asked for isolation, and the platform has none.
-    let isUnavailable: Bool
+    /// How many traps the program has asked to survive.
+    let wanted: Int
 
     init(_ isolation: TrapIsolation) {
-        // Each trap costs one of the threads that actors may have.
-        let total = ThreadShares.areScarce ? ThreadBudget.limit / 2 : 256
+        let total = ThreadAllowance.current.forTraps
         domain = isolation != .off && Platform.hasTrapIsolation ? TrapDomain(limit: isolation.limit, total: total) : nil
-        isUnavailable = isolation != .off && domain == nil
+        wanted = isolation.limit
     }
 
     var areSurvived: Bool { domain != nil }
@@ -67,8 +66,7 @@ extension DispatchScheduler {
     func handleTrap(_ thread: ThreadPointer, _ incarnation: IncarnationPointer, _ signal: TrapSignal) {
         lock.lock()
         visitors += 1
-        // The thread is lost forever. If it has a reservation, it keeps that one.
-        if !thread.pointee.role.isInBudget { ThreadBudget.takeBeyondLimit() }
+        ThreadBudget.noteTrap(hasReservation: thread.pointee.role.isInBudget)
         if let seat = seats.first(where: { $0.thread == thread }) {
             updateSeating { $0.lose(seat.index) }
             handOnPolling()
@@ -79,6 +77,7 @@ extension DispatchScheduler {
             updateSeating { $0.endOwnThread(UInt(bitPattern: thread)) }
         }
         lock.unlock()
+        DispatchThreads.noteTrap()
         let reason = ExitReason.failed(ActorTrap.trapped(signal))
         // Fail the actors that the handler was starting, innermost first.
         var start = thread.pointee.spawns.innermost
