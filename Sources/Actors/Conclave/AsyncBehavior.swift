@@ -6,7 +6,7 @@
 /// - A stop cancels the handler's task and waits until it returns or the actor is killed. See also `OnStop`.
 /// - A kill cancels the task and does not wait. A handler that ignores the cancellation continues without effect: what
 ///   it sends becomes dead letters, and its context starts nothing.
-/// - A handler that throws because it was cancelled does not turn a stop into a failure.
+/// - A handler that throws after it was cancelled does not turn a stop into a failure, whatever its error.
 ///
 /// You may declare `started` and `stopping` as `async throws`:
 ///

@@ -3,13 +3,26 @@
 extension ActorCell {
     /// Ends the incarnation after the current handler. A failure takes precedence over a stop.
     func requestEnd(_ reason: ExitReason) {
-        if case .failed(let error) = reason, isOwnCancellation(error) { return }
+        if case .failed(let error) = reason, isOwnCancellation(error) { return logCancellation(error) }
         life.requestEnd(reason)
         incarnation.pointee.needsAttention = true
     }
 
     /// Whether the error is no failure, because the runtime has cancelled the handler.
-    func isOwnCancellation(_ error: any Error) -> Bool { error is CancellationError && life.phase == .ending }
+    ///
+    /// Any error counts, because libraries report a cancellation with errors of their own.
+    func isOwnCancellation(_ error: any Error) -> Bool {
+        life.phase == .ending && (onStop == .cancelHandler || error is CancellationError)
+    }
+
+    /// The error may have another cause than the cancellation.
+    private func logCancellation(_ error: any Error) {
+        guard !(error is CancellationError), system.logLines.hasSubscribers else { return }
+        // A shutdown may cancel any number of handlers.
+        let level: LogLine.Level = system.endReport.isShuttingDown ? .debug : .info
+        let text = "the cancelled handler of \(path) threw: \(error)".forLog
+        system.logLines.publish(LogLine(level, text, event: "cancelledHandlerThrew", ["actor": path]))
+    }
 
     /// A handler dropped the token of an ask. The asker's error depends on whether the handler fails.
     func noteDropped(_ ask: AskPromise) {
