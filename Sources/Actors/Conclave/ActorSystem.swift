@@ -229,7 +229,7 @@ public final class ActorSystem: @unchecked Sendable {
     /// Waits even if the calling task is cancelled. Also returns if the system has already been shut down.
     ///
     /// - Parameter time: the overall timeout, after which remaining actors are killed. If nil, only each actor's own
-    ///   shutdown timeout applies.
+    ///   shutdown timeout applies. A negative time counts as zero.
     /// - Precondition: the caller is not an actor of this system, which would wait for itself.
     public func shutdown(within time: Duration? = ActorSystem.shutdownTime) async {
         checkCallerIsOutside()
@@ -301,7 +301,8 @@ public final class ActorSystem: @unchecked Sendable {
 
     private func checkCallerIsOutside() {
         guard let caller = HandlerTask.current?.actor, caller.system === self else { return }
-        preconditionFailure(
+        // An optimised build would drop the message of a precondition.
+        fatalError(
             "\(caller.path) waits for its own system to end and would wait forever. Start a Task and do not await it."
         )
     }
@@ -352,6 +353,7 @@ extension ActorCell {
     ) throws -> ActorRef<Child.Message> {
         precondition(MemoryLayout<Child.Message>.alignment <= 16, "the alignment of a message must be at most 16 bytes")
         if case .timeout = options.shutdown, Child.isSupervisor { throw SpawnError.supervisorWithTimeout }
+        try options.checkTimes()
         let factory = options.restart == .temporary ? nil : BehaviorFactory(make)
         let cell = try register(Child.self, under: parent, name, options, factory)
         try withUnsafePointer(to: FirstStart(make: make)) { try cell.startFirst(UnsafeRawPointer($0)) }

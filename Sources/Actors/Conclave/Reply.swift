@@ -14,16 +14,22 @@ public struct Reply<Value>: Sendable {
 
     /// Replies by moving the value to the asker.
     @inlinable
-    public func callAsFunction(_ value: consuming sending Value) {
+    public func callAsFunction(_ value: consuming sending Value) { _ = deliver(value) }
+
+    /// Returns false if the reply is discarded.
+    @inlinable @inline(__always)
+    func deliver(_ value: consuming sending Value) -> Bool {
         guard token.promise.isPending, ThreadState.sender != nil || !ThreadState.current.isDiscarding else {
-            return token.promise.noteLateReply()
+            token.promise.noteLateReply()
+            return false
         }
         if !_isPOD(Value.self) { token.promise.noteSend() }
         if ThreadState.current.pointee.simulation.isExplored { token.promise.willReply(value) }
         let node = NodePool.store(value)
-        if token.promise.succeed(node) { return }
+        if token.promise.succeed(node) { return true }
         _ = NodePool.take(Value.self, node)
         token.promise.noteLateReply()
+        return false
     }
 
     /// Fails the ask: the asker gets `error` instead of a value.

@@ -52,6 +52,8 @@ public enum ActorThreads: Sendable {
 }
 
 /// How every incarnation of an actor is started, restarted and stopped.
+///
+/// If one of its times is negative, `spawn` throws an error that names the option.
 public struct SpawnOptions: Sendable {
     /// When the actor is restarted after it ended by itself.
     public var restart: RestartType
@@ -134,6 +136,30 @@ public struct SpawnOptions: Sendable {
     public static let permanent = SpawnOptions(restart: .permanent)
     /// Restarted after a failure or a kill.
     public static let transient = SpawnOptions(restart: .transient)
+}
+
+extension SpawnOptions {
+    /// Not a case of `SpawnError`, because programs switch over all of those.
+    private struct NegativeTime: Error, CustomStringConvertible {
+        let option: StaticString
+        let time: Duration
+
+        var description: String { "the option \(option) is \(time). Pass a time that is not negative" }
+    }
+
+    @usableFromInline
+    func checkTimes() throws {
+        func check(_ option: StaticString, _ time: Duration) throws {
+            if time < .zero { throw NegativeTime(option: option, time: time) }
+        }
+        if case .timeout(let time) = shutdown { try check("shutdown", time) }
+        if let startTimeout { try check("startTimeout", startTimeout) }
+        try check("intensity.period", intensity.period)
+        guard let backoff else { return }
+        try check("backoff.minimum", backoff.minimum)
+        try check("backoff.maximum", backoff.maximum)
+        try check("backoff.quietTime", backoff.quietTime)
+    }
 }
 
 /// Why `spawn` refused to start an actor.

@@ -10,6 +10,7 @@ public struct DynamicSupervisor<Argument: Sendable, Child: ActorBehavior>: Behav
     /// The supervisor's messages, which you normally send through the methods of its reference.
     public typealias Message = DynamicSupervisorMessage<Argument, Child.Message>
 
+    private let limit: Int
     private let options: SpawnOptions
     private let intensity: RestartIntensity?
     private let autoShutdown: AutoShutdown
@@ -32,6 +33,22 @@ public struct DynamicSupervisor<Argument: Sendable, Child: ActorBehavior>: Behav
         autoShutdown: AutoShutdown = .never,
         _ make: @escaping @Sendable (Argument) throws -> Child
     ) {
+        self.init(limit: .max, options: options, intensity: intensity, autoShutdown: autoShutdown, make)
+    }
+
+    /// Makes a supervisor that has at most `limit` children, and refuses further starts with `TooManyChildren`.
+    ///
+    /// A child counts until it has ended for good, also while it waits to restart. The other initialiser describes the
+    /// other parameters.
+    public init(
+        limit: Int,
+        options: SpawnOptions = SpawnOptions(),
+        intensity: RestartIntensity? = nil,
+        autoShutdown: AutoShutdown = .never,
+        _ make: @escaping @Sendable (Argument) throws -> Child
+    ) {
+        precondition(limit >= 0, "the limit of a dynamic supervisor cannot be negative")
+        self.limit = limit
         self.options = options
         self.intensity = intensity
         self.autoShutdown = autoShutdown
@@ -43,15 +60,23 @@ public struct DynamicSupervisor<Argument: Sendable, Child: ActorBehavior>: Behav
 
     /// Sets the supervision rules without starting any children.
     public mutating func started(_ context: borrowing Context<Message>) throws {
+        try options.checkTimes()
         context.superviseDynamically(intensity: intensity, autoShutdown: autoShutdown)
+        if limit < .max { context.call { $0.children.countAllChildren() } }
     }
 
     /// Starts, stops and lists children.
     public mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         switch message.request {
         case .start(let argument, let name, let reply):
-            let child = ArgumentedChild(argument: argument, make: make)
-            reply(with: Result { try context.spawn(name, options: options, child.behavior) })
+            guard reply.isAwaited else { return }
+            do {
+                let child = try start(argument, name: name, context)
+                // No caller has the child's reference, so none would stop it.
+                if !reply.deliver(child) { context.stop(child) }
+            } catch {
+                reply(throwing: error)
+            }
         case .stop(let child, let reply):
             guard child.cell.parent === context.cell else { return reply() }
             if stopping[child] == nil { context.monitor(child) { _ in Message(request: .ended(child)) } }
@@ -62,6 +87,22 @@ public struct DynamicSupervisor<Argument: Sendable, Child: ActorBehavior>: Behav
             reply((context.call { $0.relations?.children?.all ?? [] } ?? []).map { ActorRef<Child.Message>($0) })
         }
     }
+
+    private func start(_ argument: Argument, name: String?, _ context: borrowing Context<Message>) throws
+        -> ActorRef<Child.Message>
+    {
+        if context.call({ $0.children.placeCount >= limit }) == true { throw TooManyChildren(limit: limit) }
+        return try context.spawn(name, options: options, ArgumentedChild(argument: argument, make: make).behavior)
+    }
+}
+
+/// A `DynamicSupervisor` has refused a start, because it has as many children as its limit allows.
+public struct TooManyChildren: Error, Hashable, CustomStringConvertible {
+    /// The supervisor's limit.
+    public let limit: Int
+
+    /// A human-readable description.
+    public var description: String { "the supervisor has reached its limit of \(limit) children" }
 }
 
 extension Context {
@@ -103,7 +144,10 @@ public struct DynamicSupervisorMessage<Argument: Sendable, ChildMessage>: Sendab
 
 extension ActorRef {
     /// Starts a child of this dynamic supervisor.
-    /// - Throws: `SpawnError`, the error of making or starting the child, or `AskError`.
+    ///
+    /// If the caller times out or is cancelled first, the child is not started, or is stopped again.
+    ///
+    /// - Throws: `SpawnError`, `TooManyChildren`, the error of making or starting the child, or `AskError`.
     public func start<Argument, ChildMessage>(
         _ argument: Argument,
         name: String? = nil,
@@ -113,7 +157,19 @@ extension ActorRef {
     }
 
     /// Permanently stops a child of this dynamic supervisor and waits for it to end.
+    ///
+    /// The timeout is 30 s longer than the child's shutdown time, or 30 s if the child has none.
+    ///
     /// - Throws: `AskError`.
+    public func stop<Argument, ChildMessage>(_ child: ActorRef<ChildMessage>) async throws
+    where Message == DynamicSupervisorMessage<Argument, ChildMessage> {
+        let shutdownTime: Duration = if case .timeout(let time) = child.cell.shutdown { time } else { .zero }
+        try await stop(child, timeout: shutdownTime + ActorSystem.shutdownTime)
+    }
+
+    /// Like the other `stop`, to which a call without `timeout` resolves. The child stops even after a timeout.
+    /// - Throws: `AskError`.
+    @_disfavoredOverload
     public func stop<Argument, ChildMessage>(
         _ child: ActorRef<ChildMessage>,
         timeout: Duration = .seconds(5)

@@ -52,7 +52,7 @@ extension ActorCell {
         case .starting:
             isStarting.store(false, ordering: .relaxed)
             if isFirstStart {
-                releaseName()
+                releasePlace()
                 withdrawReservedNames()
             }
             beginEnding(reason, isFinal: isFirstStart)

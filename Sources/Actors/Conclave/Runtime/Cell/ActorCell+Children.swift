@@ -98,9 +98,9 @@ extension ActorCell {
         self.order(.end(order))
     }
 
-    func releaseName() {
-        guard ownsName else { return }  // only ever set before the start
-        parent?.relations?.children?.releaseName(of: self)
+    func releasePlace() {
+        guard holdsPlace else { return }  // only ever set before the start
+        parent?.relations?.children?.releasePlace(of: self)
     }
 
     func publish(_ event: @autoclosure () -> SystemEvent) {

@@ -132,7 +132,7 @@ extension ActorCell {
         life.terminate(reason)
         header.pointee.markTerminated()
         lane?.close(reason)
-        releaseName()
+        releasePlace()
         if parent == nil {
             system.rootHasEnded(reason)
             system.summarizeShutdown()

@@ -32,7 +32,7 @@ extension ActorCell {
         } catch {
             life.beginEnding(.failed(error), isFinal: true)
             // Release the name now, so that the caller can reuse it while the children are still stopping.
-            releaseName()
+            releasePlace()
             withdrawReservedNames()
             stopChildren()
             if attendInPassing() {

@@ -7,7 +7,7 @@ public import Synchronization
 @usableFromInline
 final class ActorCell: @unchecked Sendable {
     // SAFETY: the scheduling right guards the variables. The exceptions are the `sibling` links, `number` and
-    // `ownsName`, which the lock of the parent's child table guards.
+    // `holdsPlace`, which the lock of the parent's child table guards.
     //
     // Exclusivity checks are off, because only one thread uses the variables at a time and no access runs other code.
     // Swift's own checks account for a sixth of an actor's total cost.
@@ -39,8 +39,8 @@ final class ActorCell: @unchecked Sendable {
     /// Counts the nodes since the mailbox was idle or a block ended early. Relaxed: a hint, which may miss some.
     @usableFromInline let backlog = Atomic<UInt8>(0)
     @exclusivity(unchecked) var life: Lifecycle { didSet { header.pointee.isReceiving = life.phase == .running } }
-    /// The parent's child table holds this actor's name.
-    @exclusivity(unchecked) var ownsName = false
+    /// The parent's child table counts this actor, and holds its name if it has one.
+    @exclusivity(unchecked) var holdsPlace = false
     /// Set while the actor takes only system mail, which then needs no node in the mailbox: see `push`.
     let takesOnlySystemMail = Atomic<Bool>(false)
     /// Whether `relations.waits` has an ask. Changed under its lock. An asker sets its own flag and then reads others,

@@ -2,8 +2,8 @@
 ///
 /// It has its own lock, because threads other than the parent's remove children. They also add children to the root.
 final class ChildTable: @unchecked Sendable {
-    // SAFETY: `lock` guards everything declared below it, and the children's `sibling` links, `number` and `ownsName`.
-    // The parent's scheduling right guards what is declared above it.
+    // SAFETY: `lock` guards everything declared below it, and the children's `sibling` links, `number` and
+    // `holdsPlace`. The parent's scheduling right guards what is declared above it.
 
     var supervision: SupervisionState
     /// The children do not depend on each other, so they all stop at the same time when the parent ends.
@@ -18,6 +18,9 @@ final class ChildTable: @unchecked Sendable {
     @exclusivity(unchecked) private var first: Unmanaged<ActorCell>?
     @exclusivity(unchecked) private var newest: Unmanaged<ActorCell>?
     private var names: Set<String> = []
+    /// Whether children without a name hold a place too. Freeing it costs each child one more lock.
+    @exclusivity(unchecked) private var countsAll = false
+    @exclusivity(unchecked) private var places = 0
     @exclusivity(unchecked) private var isClosed = false
     /// Not nil if the parent restarts its children in groups.
     @exclusivity(unchecked) private var group: GroupIndex?
@@ -27,6 +30,12 @@ final class ChildTable: @unchecked Sendable {
     init(_ intensity: RestartIntensity) { supervision = SupervisionState(SupervisionRules(intensity: intensity)) }
 
     var last: ActorCell? { lock.withLock { newest?.takeUnretainedValue() } }
+
+    /// The children that hold a place. A child frees it before its exit is announced, and leaves the list only later.
+    var placeCount: Int { lock.withLock { places } }
+
+    /// Lets each later child hold a place. Otherwise only those with a name do.
+    func countAllChildren() { lock.withLock { countsAll = true } }
 
     /// The children, oldest first.
     var all: [ActorCell] { oldest(.max) }
@@ -57,9 +66,12 @@ final class ChildTable: @unchecked Sendable {
         if isClosed { return .parentStopping }
         if let name = child.name {
             guard names.insert(name).inserted else { return .nameTaken(name) }
-            child.ownsName = true
             // A new child with the same name replaces the ended one.
             unwanted = group?.takeEnded(name)?.factory
+        }
+        if countsAll || child.name != nil {
+            child.holdsPlace = true
+            places += 1
         }
         lastNumber += 1
         child.number = ChildNumber(lastNumber)
@@ -107,15 +119,16 @@ final class ChildTable: @unchecked Sendable {
         group?.moved = entry
     }
 
-    /// Frees the name before the child's exit is announced. Repeat calls do nothing: a sibling may have taken the name
-    /// by then.
-    func releaseName(of child: ActorCell) {
-        guard let name = child.name else { return }
+    /// Frees the child's place and name before its exit is announced. Repeat calls do nothing: a sibling may have taken
+    /// the name by then.
+    func releasePlace(of child: ActorCell) {
+        let name = child.name
         lock.lock()
         defer { lock.unlock() }
-        guard child.ownsName else { return }
-        child.ownsName = false
-        names.remove(name)
+        guard child.holdsPlace else { return }
+        child.holdsPlace = false
+        places -= 1
+        if let name { names.remove(name) }
     }
 
     /// Removes a child after its last drain. Returns true if the parent must be notified.
