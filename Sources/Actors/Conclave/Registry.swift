@@ -10,11 +10,13 @@ internal import Synchronization
 public final class Registry: @unchecked Sendable {
     // SAFETY: `entries` and `groups` are only accessed under `lock`.
 
-    private struct Entry {
+    struct Entry {
         let cell: ActorCell
         let watch: Watch
         /// False until the actor that took the name has started.
         var isVisible: Bool
+        /// The `Agent`, if the actor is one.
+        let agent: (any Sendable)?
     }
     private struct GroupKey: Hashable {
         let name: String
@@ -46,10 +48,16 @@ public final class Registry: @unchecked Sendable {
 
     /// Returns the actor with this name, or nil if no actor has it or the message type differs.
     public func lookup<Message>(_ name: String, of message: Message.Type = Message.self) -> ActorRef<Message>? {
+        guard let cell = visibleEntry(name)?.cell, cell.header.pointee.runtime.messageType == message else {
+            return nil
+        }
+        return ActorRef(cell)
+    }
+
+    func visibleEntry(_ name: String) -> Entry? {
         defer { SimulatedEffect.note(.shares) }
         let entry = lock.withLock { entries[name] }
-        guard let entry, entry.isVisible, entry.cell.header.pointee.runtime.messageType == message else { return nil }
-        return ActorRef(entry.cell)
+        return entry?.isVisible == true ? entry : nil
     }
 
     /// All names, sorted.
@@ -68,7 +76,7 @@ public final class Registry: @unchecked Sendable {
 
     // MARK: Adding and removing
 
-    func add(_ name: String, _ cell: ActorCell, isVisible: Bool) throws(RegistryError) {
+    func add(_ name: String, _ cell: ActorCell, isVisible: Bool, agent: (any Sendable)? = nil) throws(RegistryError) {
         defer { SimulatedEffect.note(.shares) }
         // If the actor ends during or after this check, the watch below removes the name.
         if cell.isKnownToHaveEnded { throw .ended }
@@ -82,7 +90,8 @@ public final class Registry: @unchecked Sendable {
             if holder === cell { return }
             throw .nameTaken(name)
         }
-        entries[name] = Entry(cell: cell, watch: watch, isVisible: isVisible || previous?.isVisible == true)
+        let isVisible = isVisible || previous?.isVisible == true
+        entries[name] = Entry(cell: cell, watch: watch, isVisible: isVisible, agent: agent)
         lock.unlock()
         previous?.watch.cancel()
         watch.begin()

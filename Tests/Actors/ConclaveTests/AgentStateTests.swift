@@ -20,30 +20,33 @@ import Testing
         }
     }
 
-    @Test("the state is copied once for each read, unless a rule asks for more", .proves("agent-8"))
+    @Test("without copiesForSnapshots, the state is copied once for each read", .proves("agent-8"))
     func copies() async throws {
         let world = SteppedWorld()
         let other = Agent(0, in: world.system)
-        let usual = Agent(Table(), in: world.system)
+        let inPlace = try Agent(Table(), in: world.system, rules: AgentRules(copiesForSnapshots: false))
         let copying = try Agent(Table(), in: world.system, rules: AgentRules(copiesForSnapshots: true))
         for round in 1...3 {
-            for agent in repeatElement([usual, copying], count: 10).joined() {
+            for agent in repeatElement([inPlace, copying], count: 10).joined() {
                 agent.send { table in
                     table.change()
                     other.send { $0 += 1 }
                 }
                 world.settle()
             }
-            #expect(usual.snapshot.copies == round)
+            #expect(inPlace.snapshot.copies == round)
             #expect(copying.snapshot.copies == 10 * round)
         }
+        world.scheduler.release()
+        for _ in 0..<10 { try await inPlace.ask { $0.change() } }
+        #expect(inPlace.snapshot.copies == 4)
         await world.shutdown()
         await system.shutdown()
     }
 
     @Test("an action's state can be read when its sends arrive", .proves("agent-2"), arguments: [false, true])
     func stateBeforeSends(isBlocking: Bool) async throws {
-        let source = try Agent([Int](), in: system, rules: AgentRules(copiesForSnapshots: !isBlocking))
+        let source = Agent([Int](), in: system)
         let stale = Agent(0, in: system)
         let action: @Sendable (inout [Int]) -> Void = { state in
             state.append(0)
@@ -55,9 +58,9 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("snapshot returns a whole state while an action hangs, and in the action", .proves("agent-8"))
+    @Test("without copiesForSnapshots, a busy agent shows the state of the last read", .proves("agent-8"))
     func busy() async throws {
-        let agent = Agent([0], in: system)
+        let agent = try Agent([0], in: system, rules: AgentRules(copiesForSnapshots: false))
         let gate = DispatchSemaphore(value: 0)
         let seen = Journal<[Int]>()
         agent.send { $0.append(1) }

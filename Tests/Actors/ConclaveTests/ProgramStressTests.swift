@@ -25,7 +25,10 @@ import Testing
         }
     }
 
-    @Test("generated programs keep the contract on real threads", .proves("task-2", "observe-4", "observe-7"))
+    @Test(
+        "generated programs keep the contract on real threads",
+        .proves("task-2", "observe-4", "observe-7", "agent-3")
+    )
     func realPrograms() async {
         let end = ContinuousClock.now + stressDuration(testSize(quick: 1, full: 5))
         var count = 0

@@ -136,6 +136,21 @@ extension Agent {
     /// `snapshot` returns the old state meanwhile, so the first change copies the storage of a large array.
     public func sendBlocking(_ action: @escaping @Sendable (inout State) throws -> Void) { submit(.block(action)) }
 
+    /// Runs `action`, which must not block, after everything that this sender has sent so far, and returns its result.
+    ///
+    /// If the action throws or the validator refuses its state, nothing changes. The caller and the error handler get
+    /// the error, and the agent continues in either mode. The action is skipped if the caller gives up before it
+    /// begins. Like `get`, it needs no room in the mailbox.
+    ///
+    /// - Throws: that error. `AgentError.failed` if the agent has failed, or `AskError`, like `ActorRef.ask`.
+    public func ask<Value: Sendable, Failure: Error>(
+        timeout: Duration = .seconds(5),
+        _ action: @escaping @Sendable (inout State) throws(Failure) -> Value
+    ) async throws -> Value {
+        let action = AskedAction(action, baggage: ref?.cell.packBaggage())
+        return try await request(.ask(action), timeout: timeout)
+    }
+
     @inlinable
     func submit(_ action: consuming AgentAction<State>) {
         if ref == nil { return refuse() }
@@ -160,24 +175,24 @@ extension Agent {
 // MARK: - Observing
 
 extension Agent {
-    /// A recent state, read without a message and never in the middle of an action.
+    /// The state after a recent batch, read without waiting and never in the middle of an action.
     ///
-    /// It never waits for a blocking action, but may wait for a running action of `send`: see
-    /// `AgentRules.copiesForSnapshots`. After `settled` or `get` returns, it contains everything they waited for.
+    /// A batch ends when no more actions wait, or after 0.5 ms and the current action. After `settled`, `get` or `ask`
+    /// returns, the snapshot contains everything they waited for. See also `AgentRules.copiesForSnapshots`.
     public var snapshot: State { shared.store.snapshot }
 
     /// The state after everything that this sender has sent so far.
     ///
     /// - Throws: `AskError`, like `ActorRef.ask`. `AgentError.failed` if the agent has failed.
     public func get(timeout: Duration = .seconds(5)) async throws -> State {
-        try await ask(.get, timeout: timeout)
+        try await request(.get, timeout: timeout)
     }
 
     /// Like `get`, but blocks the calling thread. The rules of `ActorRef.askBlocking` apply.
     @available(*, noasync, message: "use get, which does not block the thread")
     public func getBlocking(timeout: Duration = .seconds(5)) throws -> State {
         guard let ref else { throw AskError.noProcess }
-        let ask = BlockingAsk.begin(asking: ref.cell, timeout: timeout)
+        let ask = try BlockingAsk.begin("getBlocking", asking: ref.cell, timeout: timeout)
         shared.submit(.get, ask)
         return NodePool.take(State.self, try ask.wait())
     }
@@ -201,16 +216,33 @@ extension Agent {
         shared.watch(ref?.cell).events(limit: limit)
     }
 
-    private func ask(_ kind: AgentRequest<State>.Kind, timeout: Duration) async throws -> State {
+    /// `Value` must be the type of the reply to `kind`.
+    private func request<Value>(_ kind: AgentRequest<State>.Kind, timeout: Duration) async throws -> Value {
         guard let ref else { throw AskError.noProcess }
         let ask = try AwaitedAsk.begin(asking: ref.cell)
         ask.timeoutBeforeTimer = timeout
         await ask.wait(isSent: false) { shared.submit(kind, $0) }
-        return try ask.take(State.self)
+        return try ask.take(Value.self)
     }
 
     /// The error of the last action, if the agent has failed and was not restarted.
     public var failure: (any Error)? { shared.failure }
+}
+
+// MARK: - Names
+
+extension Registry {
+    /// Gives `agent` a name, under the same rules as an actor.
+    /// - Throws: `RegistryError.nameTaken` if another actor has the name, `ended` if the agent has ended.
+    public func register<State>(_ name: String, _ agent: Agent<State>) throws(RegistryError) {
+        guard let ref = agent.ref, !ThreadState.current.isDiscarding else { throw .ended }
+        try add(name, ref.cell, isVisible: true, agent: agent)
+    }
+
+    /// Returns the agent with this name, or nil if no agent has it or the type of its state differs.
+    public func agent<State>(_ name: String, of state: State.Type = State.self) -> Agent<State>? {
+        visibleEntry(name)?.agent as? Agent<State>
+    }
 }
 
 // MARK: - After a failure, and the end
@@ -224,7 +256,7 @@ extension Agent {
     /// - Throws: `AgentError.notFailed` if the agent has not failed; `AskError` if it has ended; the validator's error.
     public func restart(with state: State, discardingHeld: Bool = false) async throws {
         try shared.rules.validator?(state)
-        _ = try await ask(.restart(state, discardsMail: discardingHeld), timeout: .seconds(5))
+        let _: State = try await request(.restart(state, discardsMail: discardingHeld), timeout: .seconds(5))
     }
 
     /// Stops the agent permanently, turning actions that have not run into dead letters.

@@ -61,8 +61,6 @@ struct AgentBehavior<State: Sendable>: Behavior {
 
     @usableFromInline
     mutating func started(_ context: borrowing Context<Message>) {
-        // A simulated reader cannot wait for an action.
-        if context.system.onOutsider != nil { store.copiesEachBatch = true }
         guard let old = context.call({ _ in shared.beginIncarnation(with: store) }) else { return }
         shared.watchers?.publish((old.lastCopy, store.state))
     }
@@ -196,13 +194,44 @@ struct AgentBehavior<State: Sendable>: Behavior {
 
     mutating func answer(_ request: AgentRequest<State>, _ context: borrowing Context<Message>) {
         switch (request.kind, failure) {
-        case (.get, let error?): return request.reply(throwing: AgentError.failed(error))
+        case (.get, let error?), (.ask, let error?): return request.reply(throwing: AgentError.failed(error))
         case (.restart, nil): return request.reply(throwing: AgentError.notFailed)
         case (.get, nil): store.publish()
+        case (.ask(let action), nil): return answer(request, with: action)
         case (.restart(let state, _), .some):
             commit(state)
             setFailure(nil, context)
         }
         request.reply(store.state)
+    }
+
+    private func answer(_ request: AgentRequest<State>, with action: AskedAction<State>) {
+        guard request.reply.isAwaited else { return }
+        do { try action.baggage.bind { try run(action)(request.reply.token.promise) } } catch {
+            request.reply(throwing: error)
+        }
+    }
+
+    /// When this returns, the action's state can be read, and its sends are released.
+    private func run(_ action: AskedAction<State>) throws -> AskedAction<State>.Answer {
+        var answer: AskedAction<State>.Answer = { _ in }
+        if runsInPlace, !shared.isWatched, !action.canThrow {
+            try store.change { answer = try action.run(&$0) }
+            if store.copiesEachBatch { store.publish() }
+            return answer
+        }
+        do {
+            let state = try shared.rules.attempt(
+                { answer = try action.run(&$0) },
+                on: store.state,
+                holding: store.sends
+            )
+            commit(state, store.sends)
+        } catch {
+            store.publish()
+            if !ThreadState.current.isDiscarding { shared.rules.errorHandler?(error, store.state) }
+            throw error
+        }
+        return answer
     }
 }

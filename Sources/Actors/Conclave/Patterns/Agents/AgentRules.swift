@@ -12,13 +12,23 @@ public struct AgentRules<State: Sendable>: Sendable {
     /// Gets an action's error and the unchanged state, in either mode. It runs in the agent, and must not block.
     public var errorHandler: (@Sendable (any Error, State) -> Void)?
 
-    /// Whether the state is copied after each batch and before an action's sends, so that `snapshot` never waits.
+    /// Whether the state is copied for `Agent.snapshot` after each batch and before an action's sends. True by default.
     ///
-    /// Otherwise actions change the state in place, and `snapshot` waits for the one that runs. If that action is the
-    /// caller or takes another second, `snapshot` returns the state of the last read, and turns this rule on.
+    /// With false, actions change a large state in place, and the agent keeps the state of the last read with its
+    /// objects. During an action, and for good after its trap, `snapshot` returns that state, however old it is.
     public var copiesForSnapshots: Bool
 
     /// All rules have defaults.
+    public init(
+        onError: AgentErrorMode<State> = .fail,
+        validator: (@Sendable (State) throws -> Void)? = nil,
+        errorHandler: (@Sendable (any Error, State) -> Void)? = nil
+    ) {
+        self.init(onError: onError, copiesForSnapshots: true, validator: validator, errorHandler: errorHandler)
+    }
+
+    /// Also sets `copiesForSnapshots`. A call without that argument resolves to the other initialiser, and so copies.
+    @_disfavoredOverload
     public init(
         onError: AgentErrorMode<State> = .fail,
         copiesForSnapshots: Bool = false,

@@ -102,7 +102,7 @@ final class AgentShared<State: Sendable>: Unreflected, @unchecked Sendable {
     /// The answer that a request gets at once, because the agent holds its mailbox. The caller holds the lock.
     private func refusal(of kind: AgentRequest<State>.Kind) -> AgentError? {
         switch kind {
-        case .get: wake?.token.promise.isPending == true ? currentFailure.map(AgentError.failed) : nil
+        case .get, .ask: wake?.token.promise.isPending == true ? currentFailure.map(AgentError.failed) : nil
         case .restart: blocking?.isPending == true ? .notFailed : nil
         }
     }

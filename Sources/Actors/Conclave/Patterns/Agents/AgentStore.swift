@@ -1,7 +1,8 @@
 /// The state of one incarnation of an agent, and the copy of it that readers get.
 ///
-/// A copy shares the state's storage, so the next action must duplicate that storage. The store therefore makes a copy
-/// only when the state is read. An action that hangs keeps its store, and the next incarnation has another.
+/// A copy shares the state's storage, so the next action must duplicate that storage. Without `copiesEachBatch`, the
+/// store therefore makes a copy only when the state is read. An action that hangs keeps its store, and the next
+/// incarnation has another.
 @usableFromInline
 final class AgentStore<State: Sendable>: @unchecked Sendable {
     // SAFETY: `lock` guards the private variables. Only the agent changes `live`. Others read it under the lock, and
@@ -16,19 +17,14 @@ final class AgentStore<State: Sendable>: @unchecked Sendable {
         case changing
     }
 
-    /// Nanoseconds that a reader waits for an action.
-    private static var patience: UInt64 { 1_000_000_000 }
-
     /// Holds the running action's sends to agents.
     @usableFromInline let sends = HeldSends()
     /// The phase then stays `copied`, so actions need no lock.
-    @exclusivity(unchecked) @usableFromInline var copiesEachBatch: Bool
+    @usableFromInline let copiesEachBatch: Bool
     private let lock = SpinLock()
     @exclusivity(unchecked) private var phase = Phase.copied
-    /// Counts the copies, so that a reader notices a new one.
-    @exclusivity(unchecked) private var copyCount = 0
+    /// A reader has got an outdated copy during the running action.
     @exclusivity(unchecked) private var isCopyWanted = false
-    @exclusivity(unchecked) private var hasReaderGivenUp = false
     /// Both are nil in `deinit` only.
     @exclusivity(unchecked) @usableFromInline var live: State?
     @exclusivity(unchecked) private var copy: State?
@@ -52,14 +48,14 @@ final class AgentStore<State: Sendable>: @unchecked Sendable {
 
     var state: State { live.unsafelyUnwrapped }
 
-    /// Runs an action on the state itself, and then releases its sends.
+    /// Runs an action on the state itself, and then releases its sends. The action may throw only by its type.
     @inlinable @inline(__always)
-    func change(_ action: (inout State) -> Void) {
+    func change(_ action: (inout State) throws -> Void) rethrows {
         if !copiesEachBatch { beginChange() }
         let thread = ThreadState.current
         let before = thread.pointee.sends.held
         thread.pointee.sends.held = .passUnretained(sends)
-        action(&live!)
+        try action(&live!)
         thread.pointee.sends.held = before
         if !copiesEachBatch { endChange() }
         if !sends.isEmpty { releaseSends() }
@@ -78,7 +74,6 @@ final class AgentStore<State: Sendable>: @unchecked Sendable {
         lock.lock()
         // No reader must see what an abandoned action has done.
         if !thread.isDiscarding { phase = .changed }
-        copiesEachBatch = hasReaderGivenUp
         let mustPublish = isCopyWanted
         lock.unlock()
         if mustPublish { publish() }
@@ -105,7 +100,6 @@ final class AgentStore<State: Sendable>: @unchecked Sendable {
     /// The caller holds the lock, and releases the old copy after it: its `deinit` may run any code.
     private func renewCopy() -> State? {
         phase = .copied
-        copyCount &+= 1
         isCopyWanted = false
         return exchange(&copy, with: live)
     }
@@ -116,29 +110,11 @@ final class AgentStore<State: Sendable>: @unchecked Sendable {
 
     var snapshot: State {
         lock.lock()
-        if case .changing = phase, !hasReaderGivenUp { awaitCopy() }
+        if case .changing = phase { isCopyWanted = true }
         let old = phase == .changed ? renewCopy() : nil
         let state = copy.unsafelyUnwrapped
         lock.unlock()
         withExtendedLifetime(old) {}
         return state
-    }
-
-    /// The caller holds the lock, which is free during the wait.
-    private func awaitCopy() {
-        isCopyWanted = true
-        let before = copyCount
-        let isOwnAction = ThreadState.current.pointee.sends.held?.takeUnretainedValue() === sends
-        var left = isOwnAction ? 0 : Self.patience
-        var pause = Pause()
-        while copyCount == before, phase == .changing {
-            guard left > 0 else { return hasReaderGivenUp = true }
-            lock.unlock()
-            let start = MonotonicClock.now
-            pause.wait()
-            // If the whole process was stopped, the action has had no time either.
-            left -= min(left, MonotonicClock.now - start, Pause.sleep)
-            lock.lock()
-        }
     }
 }

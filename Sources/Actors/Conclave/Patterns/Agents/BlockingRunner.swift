@@ -12,8 +12,8 @@ struct BlockingResult<State: Sendable>: @unchecked Sendable {
     let sends: HeldSends
 }
 
-/// Runs one blocking action at a time on a thread of its own, and returns the state to the agent.
-struct BlockingRunner<State: Sendable>: Behavior {
+/// Runs one blocking action at a time on a thread of its own, and returns the state to the agent, which is its parent.
+struct BlockingRunner<State: Sendable>: Behavior, BlockingDelegate {
     let rules: AgentRules<State>
 
     mutating func receive(

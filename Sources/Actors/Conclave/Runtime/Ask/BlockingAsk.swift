@@ -1,30 +1,44 @@
 internal import Dispatch
 
 extension ActorRef {
-    /// Like `ask`, but blocks the calling thread, which must not be running an actor or a task.
+    /// Like `ask`, but blocks the calling thread, which must not be running a handler or a task.
     ///
-    /// - Precondition: no actor runs on the calling thread, and the system is not simulated. Actors use `Context.ask`.
+    /// An action of `Agent.sendBlocking` may call it.
+    ///
+    /// - Precondition: the caller is no handler or hook, and the system is not simulated. Actors use `Context.ask`.
     /// - Throws: the error that the actor passed to `reply(throwing:)`, or `AskError`.
     @available(*, noasync, message: "use ask, which does not block the thread")
     public func askBlocking<Value>(
         timeout: Duration = .seconds(5),
         _ request: (Reply<Value>) -> sending Message
     ) throws -> sending Value {
-        let ask = BlockingAsk.begin(asking: cell, timeout: timeout)
+        let ask = try BlockingAsk.begin("askBlocking", asking: cell, timeout: timeout)
         ask.send(makeRequest(ask, request))
         return Transferred(NodePool.take(Value.self, try ask.wait())).value
     }
 }
 
+/// A behaviour whose parent waits while it runs blocking code on its own thread. That code may make blocking asks.
+protocol BlockingDelegate {}
+
 final class BlockingAsk: AskPromise, @unchecked Sendable {
     // SAFETY: constant.
     private let isOver = DispatchSemaphore(value: 0)
 
-    static func begin(asking cell: ActorCell, timeout: Duration) -> BlockingAsk {
+    /// Ends the process with `fatalError`, because an optimised build drops the message of a precondition.
+    ///
+    /// - Parameter method: the public method, for that message.
+    static func begin(_ method: StaticString, asking cell: ActorCell, timeout: Duration) throws -> BlockingAsk {
+        if cell.system.onOutsider != nil { fatalError("\(method) would block the simulation. Await the reply.") }
         if let caller = ThreadState.current.pointee.current?.pointee.cell {
-            preconditionFailure("\(caller.path) must use context.ask: askBlocking would block its thread")
+            guard caller.header.pointee.runtime is any BlockingDelegate.Type else {
+                fatalError(
+                    "\(caller.path) must not block its thread with \(method). "
+                        + "Use context.ask, await the reply, or send the action with sendBlocking."
+                )
+            }
+            if caller.parent === cell { throw AskError.selfCall }
         }
-        precondition(cell.system.onOutsider == nil, "askBlocking would block the simulation. Use ask.")
         let ask = BlockingAsk(asking: cell)
         ask.allowWaiting()
         ask.startTimer(timeout)

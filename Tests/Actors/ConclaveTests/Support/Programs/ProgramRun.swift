@@ -35,6 +35,7 @@ struct ProgramRun: Sendable {
         var expected: Int?
         if program.isPredictable {
             let fates = await checkFates(targets)
+            await checkSnapshots(targets, fates)
             let member = program.backlog.member
             if fates[member] != .ends { expected = await makeBacklog(targets[member], from: sender) }
         }
@@ -70,7 +71,8 @@ struct ProgramRun: Sendable {
             let actor = try context.spawn(name, options: options) { Program.Awaiting(scene: scene, link: link) }
             return Program.ActorTarget(actor: actor) { $0 }
         case .agent:
-            return Program.AgentTarget(agent: try context.spawnAgent([], name: name, options: options), scene: scene)
+            let agent = try context.spawnAgent([], name: name, options: options, rules: program.rules(of: index))
+            return Program.AgentTarget(agent: agent, scene: scene)
         case .keyed:
             let actor = try context.spawn(name, options: SpawnOptions(restart: options.restart)) {
                 KeyedActors(idleTime: .milliseconds(1), options: options) { (_: Int) in
@@ -210,7 +212,7 @@ struct ProgramRun: Sendable {
         return fails ? nil : before + 1 + waiting
     }
 
-    private func wait(_ complaint: String, until condition: () async -> Bool) async {
+    func wait(_ complaint: String, until condition: () async -> Bool) async {
         var pause = Duration.microseconds(50)
         while await !condition() {
             // After the first complaint, later waits would only cost time.
