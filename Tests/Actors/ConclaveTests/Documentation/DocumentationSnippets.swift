@@ -146,6 +146,9 @@ enum SupervisionArticle {
             }
         }
         #expect(database.path == "/database")
+        let sessions = try system.spawn("sessions") { DynamicSupervisor(limit: 100) { (user: String) in Account() } }
+        let alice = try await sessions.start("alice")
+        try await sessions.stop(alice)
         let byError = SpawnOptions(restart: .permanent) { error in
             switch error {
             case is DecodingError: .resume
@@ -190,6 +193,17 @@ enum AgentsArticle {
         #expect(hits.snapshot == 1)
         for count in 1...3 { hits.send(count) { total, count in total += count } }
         #expect(try await hits.get() == 7)
+        let ticket = try await hits.ask { total in
+            total += 1
+            return total
+        }
+        #expect(ticket == 8)
+        try system.registry.register("hits", hits)
+        system.registry.agent("hits", of: Int.self)?.send { $0 += 1 }
+        #expect(try await hits.get() == 9)
+        let index = try Agent([String: Int](), in: system, rules: AgentRules(copiesForSnapshots: false))
+        let position = try await index.ask { $0["tea"] }
+        #expect(position == nil)
         let careful = Agent([String](), in: system, onError: .continue { error, log in log.append("\(error)") })
         careful.send { _ in throw Planned() }
         #expect(try await careful.get() == ["Planned()"])
