@@ -97,7 +97,7 @@
         func allowance() {
             func threads(user: Int, capabilities: String = "0", map: String = "0 0 4294967295") -> [Int] {
                 let files = [
-                    "/proc/self/status": "Uid:\t\(user)\t9\t9\t9\nCapEff:\t\(capabilities)\n",
+                    "/proc/thread-self/status": "Uid:\t\(user)\t9\t9\t9\nCapEff:\t\(capabilities)\n",
                     "/proc/self/uid_map": map,
                     "/proc/1/status": "Uid:\t7\t0\t0\t0\nThreads:\t28\n",
                     "/proc/2/status": "Uid:\t8\t7\t7\t7\nThreads:\t50\n",

@@ -27,13 +27,15 @@ struct ThreadAllowance {
     ///   - read: returns the content of a file, or "" if it does not exist.
     ///   - processes: returns the names in `/proc`.
     init(userLimit: Int?, groupsLeave: Int?, read: (String) -> String, processes: () -> [String]) {
-        let own = ProcessStatus(read("/proc/self/status"))
+        // /proc/self describes the main thread. In `dispatchMain`, that thread does not follow a change of the user.
+        let own = ProcessStatus(read("/proc/thread-self/status"))
         let limit = own.isExemptFromUserLimit(userMap: read("/proc/self/uid_map")) ? .max : userLimit ?? .max
         // The fourth field is "running/all". Usually all threads of the machine leave plenty, which saves the search.
         let machineThreads = read("/proc/loadavg").split(separator: " ").dropFirst(3).first?.split(separator: "/").last
         var used = 0
         if limit - (machineThreads.flatMap { Int($0) } ?? 0) < Self.plenty {
-            for name in processes() where Int(name) != nil {
+            used = own.threads
+            for name in processes() where Int(name) != nil && name[...] != own.process {
                 let status = ProcessStatus(read("/proc/\(name)/status"))
                 if status.user == own.user { used += status.threads }
             }
@@ -60,6 +62,8 @@ private struct ProcessStatus {
 
     /// The real user, for whom `ulimit -u` counts.
     var user: Substring? { firstValue(of: "Uid:") }
+
+    var process: Substring? { firstValue(of: "Tgid:") }
 
     var threads: Int { firstValue(of: "Threads:").flatMap { Int($0) } ?? 0 }
 
