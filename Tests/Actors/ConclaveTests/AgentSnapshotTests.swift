@@ -45,18 +45,37 @@ import Testing
         }
     #endif
 
-    @Test("an idle agent keeps no object that an action has removed", .proves("agent-3"))
-    func removedObjects() async {
+    @Test("an agent that changes its state in place renews its copy a second after each change", .proves("agent-8"))
+    func renewal() async throws {
+        let world = SteppedWorld()
+        let agent = try Agent([Int](), in: world.system, rules: AgentRules(copiesForSnapshots: false))
+        for number in 1...2 {
+            agent.send { $0.append(number) }
+            world.settle()
+            world.advance(by: .seconds(1))
+            world.settle()
+        }
+        let seen = Guarded([Int]())
+        agent.send { _ in seen.withLock { $0 = agent.snapshot } }
+        world.settle()
+        #expect(seen.withLock { $0 } == [1, 2])
+        await world.shutdown()
+    }
+
+    @Test("an idle agent releases the objects that an action has removed", .proves("agent-3"), arguments: [true, false])
+    func removedObjects(copies: Bool) async throws {
         final class Token: Sendable {}
         let world = SteppedWorld()
         weak var removed: Token?
-        func makeAgent() -> Agent<[Token]> {
+        func makeAgent() throws -> Agent<[Token]> {
             let token = Token()
             removed = token
-            return Agent([token], in: world.system)
+            return try Agent([token], in: world.system, rules: AgentRules(copiesForSnapshots: copies))
         }
-        let agent = makeAgent()
+        let agent = try makeAgent()
         agent.send { $0.removeAll() }
+        world.settle()
+        if !copies { world.advance(by: .seconds(1)) }
         world.settle()
         #expect(removed == nil)
         #expect(agent.snapshot.isEmpty)

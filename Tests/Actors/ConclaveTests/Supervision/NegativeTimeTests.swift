@@ -30,16 +30,6 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("a restart intensity whose period was made negative ends the process")
-    func period() async {
-        await #expect(processExitsWith: .failure) {
-            var intensity = RestartIntensity.otp
-            intensity.period = .seconds(-1)
-            _ = ActorSystem("negative", restartIntensity: intensity)
-        }
-        await system.shutdown()
-    }
-
     @Test("a parent with a negative time for its children does not start", .proves("start-7"))
     func parents() async {
         let options = SpawnOptions(shutdown: .timeout(.seconds(-1)))

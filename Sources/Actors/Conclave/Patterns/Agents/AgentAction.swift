@@ -9,6 +9,8 @@ enum AgentAction<State: Sendable>: Sendable {
     case returned(Result<BlockingResult<State>, any Error>)
     /// A restart of the failed agent was requested.
     case wake
+    /// The timer of an agent that changes its state in place.
+    case renewCopy
 }
 
 /// The bytes of a small value without references.

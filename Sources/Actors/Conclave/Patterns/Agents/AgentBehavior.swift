@@ -42,6 +42,8 @@ struct AgentBehavior<State: Sendable>: Behavior {
     private var failure: (any Error)? { didSet { updateRunsInPlace() } }
     /// Whether an action that cannot throw needs no copy of the state, unless the agent is watched.
     @usableFromInline var runsInPlace = false
+    /// Whether a timer will send `renewCopy`.
+    private var isRenewalPlanned = false
 
     fileprivate init(state: State, shared: AgentShared<State>, loop: AgentLoop<State>, isSupervised: Bool) {
         store = AgentStore(state, copiesEachBatch: shared.rules.copiesForSnapshots)
@@ -83,7 +85,12 @@ struct AgentBehavior<State: Sendable>: Behavior {
     }
 
     @usableFromInline
-    mutating func batchEnded(_ context: borrowing Context<Message>) { if store.copiesEachBatch { store.publish() } }
+    mutating func batchEnded(_ context: borrowing Context<Message>) {
+        if store.copiesEachBatch { return store.publish() }
+        guard !isRenewalPlanned, store.isCopyOutdated else { return }
+        isRenewalPlanned = true
+        context.after(.seconds(1), send: .renewCopy)
+    }
 
     @usableFromInline
     mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) { store.publish() }
@@ -94,6 +101,9 @@ struct AgentBehavior<State: Sendable>: Behavior {
     mutating func receiveOther(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
         switch consume message {
         case .wake: awaitRestart(context)
+        case .renewCopy:
+            isRenewalPlanned = false
+            store.publish()
         case _ where failure != nil: context.cell.publishDeadLetter(sender: nil, .recipientRestarted)
         case .run(let action): try attempt(action, context)
         case .apply(let action, let argument): try attempt({ action(&$0, argument) }, context)

@@ -14,8 +14,8 @@ public struct AgentRules<State: Sendable>: Sendable {
 
     /// Whether the state is copied for `Agent.snapshot` after each batch and before an action's sends. True by default.
     ///
-    /// With false, actions change a large state in place, and the agent keeps the state of the last read with its
-    /// objects. During an action, and for good after its trap, `snapshot` returns that state, however old it is.
+    /// With false, actions change a large state in place. The agent copies it for each read, and a second after a
+    /// change. During an action and after its trap, `snapshot` returns the last of these copies.
     public var copiesForSnapshots: Bool
 
     /// All rules have defaults.

@@ -1,8 +1,8 @@
 /// The state of one incarnation of an agent, and the copy of it that readers get.
 ///
 /// A copy shares the state's storage, so the next action must duplicate that storage. Without `copiesEachBatch`, the
-/// store therefore makes a copy only when the state is read. An action that hangs keeps its store, and the next
-/// incarnation has another.
+/// store therefore makes a copy only when the state is read, or when the agent's timer asks for one. An action that
+/// hangs keeps its store, and the next incarnation has another.
 @usableFromInline
 final class AgentStore<State: Sendable>: @unchecked Sendable {
     // SAFETY: `lock` guards the private variables. Only the agent changes `live`. Others read it under the lock, and
@@ -47,6 +47,8 @@ final class AgentStore<State: Sendable>: @unchecked Sendable {
     // MARK: The agent
 
     var state: State { live.unsafelyUnwrapped }
+
+    var isCopyOutdated: Bool { lock.withLock { phase != .copied } }
 
     /// Runs an action on the state itself, and then releases its sends. The action may throw only by its type.
     @inlinable @inline(__always)

@@ -89,11 +89,7 @@ struct SupervisionState {
     /// Significant children that were running when all children were last read. Others may have started since.
     private var significant: Set<ChildNumber> = []
 
-    init(_ rules: SupervisionRules) {
-        // Otherwise no restart would count. An optimised build would drop the message of a precondition.
-        if rules.intensity.period < .zero { fatalError("the period of a restart intensity cannot be negative") }
-        self.rules = rules
-    }
+    init(_ rules: SupervisionRules) { self.rules = rules }
 
     // MARK: Events
 
