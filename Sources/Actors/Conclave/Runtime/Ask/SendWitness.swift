@@ -26,7 +26,7 @@ class SendWitness: @unchecked Sendable {
         let thread = ThreadState.current
         let outer = thread.pointee.replies.witness
         thread.pointee.replies.witness = .passUnretained(witness)
-        inherited.withValue(witness, operation: body)
+        inherited.bind(witness, body)
         thread.pointee.replies.witness = outer
         if !isKnownUniquelyReferenced(&witness) { witness.noteSend() }
     }

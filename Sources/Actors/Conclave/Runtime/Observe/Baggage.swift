@@ -22,7 +22,7 @@ final class PackedValue<Value: Sendable>: Baggage, @unchecked Sendable {
         self.rest = rest
     }
 
-    override func bind(_ body: () throws -> Void) throws { try local.withValue(value) { try rest.bind(body) } }
+    override func bind(_ body: () throws -> Void) throws { try local.bind(value) { try rest.bind(body) } }
 
     override func bindAwaiting(_ body: () async throws -> Void) async throws {
         try await local.withValue(value) { try await rest.bindAwaiting(body) }
