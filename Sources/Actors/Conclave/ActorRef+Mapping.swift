@@ -49,9 +49,7 @@ final class Mapping: @unchecked Sendable {
 
     fileprivate init(to original: ActorCell, _ convert: @escaping Convert) {
         self.original = original
-        maker =
-            ThreadState.current.incarnationInCode?.call { ($0, $0.life.incarnation) }
-            ?? HandlerTask.current.map { ($0.actor, $0.executor.incarnation) }
+        maker = ThreadState.current.callingIncarnation?.call { ($0, $0.life.incarnation) }
         self.convert = convert
     }
 

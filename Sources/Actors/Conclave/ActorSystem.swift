@@ -208,7 +208,9 @@ public final class ActorSystem: @unchecked Sendable {
         options: SpawnOptions = SpawnOptions(),
         _ make: @escaping @Sendable () throws -> Child
     ) throws -> ActorRef<Child.Message> {
-        try ThreadState.current.outsideOfCode { try ActorCell.spawn(under: rootForSpawn(), name, options, make) }
+        try ThreadState.current.outsideOfCode {
+            try ActorCell.register(under: rootForSpawn(), name, options, make).start(with: make)
+        }
     }
 
     /// Permanently stops an actor spawned here, according to its `shutdown` option.
@@ -339,28 +341,33 @@ public final class ActorSystem: @unchecked Sendable {
 }
 
 extension ActorCell {
-    /// Makes, registers and starts an actor on the calling thread.
-    ///
-    /// The caller is outside of any actor's code: see `outsideOfCode`.
+    /// Makes an actor and adds it to its parent's children. The caller must then call `start(with:)`.
     ///
     /// Inlinable, since unspecialised code looks up type metadata for each spawn.
-    @inlinable
-    static func spawn<Child: ActorBehavior>(
+    @inlinable @inline(__always)
+    static func register<Child: ActorBehavior>(
         under parent: ActorCell,
         _ name: String?,
         _ options: SpawnOptions,
         _ make: @escaping @Sendable () throws -> Child
-    ) throws -> ActorRef<Child.Message> {
+    ) throws -> ActorCell {
         precondition(MemoryLayout<Child.Message>.alignment <= 16, "the alignment of a message must be at most 16 bytes")
         if case .timeout = options.shutdown, Child.isSupervisor { throw SpawnError.supervisorWithTimeout }
         try options.checkTimes()
         let factory = options.restart == .temporary ? nil : BehaviorFactory(make)
-        let cell = try register(Child.self, under: parent, name, options, factory)
-        try withUnsafePointer(to: FirstStart(make: make)) { try cell.startFirst(UnsafeRawPointer($0)) }
-        return ActorRef(cell)
+        return try register(Child.self, under: parent, name, options, factory)
     }
 
-    /// The part of `spawn` that does not depend on the behaviour's type.
+    /// Starts a new actor on the calling thread, which is outside of any actor's code: see `outsideOfCode`.
+    @inlinable @inline(__always)
+    func start<Child: ActorBehavior>(with make: @escaping @Sendable () throws -> Child) throws -> ActorRef<
+        Child.Message
+    > {
+        try withUnsafePointer(to: FirstStart(make: make)) { try startFirst(UnsafeRawPointer($0)) }
+        return ActorRef(self)
+    }
+
+    /// The part of the other `register` that does not depend on the behaviour's type.
     @usableFromInline
     static func register(
         _ runtime: any BehaviorRuntime.Type,

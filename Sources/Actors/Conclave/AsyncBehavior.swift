@@ -2,6 +2,7 @@
 ///
 /// It is **not re-entrant**: while a handler awaits, this actor's messages wait. Stops, kills, monitors and the ends of
 /// children are handled meanwhile. Handlers and their child tasks run on the system's workers, one at a time.
+/// <doc:Blocking> says how a handler runs work in parallel.
 ///
 /// - A stop cancels the handler's task and waits until it returns or the actor is killed. See also `OnStop`.
 /// - A kill cancels the task and does not wait. A handler that ignores the cancellation continues without effect: what

@@ -38,10 +38,12 @@ public struct Context<Message>: ~Copyable {
         options: SpawnOptions = SpawnOptions(),
         _ make: @escaping @Sendable () throws -> Child
     ) throws -> ActorRef<Child.Message> {
-        guard let child = try call({ try ActorCell.spawn(under: $0, name, options, make) }) else {
-            throw SpawnError.parentStopping
+        try ThreadState.current.outsideOfCode {
+            guard let child = try call({ try ActorCell.register(under: $0, name, options, make) }) else {
+                throw SpawnError.parentStopping
+            }
+            return try child.start(with: make)
         }
-        return child
     }
 
     /// Like the other `spawn`, and passes this actor's reference to `make`: `context.spawn { Worker(boss: $0) }`.

@@ -75,8 +75,8 @@ final class ReplyToken: Sendable {
         let thread = ThreadState.current
         if let failure = thread.pointee.cleanUp.askFailure {
             thread.fail(promise, failure)
-        } else if let current = thread.pointee.current {
-            if current.call({ $0.noteDropped(promise) }) == nil { thread.fail(promise, .stopped(.killed)) }
+        } else if let sender = thread.scheduledIncarnation {
+            if sender.call({ $0.noteDropped(promise) }) == nil { thread.fail(promise, .stopped(.killed)) }
         } else {
             thread.fail(promise, .unanswered)
         }

@@ -26,6 +26,7 @@ struct conclave_trap_domain {
     int limit;
     int total;
     int wakeup;
+    conclave_trap_blame blame;
     // The number of traps so far, including those beyond the limit. Atomic.
     int count;
     // The number of traps that the watcher has taken. Only the watcher accesses it.
@@ -74,15 +75,15 @@ static void pass_on(int signal, siginfo_t *info, void *context) {
     }
 }
 
-// Async-signal-safe: only reads this thread's state, writes memory that no other thread writes, writes to a descriptor,
-// and sleeps.
+// Async-signal-safe: only reads the state of this thread and its task, writes memory that no other thread writes,
+// writes to a descriptor, and sleeps.
 static void on_trap(int signal, siginfo_t *info, void *context) {
     conclave_trap_domain *domain = thread_domain;
     void *state = conclave_thread_state();
     // The first word of the state: the actor that runs here, 1 for a job of a task, or 0.
     uintptr_t actor = domain && state ? __atomic_load_n((uintptr_t *)state, __ATOMIC_RELAXED) : 0;
     // A code of 0 or less means that a process sent the signal. The running code did not cause it.
-    if (actor <= 1 || info->si_code <= 0 || conclave_section_depth > 0) {
+    if (actor == 0 || info->si_code <= 0 || conclave_section_depth > 0 || !domain->blame(state)) {
         pass_on(signal, info, context);
         return;
     }
@@ -111,12 +112,13 @@ static void install(void) {
     }
 }
 
-conclave_trap_domain *conclave_trap_domain_create(int limit, int total) {
+conclave_trap_domain *conclave_trap_domain_create(int limit, int total, conclave_trap_blame blame) {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     conclave_trap_domain *domain = calloc(1, sizeof *domain + (size_t)limit * sizeof(entry));
     if (!domain) return NULL;
     domain->limit = limit;
     domain->total = total;
+    domain->blame = blame;
     domain->wakeup = conclave_eventfd_create();
     if (domain->wakeup < 0) {
         free(domain);

@@ -1,7 +1,8 @@
-import Conclave
 import ConclaveTestSupport
 import Dispatch
 import Testing
+
+@testable import Conclave
 
 /// Code belongs to a handler because of its task, whichever thread runs it.
 @Suite(.timeLimit(.minutes(1))) struct HandlerTaskTests {
@@ -49,6 +50,43 @@ import Testing
             gate.signal()
         }
         #expect(await journal.first(1, within: 60) == ["success"])
+        await system.shutdown()
+    }
+
+    @Test(
+        "a handler does not wait for a task that has left its Swift actor",
+        .proves("task-9", "task-11"),
+        arguments: [ActorThreads.workers, .ownThread]
+    )
+    func formerCaller(threads: ActorThreads) async throws {
+        let actor = try system.spawn(options: SpawnOptions(runsOn: threads)) { AsyncPuppet() }
+        let suspended = Journal<CheckedContinuation<Void, Never>>()
+        let gate = DispatchSemaphore(value: 0)
+        let block: @Sendable () -> Void = { journal.note("\(gate.wait(timeout: .now() + 45))") }
+        Task.detached {
+            await shared.suspend(suspended.note)
+            suspended.entries.last?.resume()
+            block()
+        }
+        let task = try #require(await suspended.first(1).first)
+        actor.act { _ in
+            await shared.suspend { handler in
+                suspended.note(handler)
+                task.resume()
+            }
+            gate.signal()
+        }
+        #expect(await journal.first(1, within: 60) == ["success"])
+        try await actor.settle()
+        await system.shutdown()
+    }
+
+    @Test("a handler's call of an idle Swift actor runs on the system's workers", .proves("task-9", "task-11"))
+    func workers() async throws {
+        try system.spawn { AsyncPuppet() }.act { _ in
+            await shared.run { _ in journal.note("\(ThreadState.current.pointee.worker != nil)") }
+        }
+        #expect(await journal.first(1) == ["true"])
         await system.shutdown()
     }
 

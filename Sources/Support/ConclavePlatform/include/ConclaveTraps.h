@@ -2,6 +2,7 @@
 #ifndef CONCLAVE_TRAPS_H
 #define CONCLAVE_TRAPS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 // The traps that one system survives, and the descriptor that wakes its watcher.
@@ -14,11 +15,14 @@ typedef struct {
     int signal;
 } conclave_trap;
 
+// Called in the signal handler with the thread's runtime state. Returns whether the trap belongs to an actor.
+typedef bool (*conclave_trap_blame)(void *thread_state);
+
 #if defined(__linux__)
 
 // Creates a domain for `limit` traps. Returns null if there is no memory or descriptor. The first call installs the
 // process's signal handlers. The domain survives no trap after all domains together have had `total`.
-conclave_trap_domain *conclave_trap_domain_create(int limit, int total);
+conclave_trap_domain *conclave_trap_domain_create(int limit, int total, conclave_trap_blame blame);
 
 // A descriptor that is readable when there is a trap to take.
 int conclave_trap_domain_descriptor(const conclave_trap_domain *domain);
@@ -29,8 +33,8 @@ int conclave_trap_domain_take(conclave_trap_domain *domain, conclave_trap *trap)
 // Call when no thread is left in the domain except those that are parked forever.
 void conclave_trap_domain_destroy(conclave_trap_domain *domain);
 
-// Assigns this thread's traps to the domain while its runtime state names an actor. A trap in one of the runtime's
-// short sections is excluded: the parked thread would never leave the section.
+// Assigns this thread's traps to the domain if it runs an actor or a job, and `blame` agrees. A trap in one of the
+// runtime's short sections is excluded: the parked thread would never leave the section.
 //
 // Gives the thread an alternate stack, since a handler cannot run on a stack that has overflowed. Returns 0 if there is
 // no memory for it.

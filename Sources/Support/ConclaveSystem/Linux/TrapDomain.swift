@@ -13,9 +13,11 @@ package struct TrapDomain: @unchecked Sendable {
 
     /// The first call installs the process's signal handlers.
     ///
-    /// - Parameter total: the limit for the traps of all domains together.
-    package init(limit: Int, total: Int) {
-        guard let domain = conclave_trap_domain_create(Int32(limit), Int32(total)) else {
+    /// - Parameters:
+    ///   - total: the limit for the traps of all domains together.
+    ///   - blame: called in the signal handler with the thread's state. Returns whether the trap belongs to an actor.
+    package init(limit: Int, total: Int, blame: @convention(c) (UnsafeMutableRawPointer?) -> Bool) {
+        guard let domain = conclave_trap_domain_create(Int32(limit), Int32(total), blame) else {
             preconditionFailure("no memory or descriptor for trap isolation")
         }
         self.domain = domain

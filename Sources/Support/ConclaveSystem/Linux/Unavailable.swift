@@ -30,7 +30,7 @@
         onlyLinux()
     }
     func conclave_aio_wait(_: UInt) -> Int64 { onlyLinux() }
-    func conclave_trap_domain_create(_: Int32, _: Int32) -> OpaquePointer? { onlyLinux() }
+    func conclave_trap_domain_create(_: Int32, _: Int32, _: conclave_trap_blame?) -> OpaquePointer? { onlyLinux() }
     func conclave_trap_domain_descriptor(_: OpaquePointer) -> Int32 { onlyLinux() }
     func conclave_trap_domain_take(_: OpaquePointer, _: inout conclave_trap) -> Int32 { onlyLinux() }
     func conclave_trap_domain_enter(_: OpaquePointer) -> Int32 { onlyLinux() }

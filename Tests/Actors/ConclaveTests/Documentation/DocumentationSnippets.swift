@@ -259,7 +259,22 @@ enum BlockingArticle {
         account.send(.deposit(3))
         let teller = try system.spawn { Teller() }
         #expect(try await teller.ask { .total([account, account], $0) } == 6)
+        let checksums = try system.spawn { Checksums() }
+        #expect(try await checksums.ask { (parts: [[1, 2], [3]], reply: $0) } == 6)
         await system.shutdown()
+    }
+
+    struct Checksums: AsyncBehavior {
+        typealias Message = (parts: [[Int]], reply: Reply<Int>)
+
+        mutating func receive(_ job: consuming Message, _ context: borrowing Context<Message>) async {
+            let (parts, reply) = job
+            let sum = await withTaskGroup { group in
+                for part in parts { group.addTask(executorPreference: globalConcurrentExecutor) { part.reduce(0, &+) } }
+                return await group.reduce(0, &+)
+            }
+            reply(sum)
+        }
     }
 
     struct Teller: AsyncBehavior {

@@ -9,7 +9,7 @@ class AwaitedAsk: AskPromise, @unchecked Sendable {
     @exclusivity(unchecked) private var continuation: UnsafeContinuation<Void, Never>?
     /// The priority of the suspended task. Nil unless a `ResumeQueue` may resume it.
     @exclusivity(unchecked) private(set) final var globalPriority: TaskPriority?
-    /// The asking task runs as an actor's code.
+    /// The asking task is an actor's code, or runs in one of its jobs.
     @exclusivity(unchecked) @usableFromInline private(set) final var isFromActor = false
     /// The timeout. Its timer is added only when the task is suspended.
     @exclusivity(unchecked) @usableFromInline final var timeoutBeforeTimer = Duration.zero
@@ -29,7 +29,8 @@ class AwaitedAsk: AskPromise, @unchecked Sendable {
             } else {
                 AwaitedAsk(asking: asked)
             }
-        promise.isFromActor = handler != nil || ThreadState.current.pointee.current != nil
+        let thread = ThreadState.current
+        promise.isFromActor = handler != nil || thread.pointee.current != nil || thread.pointee.job.executor != nil
         return promise
     }
 

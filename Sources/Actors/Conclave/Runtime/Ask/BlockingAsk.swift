@@ -30,7 +30,7 @@ final class BlockingAsk: AskPromise, @unchecked Sendable {
     /// - Parameter method: the public method, for that message.
     static func begin(_ method: StaticString, asking cell: ActorCell, timeout: Duration) throws -> BlockingAsk {
         if cell.system.onOutsider != nil { fatalError("\(method) would block the simulation. Await the reply.") }
-        if let caller = ThreadState.current.pointee.current?.pointee.cell {
+        if let caller = ThreadState.current.scheduledIncarnation?.pointee.cell {
             guard caller.header.pointee.runtime is any BlockingDelegate.Type else {
                 fatalError(
                     "\(caller.path) must not block its thread with \(method). "

@@ -130,9 +130,9 @@ extension ActorCell {
     ///
     /// False on the main thread and on a Swift actor, whose other callers would wait. Also false on a task's preferred
     /// executor, which may serve sockets or a user interface. False at background priority, because urgent messages
-    /// would wait for a handler that gets little processor time.
+    /// would wait for a handler that gets little processor time. False in a `HandlerJob`, whose thread has an actor.
     private func canBorrowTaskThread(_ thread: ThreadPointer) -> Bool {
-        TaskThreads.limit > 0 && !thread.pointee.loans.series.isOver
+        TaskThreads.limit > 0 && thread.pointee.job.executor == nil && !thread.pointee.loans.series.isOver
             && conclave_is_on_global_executor() != 0 && Task.currentPriority > .background
     }
 

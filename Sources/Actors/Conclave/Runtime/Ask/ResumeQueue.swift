@@ -58,7 +58,7 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
     func resumeQueue(for priority: TaskPriority) -> ResumeQueue? {
         // Each job clears `jobStart`, and taking a message sets it.
         let isResumed = pointee.batch.jobStart == 0
-        guard isResumed, pointee.current?.pointee.isAwaiting == true else { return nil }
+        guard isResumed, pointee.job.executor != nil else { return nil }
         return pointee.worker?.pointee.resumeQueues[priority]
     }
 }

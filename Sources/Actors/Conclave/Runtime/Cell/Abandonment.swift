@@ -1,11 +1,13 @@
 // Handlers and hooks that never return, because they trapped or overran the actor's deadline.
 
+internal import Dispatch
 internal import Synchronization
 
 extension ActorCell {
     /// Gives the actor a new incarnation, and leaves the old one to the code that still uses it.
     ///
-    /// The caller has the scheduling right, or holds the thread that has it: see `ThreadPointer.leaveCode`.
+    /// The caller has the scheduling right, or holds the thread that has it: see `ThreadPointer.leaveCode`. If the
+    /// code has a task, the caller also has the `HandlerLock`.
     ///
     /// - Parameter isSuspended: no thread runs the code, because it is a task that awaits.
     /// - Returns: the task of an asynchronous handler, which must be cancelled.
@@ -27,9 +29,33 @@ extension ActorCell {
     /// The actor was killed while its handler awaits. Releases the scheduling right.
     func abandonTask() {
         lane?.keeper?.codeWasLost()
-        abandonCode(isSuspended: true)?.cancel()
+        let task = abandonCode(isSuspended: true)
+        handlerLock.release(ThreadState.current)
+        task?.cancel()
         publishAbandonment(isAbandoned: true)
         header.schedule(ThreadState.current)
+    }
+
+    /// Ends the incarnation and releases the scheduling right if its task has trapped outside of the actor's jobs.
+    func endIfTaskHasTrapped() -> Bool {
+        guard let signal = relations?.handlerExecutor?.trapSignal.load(ordering: .relaxed), signal != 0 else {
+            return false
+        }
+        endAfterTrap(.failed(ActorTrap.trapped(TrapSignal(number: signal))), isFirstStart: false)
+        return true
+    }
+
+    /// The caller has the scheduling right, which this releases.
+    fileprivate func endAfterTrap(_ reason: ExitReason, isFirstStart: Bool) {
+        // A handler and its child tasks may survive each other's traps.
+        if lockOutHandler(of: incarnation) {
+            incarnation.pointee.hasBehavior = false
+            let task = abandonCode(isSuspended: true)
+            handlerLock.release(ThreadState.current)
+            // On a queue of its own, because the lost thread may hold the lock that Swift takes to cancel the task.
+            DispatchQueue(label: "conclave.cancel").async { task?.cancel() }
+        }
+        loseCode(reason, isFirstStart: isFirstStart)
     }
 
     func publishAbandonment(isAbandoned: Bool) {
@@ -67,9 +93,20 @@ extension ActorCell {
 
 extension UnsafeMutablePointer where Pointee == Incarnation {
     /// The thread that ran this incarnation has trapped, and never runs again.
-    func loseThread(_ reason: ExitReason, isFirstStart: Bool) {
-        guard pointee.isAbandoned else { return pointee.cell.loseCode(reason, isFirstStart: isFirstStart) }
+    func loseThread(_ thread: ThreadPointer, _ reason: ExitReason, isFirstStart: Bool) {
+        if pointee.hasTasks { unlock(thread) }
+        guard let abandoned = pointee.abandoned else {
+            return pointee.cell.endAfterTrap(reason, isFirstStart: isFirstStart)
+        }
+        if pointee.isAwaiting { return abandoned.passTurnOn() }
         withExtendedLifetime(pointee.cell) { $0.memory.free(self, ThreadState.current) }
+    }
+
+    /// Another actor's task has trapped in a job that had this incarnation's turn.
+    func continueWithoutJob() {
+        if let abandoned = pointee.abandoned { return abandoned.passTurnOn() }
+        if pointee.header.pointee.runsOnOwnThread { pointee.cell.makeOwnQueue() }  // the lost thread blocks the old one
+        pointee.header.schedule(ThreadState.current)
     }
 
     /// Cleans up if the code that has just returned was abandoned. Returns true in that case: the caller has lost the
@@ -83,18 +120,19 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
 
 /// Owns an incarnation whose actor has continued without it, until its code returns.
 ///
-/// The code can change nothing: `call` ignores it, and its thread is cut off. The jobs of its task run one at a time,
-/// beside the actor, and the last one destroys the behaviour.
+/// The code can change nothing: `call` ignores it, and its messages are discarded. The jobs of its task run one at a
+/// time, beside the actor, and the last one destroys the behaviour.
 final class AbandonedCode: @unchecked Sendable {
-    // SAFETY: only the thread that has the turn uses `incarnation`.
+    // SAFETY: only the thread that has the turn uses `incarnation` and `cell`.
     private struct Turn {
         var isTaken: Bool
+        var isOver = false
         var waiting = Ring<HandlerJob>()
     }
 
     private let incarnation: IncarnationPointer
-    /// Keeps the header alive.
-    private let cell: ActorCell
+    /// Keeps the header alive until the code has returned. Tasks that it has started may retain this object longer.
+    private var cell: ActorCell?
     private let turn: Guarded<Turn>
     private let hasTask: Bool
 
@@ -107,11 +145,18 @@ final class AbandonedCode: @unchecked Sendable {
     }
 
     func enqueue(_ job: HandlerJob) {
-        let wasTaken = turn.withLock { turn in
-            turn.waiting.append(job)
-            return exchange(&turn.isTaken, with: true)
+        let (wasTaken, isOver) = turn.withLock { turn in
+            if !turn.isOver { turn.waiting.append(job) }
+            return (exchange(&turn.isTaken, with: true), turn.isOver)
         }
-        if wasTaken { return }
+        // Swift may make a second job for a Swift actor whose priority rises, and that job may outlast the task.
+        if isOver { globalConcurrentExecutor.enqueue(job.job) }
+        if !wasTaken { passTurnOn() }
+    }
+
+    /// Lets a thread of the scheduler `proceed`. The caller has the turn.
+    fileprivate func passTurnOn() {
+        guard let cell else { preconditionFailure("abandoned code has a turn after its end") }
         cell.system.scheduler.schedule(mayBlock: cell.header.pointee.runsOnOwnThread) {
             ThreadState.current.pointee.loans.left = 0
             self.proceed()
@@ -132,14 +177,19 @@ final class AbandonedCode: @unchecked Sendable {
                 return turn.waiting.popFirst()
             }
             guard let job else { return }
-            job.run(in: incarnation)
+            thread.restoreDelivery()  // see `runsAbandonedTask`
+            _ = job.run(on: thread)
+            thread.cutOff()
         }
+        turn.withLock { $0.isOver = true }
+        while let job = turn.withLock({ $0.waiting.popFirst() }) { enqueue(job) }
+        guard let cell = cell.take() else { preconditionFailure("abandoned code has ended twice") }
         if hasTask { HandlerTask.abandonedCount.subtract(1, ordering: .relaxed) }
         if incarnation.pointee.hasBehavior {
             thread.withAskFailure(.stopped(.killed)) {
                 cell.header.pointee.runtime.endBehavior(RunnableCell(incarnation), .killed)
             }
         }
-        withExtendedLifetime(self) { cell.memory.free(incarnation, thread) }
+        withExtendedLifetime((self, cell)) { cell.memory.free(incarnation, thread) }
     }
 }

@@ -56,10 +56,25 @@ extension ActorCell {
     }
 
     fileprivate func attend(in incarnation: IncarnationPointer) -> Attended {
+        // Set once the actor has a task. A job releases the lock, and a hook that is suspended takes it.
+        var lock: HandlerLock?
+        defer { lock?.release(ThreadState.current) }
         while true {
+            if incarnation.pointee.isAwaiting {
+                if lock == nil { lock = handlerLock }
+                lock?.acquire(ThreadState.current)
+                // Jobs may run any of the host's tasks, so the thread that spawns this actor leaves them to workers.
+                if ThreadState.current.pointee.spawns.innermost?.pointee.incarnation == incarnation { return .goesOn }
+            }
             if isHandlerOver { attendToHandler() }
-            if header.hasSystemMail || relations?.unreadMail.isEmpty == false { handleMail(in: incarnation) }
+            if header.hasSystemMail || relations?.unreadMail.isEmpty == false {
+                guard handleMail(in: incarnation) else { return .isDone }
+            }
             if incarnation.pointee.isAbandoned { return .isAbandoned }
+            if incarnation.pointee.isAwaiting {
+                if lock == nil { lock = handlerLock }
+                if endIfTaskHasTrapped() { return .isDone }
+            }
             if isHandlerOver { continue }  // `started` of a restart needs attention
             switch life.phase {
             case .starting:
@@ -119,7 +134,9 @@ extension ActorCell {
     }
 
     /// Handles system mail. While one item runs actor code, which may be abandoned, the rest waits in `unreadMail`.
-    private func handleMail(in incarnation: IncarnationPointer) {
+    ///
+    /// - Returns: false if another thread has taken the scheduling right from a job.
+    private func handleMail(in incarnation: IncarnationPointer) -> Bool {
         if relations?.unreadMail.isEmpty == true, let mail = header.takeSingleMail() { return handle(mail) }
         var mail = header.takeSystemMail()[...]
         codeDeadline.receive(mail)
@@ -131,14 +148,15 @@ extension ActorCell {
         while let next = mail.popFirst() {
             let keeper = next.runsCode && !mail.isEmpty ? require() : nil
             if let keeper { swap(&mail, &keeper.unreadMail) }
-            handle(next)
-            if incarnation.pointee.isAbandoned { return }
+            guard handle(next) else { return false }
+            if incarnation.pointee.isAbandoned { break }
             if let keeper { swap(&mail, &keeper.unreadMail) }
         }
+        return true
     }
 
     /// A handler has returned, failed or stopped the actor, and needs attention.
-    private var isHandlerOver: Bool { incarnation.pointee.needsAttention && !incarnation.pointee.isAwaiting }
+    private var isHandlerOver: Bool { !incarnation.pointee.isAwaiting && incarnation.pointee.needsAttention }
 
     private func attendToHandler() {
         incarnation.pointee.needsAttention = false
@@ -151,7 +169,9 @@ extension ActorCell {
         if life.mustEnd { beginEnding() }
     }
 
-    func handle(_ mail: SystemMail) {
+    /// Returns false if another thread has taken the scheduling right, which happens only while a handler awaits.
+    @discardableResult
+    func handle(_ mail: SystemMail) -> Bool {
         switch mail {
         case .stop: take(finishesHold ? .finishHold : life.receiveExit(.shutdown))
         case .kill: take(life.receiveExit(.killed))
@@ -171,7 +191,7 @@ extension ActorCell {
         case .childStarted(let child): supervise(child) { $0.childStarted(child.number, now: $1, children: $2) }
         case .childGone(let child, let byItself):
             // A group restart may have replaced the child before this report arrived.
-            if let successor = relations?.children?.member(child.number), successor !== child { return }
+            if let successor = relations?.children?.member(child.number), successor !== child { break }
             supervise(nil) { $0.childGone(child.asEnded(byItself), byItself: byItself, now: $1, children: $2) }
         case .restart(let notBefore, let isAnswered): restart(notBefore: notBefore, isAnswered: isAnswered)
         case .backoffOver(let entry): if relations?.starts.restartTimer === entry { restartIncarnation() }
@@ -180,11 +200,10 @@ extension ActorCell {
         case .inspect(let inquiry): answer(inquiry)
         case .locate(let report): report((lane == nil ? header.pointee.head : lane?.oldest)?.address ?? 0)
         case .endBatch: break  // the batch is over already
-        case .job(let job): job.run(for: self)
+        case .job(let job): return job.run(for: self)
         case .answer(let answer): receive(answer)
-        case .sendAhead(let node):
-            if incarnation.pointee.isAwaiting { keepAhead(node) } else { refuse(node, .senderAbandoned) }
         }
+        return true
     }
 
     /// Performs the step that an exit signal or an order has led to.

@@ -38,7 +38,7 @@ extension ActorCell {
         case .watch(let watch): watch.deliverDown(.noProcess)
         case .link(let link): accept(link)
         case .end, .endTimeOver, .childEnded, .childStopped, .childStarted, .childGone, .restart, .backoffOver,
-            .inspect, .locate, .job, .sendAhead:
+            .inspect, .locate, .job:
             return false
         }
         return true
@@ -116,7 +116,7 @@ extension ActorCell {
     /// Turns a message, or a signal that carries a closure, into a dead letter. The node must not be in the mailbox.
     func refuse(
         _ message: NodePointer,
-        sender: IncarnationPointer? = ThreadState.current.pointee.current,
+        sender: IncarnationPointer? = ThreadState.current.sendingIncarnation,
         _ reason: DeadLetter.Reason
     ) {
         let failure: AskError

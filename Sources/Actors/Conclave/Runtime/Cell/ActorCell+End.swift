@@ -18,8 +18,9 @@ extension ActorCell {
 
     func stopChildren() {
         if parentReference == nil { system.endReport.beginShutdown() }
-        if onStop == .cancelHandler { relations?.handler?.cancel() }
+        // First, so that a handler that sees its cancellation can no longer spawn.
         relations?.children?.close()
+        if onStop == .cancelHandler { cancelHandler() }
         stopNextChildren()
     }
 
@@ -79,7 +80,7 @@ extension ActorCell {
                 thread.leaveCode()
                 if incarnation.pointee.isAbandoned { return }
                 thread.leave()
-                if incarnation.pointee.isAwaiting { return }
+                if lockOutHandler(of: incarnation) { return }
             }
             // After the `stopping` hook, which may have started timers and monitors.
             guard let relations else { return }

@@ -25,13 +25,10 @@ extension ActorCell {
     func sendAheadIfStarting(_ node: NodePointer) -> Bool {
         // Relaxed: the flag matters only to the actor's start.
         guard isStarting.load(ordering: .relaxed) else { return false }
-        if let current = ThreadState.current.pointee.current {
-            guard current.pointee.header == header, reservePlaceAhead(for: node) else { return false }
-            return current.call { $0.keepAhead(node) } != nil
-        }
-        guard HandlerTask.current?.executor.header == header, reservePlaceAhead(for: node) else { return false }
-        header.push(.sendAhead(node))
-        return true
+        guard let sender = ThreadState.current.sendingIncarnation, sender.pointee.header == header,
+            reservePlaceAhead(for: node)
+        else { return false }
+        return sender.call { $0.keepAhead(node) } != nil
     }
 
     /// Like `deliver`, for a signal that user code sends as it would send a message.

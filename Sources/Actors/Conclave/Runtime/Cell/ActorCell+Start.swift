@@ -41,13 +41,18 @@ extension ActorCell {
             }
             throw error
         }
-        if incarnation.pointee.isAwaiting { return header.schedule(thread) }
+        if incarnation.pointee.isAwaiting {
+            handlerLock.release(thread)
+            return header.schedule(thread)
+        }
         // An actor that stopped itself in `started` ends here, without being scheduled or waiting for its parent.
         if incarnation.pointee.needsAttention {
             guard attendInPassing() else { return }
             // Relaxed: this thread has the scheduling right.
             let failedToPark = takesOnlySystemMail.load(ordering: .relaxed)
-            if life.phase == .terminated || failedToPark { return header.schedule(thread) }
+            if incarnation.pointee.isAwaiting || life.phase == .terminated || failedToPark {
+                return header.schedule(thread)
+            }
         }
         let first = header.pointee.head.unsafelyUnwrapped
         let isIdle = !incarnation.pointee.needsAttention && header.becomeIdle(after: first)
@@ -80,6 +85,7 @@ extension ActorCell {
         NodePool.free(header.pointee.head.unsafelyUnwrapped, ThreadState.current)
     }
 
+    /// If `started` is suspended, the caller has the `HandlerLock` afterwards.
     func start() throws {
         let thread = ThreadState.current
         let incarnation = incarnation
@@ -101,6 +107,7 @@ extension ActorCell {
             incarnation.decide(on: error)
         }
         thread.leaveCode()
+        lockOutHandler(of: incarnation)
         incarnation.pointee.hasBehavior = failure == nil
         if incarnation.pointee.isAbandoned { throw AbandonedStart(timeout: limit?.missed) }
         if let failure {

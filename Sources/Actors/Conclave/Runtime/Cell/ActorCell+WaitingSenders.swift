@@ -38,7 +38,7 @@ extension ActorCell {
             waiter.message = nil
             return waiter.resume()
         }
-        waiter.isSenderRunning = waiter.continuation == nil && ThreadState.current.pointee.current != nil
+        waiter.isSenderRunning = waiter.continuation == nil && ThreadState.current.sendingIncarnation != nil
         switch bounded.addOrWait(waiter, for: self) {
         case .waits: publishOverflow()
         case .withdrawn:

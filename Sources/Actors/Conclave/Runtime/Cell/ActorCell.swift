@@ -7,7 +7,7 @@ public import Synchronization
 @usableFromInline
 final class ActorCell: @unchecked Sendable {
     // SAFETY: the scheduling right guards the variables. The exceptions are the `sibling` links, `number` and
-    // `holdsPlace`, which the lock of the parent's child table guards.
+    // `holdsPlace`, which the lock of the parent's child table guards. While the actor has a task, see `HandlerLock`.
     //
     // Exclusivity checks are off, because only one thread uses the variables at a time and no access runs other code.
     // Swift's own checks account for a sixth of an actor's total cost.

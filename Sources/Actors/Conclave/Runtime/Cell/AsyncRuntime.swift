@@ -8,6 +8,8 @@ enum AsyncStep<Message> {
     case endBatch
     /// The mailbox is empty, the batch is over, or something other than a message needs attention.
     case finish
+    /// The task runs outside of its turn, and must yield to get a job of its own.
+    case awaitTurn
 }
 
 extension AsyncBehavior {
@@ -28,7 +30,8 @@ extension AsyncBehavior {
     static func runBatch(_ runnable: RunnableCell, _ probe: BatchProbe) -> BatchEnd {
         let incarnation = runnable.incarnation
         let header = runnable.header
-        guard header.pointee.isReceiving, !incarnation.pointee.needsAttention, !incarnation.pointee.isAwaiting else {
+        // `isAwaiting` comes first, because a task may change the others: see `HandlerLock`.
+        guard !incarnation.pointee.isAwaiting, header.pointee.isReceiving, !incarnation.pointee.needsAttention else {
             return .needsAttention
         }
         let thread = ThreadState.current
@@ -63,7 +66,7 @@ extension AsyncBehavior {
         }
     }
 
-    /// The task's body. It holds the scheduling right between two suspensions.
+    /// The task's body. It uses the mailbox only in its turn.
     @inlinable
     static func serve(_ runnable: RunnableCell, _ probe: BatchProbe) async {
         let incarnation = runnable.incarnation
@@ -86,6 +89,7 @@ extension AsyncBehavior {
                     probe.didReceiveAwaiting(header)
                 case .endBatch: try await behavior.pointee.batchEnded(Context<Message>(incarnation))
                 case .finish: break loop
+                case .awaitTurn: await Task.yield()
                 }
             } catch {
                 probe.didReceiveAwaiting(header, error: error)
@@ -105,7 +109,12 @@ extension AsyncBehavior {
         _ probe: BatchProbe
     ) -> AsyncStep<Message> {
         let thread = ThreadState.current
+        let wasInCode = thread.pointee.runsCode.load(ordering: .relaxed)
         thread.leaveCode()
+        guard thread.hasTurn(of: incarnation) else {
+            if wasInCode { thread.enterCode() }
+            return .awaitTurn
+        }
         incarnation.resumeIdleTimer()
         incarnation.pointee.awaitCount &+= 1
         let header = incarnation.pointee.header

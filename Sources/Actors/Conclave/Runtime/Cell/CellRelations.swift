@@ -1,7 +1,8 @@
 internal import Dispatch
 internal import Synchronization
 
-/// Guarded by the actor's scheduling right, except the child table and `waits`, which have their own locks.
+/// Guarded by the actor's scheduling right, except the child table and `waits`, which have their own locks. While the
+/// actor has a task, the `HandlerLock` guards the rest.
 ///
 /// The fields that each job of a handler uses have no exclusivity checks: see `ActorCell`. They share no struct,
 /// because accesses to two of them would then overlap.
@@ -53,6 +54,8 @@ final class CellRelations {
     /// The task that runs an asynchronous handler.
     @exclusivity(unchecked) var handler: Task<Void, Never>?
     @exclusivity(unchecked) var handlerExecutor: HandlerExecutor?
+    /// The address of the `ThreadState` that has the `HandlerLock`, or 0.
+    let lockOwner = Atomic<UInt>(0)
     /// Nil until the actor first awaits or holds its mailbox.
     @exclusivity(unchecked) var waitWatch: WaitWatch?
     var ownQueue: DispatchQueue?

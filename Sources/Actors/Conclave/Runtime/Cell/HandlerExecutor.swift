@@ -1,35 +1,39 @@
 internal import Synchronization
 
-/// Runs the jobs of an incarnation's asynchronous handlers as system mail of the actor.
+/// Runs the jobs of an incarnation's asynchronous handlers as system mail of the actor, one at a time.
 ///
-/// If a handler calls an idle Swift actor, Swift also enqueues that actor's own job here. It runs all tasks that wait
-/// for the Swift actor, and may follow one of them for any time. So that job is passed on to the scheduler.
+/// Jobs are opaque, and not all are the handler's. If a handler calls an idle Swift actor, Swift enqueues that actor's
+/// job here, which also runs its other callers. So a job gives its code no identity: see `HandlerTask`.
 final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
-    // SAFETY: `header` is only posted to, which any thread may do. The handler's task keeps it alive. The variables
-    // for the first job change only on the thread that makes the task, before any other job exists.
-    // Only the jobs use `cause`, and they run one at a time.
+    // SAFETY: `header` is only posted to, which any thread may do. The handler's task keeps it and `incarnation` alive.
+    // The variables for the first job change only on the thread that makes the task, before any other job exists.
+    // Only the thread whose turn it is uses `cause`.
     let header: CellPointer
-    /// Its task runs the hook `stopping`.
-    let isStopping: Bool
-    /// The number of the incarnation whose task it runs. Set before that task begins.
-    @exclusivity(unchecked) fileprivate(set) var incarnation: UInt32 = 0
-    /// The address of the handler's task while that task runs, or else 0. Relaxed: the task stores it before it causes
-    /// any other job, and another task finds no match with either value.
-    private let handlerAddress = Atomic<UInt>(0)
+    let incarnation: IncarnationPointer
+    /// The `awaitCount` at which the handler's task began, or 0 once it has returned. Relaxed: it is set before that
+    /// task exists, and cleared after its child tasks have ended.
+    let taskNumber = Atomic(0)
+    /// Set if the task or a child task has trapped in another job than one of these. Relaxed: system mail follows.
+    let trapSignal = Atomic<Int32>(0)
+    /// Whether the task has enqueued a job while it was running, as it does to start a child task. Relaxed: that job is
+    /// posted afterwards.
+    let mayHaveChildTasks = Atomic(false)
+    /// Whether a task has ever left one of these jobs for a Swift actor. Relaxed: a hint.
+    private let callsSwiftActors = Atomic(false)
     /// Takes the jobs once the actor has continued without the handler.
     private var abandoned: AbandonedCode?
     /// Releasing and acquiring: set once, after `abandoned`. An `AtomicLazyReference` looks up metadata for each load.
     private let isAbandoned = Atomic(false)
     @exclusivity(unchecked) private var keepsFirstJob: Bool
     private var firstJob: UnownedJob?
-    /// `ReplyWatch.cause` while the handler is suspended.
-    @exclusivity(unchecked) fileprivate var cause: KeyedAsk?
+    /// `ReplyWatch.cause` between two jobs.
+    @exclusivity(unchecked) var cause: KeyedAsk?
 
-    /// - Parameter hook: the first job of a hook is not posted, but waits for `runFirstJob`.
-    init(_ header: CellPointer, hook: Hook? = nil) {
-        self.header = header
-        isStopping = hook == .stopping
-        keepsFirstJob = hook != nil
+    /// - Parameter keepsFirstJob: the first job is not posted, but waits for `runFirstJob`.
+    init(_ incarnation: IncarnationPointer, keepsFirstJob: Bool = false) {
+        header = incarnation.pointee.header
+        self.incarnation = incarnation
+        self.keepsFirstJob = keepsFirstJob
     }
 
     var abandonedCode: AbandonedCode? { isAbandoned.load(ordering: .acquiring) ? abandoned : nil }
@@ -38,28 +42,6 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
     func abandon(to code: AbandonedCode) {
         abandoned = code
         isAbandoned.store(true, ordering: .releasing)
-    }
-
-    func isHandler(_ task: UnsafeCurrentTask) -> Bool { task.address == handlerAddress.load(ordering: .relaxed) }
-
-    fileprivate func setHandler(_ task: UnsafeCurrentTask?) {
-        handlerAddress.store(task?.address ?? 0, ordering: .relaxed)
-    }
-
-    /// Only the job of a task has an id, and only `description` shows it. The handler's own jobs are spared that cost.
-    private func lacksTask(_ job: UnownedJob) -> Bool {
-        let handler = handlerAddress.load(ordering: .relaxed)
-        // SAFETY: a job is one pointer, which is only compared.
-        return handler != 0 && handler != unsafeBitCast(job, to: UInt.self) && job.description.hasSuffix("nil)")
-    }
-
-    /// Runs a job that has no task beside the actor. Where it runs decides only how soon.
-    private func passOn(_ job: UnownedJob) {
-        let scheduler = header.pointee.cell.system.scheduler
-        // A task that switches to a Swift actor is already suspended here. `Task.yield` makes its job while the task
-        // runs, and must not wait for the host's threads.
-        if HandlerTask.current?.executor === self { return scheduler.schedule(RunnableJob(job, on: scheduler)) }
-        scheduler.scheduleSwiftActor(job, mayBlock: header.pointee.runsOnOwnThread)
     }
 
     func runFirstJob() {
@@ -72,52 +54,31 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
         if keepsFirstJob {
             keepsFirstJob = false
             firstJob = job.job
-        } else if lacksTask(job.job) {
-            passOn(job.job)
         } else if let abandoned = abandonedCode {
             abandoned.enqueue(job)
         } else {
+            noteEnqueuer()
             // The job may end both the task and the actor before `push` returns.
-            withExtendedLifetime(header.pointee.cell) { header.push(.job(job)) }
+            withExtendedLifetime(header.pointee.cell) { cell in
+                header.push(.job(job))
+                if callsSwiftActors.load(ordering: .relaxed) { cell.realScheduler { $0.watchJobs() } }
+            }
         }
     }
-}
 
-extension UnsafeCurrentTask {
-    /// SAFETY: the value holds only the reference to the task, and the address is only compared.
-    fileprivate var address: UInt { unsafeBitCast(self, to: UInt.self) }
-}
-
-/// A job of a handler's task: its code from one suspension to the next.
-struct HandlerJob {
-    fileprivate let job: UnownedJob
-    fileprivate let executor: HandlerExecutor
-
-    /// The caller has the actor's scheduling right.
-    func run(for cell: ActorCell) {
-        if let abandoned = executor.abandonedCode { return abandoned.enqueue(self) }
-        let incarnation = cell.incarnation
-        cell.expectEndOfHook()
-        run(in: incarnation)
-        incarnation.call { $0.failDroppedAsks() }
-    }
-
-    func run(in incarnation: IncarnationPointer) {
+    /// Collects the facts for `RunningJob.isOutlasted`.
+    private func noteEnqueuer() {
         let thread = ThreadState.current
-        thread.withAskFailure(nil) {
-            thread.pointee.current = incarnation
-            thread.pointee.batch.jobStart = 0
-            incarnation.enterHook(thread)
-            thread.enterCode()
-            // This may be the hook of an actor that another handler is spawning.
-            let outer = thread.pointee.replies.cause
-            thread.pointee.replies.cause = executor.cause.take()
-            job.runSynchronously(on: executor.asUnownedTaskExecutor())
-            executor.cause = thread.pointee.replies.cause
-            thread.pointee.replies.cause = outer
-            thread.leaveCode()
-            thread.leave()
-            thread.pointee.current = nil
+        let isInJob = thread.runsJob(of: self)
+        // Most jobs come from the replies of other actors, which should not pay for a look at their task.
+        guard isInJob || thread.pointee.current == incarnation || callsSwiftActors.load(ordering: .relaxed) else {
+            return
+        }
+        if withUnsafeCurrentTask(body: { $0 != nil }) {
+            if HandlerTask.inherited?.executor === self { mayHaveChildTasks.store(true, ordering: .relaxed) }
+        } else if isInJob {
+            thread.pointee.job.hasTaskLeft.store(true, ordering: .relaxed)
+            callsSwiftActors.store(true, ordering: .relaxed)
         }
     }
 }
@@ -127,33 +88,47 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
     @usableFromInline
     func beginHandler(_ body: sending @escaping () async -> Void) {
         let cell = pointee.cell
-        cell.beginTask(on: cell.require().handlerExecutor ?? HandlerExecutor(pointee.header), body)
+        cell.beginTask(on: cell.require().handlerExecutor ?? HandlerExecutor(self), body)
     }
 
-    /// Called by the last job of the handler's task, outside of the actor's code.
+    /// Called by the handler's task at its end, in its turn and outside of the actor's code.
     @usableFromInline
     func endHandler() {
         pointee.isAwaiting = false
-        call { $0.relations?.handler = nil }
+        if !pointee.isAbandoned { pointee.cell.relations?.handler = nil }
     }
 }
 
 extension ActorCell {
     /// Starts the task of a handler or hook. Messages wait until it calls `endHandler`.
     func beginTask(on executor: HandlerExecutor, _ body: sending @escaping () async -> Void) {
+        let incarnation = incarnation
         incarnation.pointee.isAwaiting = true
+        incarnation.pointee.hasTasks = true
         incarnation.pointee.awaitCount &+= 1
+        let number = incarnation.pointee.awaitCount
         let relations = require()
         relations.handlerExecutor = executor
-        executor.incarnation = life.incarnation
+        executor.taskNumber.store(number, ordering: .relaxed)
+        executor.mayHaveChildTasks.store(false, ordering: .relaxed)
         let keeper = lane?.keeper
         // The task retains the actor, because the parent may release the actor first. The task is detached, so that it
         // inherits nothing from a task that has lent this thread.
         relations.handler = Task.detached(executorPreference: executor) {
-            withUnsafeCurrentTask { executor.setHandler($0) }
-            if let keeper { await keeper.runTask(of: self, body) } else { await body() }
-            executor.setHandler(nil)
-            withExtendedLifetime((self, executor)) {}
+            let mark = HandlerTask.Mark(executor, number: number)
+            if let keeper {
+                await HandlerTask.mark.withValue(mark) { await keeper.runTask(of: self, body) }
+            } else {
+                await HandlerTask.mark.withValue(mark, operation: body)
+            }
+            _ = executor.taskNumber.compareExchange(expected: number, desired: 0, ordering: .relaxed)
+            withExtendedLifetime(self) {}
         }
+    }
+
+    /// Returns nil in a simulation.
+    @discardableResult
+    func realScheduler<Result>(_ body: (DispatchScheduler) -> Result) -> Result? {
+        owningSystem._withUnsafeGuaranteedRef { $0.realScheduler }?._withUnsafeGuaranteedRef(body)
     }
 }

@@ -37,7 +37,7 @@ extension Hook {
     @usableFromInline
     static func unlessEntered(_ behavior: Any.Type, _ body: () -> Void) {
         if entered.get() != ObjectIdentifier(behavior) {
-            entered.withValue(ObjectIdentifier(behavior), operation: body)
+            entered.bind(ObjectIdentifier(behavior), body)
         }
     }
 }
@@ -91,13 +91,14 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
     func beginHook(_ hook: Hook, _ body: @escaping @Sendable () async throws -> Void) -> Bool {
         let thread = ThreadState.current
         let runnable = RunnableCell(self)
-        let executor = HandlerExecutor(pointee.header, hook: hook)
+        let executor = HandlerExecutor(self, keepsFirstJob: true)
         let begun: Void? = call { cell in
             let baggage = cell.packBaggage()
             cell.beginTask(on: executor) {
                 var failure: (any Error)?
                 do { try await baggage.bindAwaiting(body) } catch { failure = error }
-                runnable.incarnation.endHook(hook, failure)
+                if hook == .started, let failure { runnable.incarnation.decide(on: failure) }
+                while !runnable.incarnation.endHook(hook, failure) { await Task.yield() }
             }
         }
         if begun == nil { return false }
@@ -118,11 +119,12 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
         return true
     }
 
-    /// Never inlined: the task may have resumed on another thread.
+    /// Returns false if the task runs outside of its turn. Never inlined: the task may have resumed on another thread.
     @inline(never)
-    private func endHook(_ hook: Hook, _ failure: (any Error)?) {
-        if hook == .started, let failure { decide(on: failure) }
-        ThreadState.current.outsideOfCode {
+    private func endHook(_ hook: Hook, _ failure: (any Error)?) -> Bool {
+        let thread = ThreadState.current
+        return thread.outsideOfCode {
+            guard thread.hasTurn(of: self) else { return false }
             endHandler()
             switch (hook, failure) {
             case (.started, nil): call { $0.finishAwaitedStart() }
@@ -130,6 +132,7 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
             case (.stopping, nil): break
             case (.stopping, let error?): failStop(error)
             }
+            return true
         }
     }
 

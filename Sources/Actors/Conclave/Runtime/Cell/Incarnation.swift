@@ -5,7 +5,7 @@ internal import Synchronization
 ///
 /// A restart uses the memory again. If a handler does not return, the actor continues with other memory, and the
 /// handler keeps this one: see `AbandonedCode`. That can happen at any time while the actor's code runs. So that code
-/// reaches the mutable state of its actor only through `call`.
+/// reaches the mutable state of its actor only through `call`. A task may do so on any thread: see `HandlerLock`.
 @usableFromInline
 struct Incarnation: ~Copyable {
     @usableFromInline let header: CellPointer
@@ -27,6 +27,8 @@ struct Incarnation: ~Copyable {
     @usableFromInline var notesActivity = false
     /// An asynchronous handler or hook has not returned. Messages wait for it.
     @usableFromInline var isAwaiting = false
+    /// An asynchronous handler or hook has begun, so `call` takes the `HandlerLock`. Never cleared.
+    @usableFromInline var hasTasks = false
     /// The hook of the actor's own behaviour whose empty default ran last: see `Hook`.
     @usableFromInline var defaultHook: Hook? = nil
 
@@ -51,12 +53,16 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
     }
 
     /// Runs runtime code that changes the actor, for the actor's own code. Returns nil without running `body` if the
-    /// actor has continued without this incarnation. That can happen during `body` only if it starts a child.
+    /// actor has continued without this incarnation.
+    /// That can happen during `body` only if it starts a child, which an asynchronous actor must do outside of `call`.
     @inlinable @discardableResult
     func call<Result>(_ body: (ActorCell) throws -> Result) rethrows -> Result? {
-        try ThreadState.current.outsideOfCode {
+        let thread = ThreadState.current
+        return try thread.outsideOfCode {
+            let hasLocked = pointee.hasTasks && lock(thread)
+            defer { if hasLocked { unlock(thread) } }
             // Not retained: the code that calls keeps its actor alive.
-            pointee.isAbandoned ? nil : try pointee.header.pointee.cellReference._withUnsafeGuaranteedRef(body)
+            return pointee.isAbandoned ? nil : try pointee.header.pointee.cellReference._withUnsafeGuaranteedRef(body)
         }
     }
 

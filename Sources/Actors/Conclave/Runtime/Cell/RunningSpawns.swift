@@ -15,9 +15,9 @@ struct StartFrame {
     /// The value of `running` for the spawning thread.
     let running: UInt
 
-    /// Returns to the code that called `spawn`. If that is no actor's code, the thread is no longer cut off.
+    /// Returns to the code that called `spawn`. Unless that is a synchronous handler, the thread is no longer cut off.
     func end(_ thread: ThreadPointer) {
         thread.pointee.running.store(running, ordering: .relaxed)
-        if outer == nil, running <= ThreadState.job { thread.restoreDelivery() }
+        if outer == nil, running <= ThreadState.job || thread.pointee.job.executor != nil { thread.restoreDelivery() }
     }
 }

@@ -78,7 +78,7 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
     @usableFromInline @inline(never)
     func wakeElsewhere(_ thread: ThreadPointer) {
         if pointee.isTerminated.load(ordering: .relaxed) {
-            pointee.cell.drainTerminated(sender: thread.pointee.current)
+            pointee.cell.drainTerminated(sender: thread.sendingIncarnation)
         } else {
             handOver()
         }

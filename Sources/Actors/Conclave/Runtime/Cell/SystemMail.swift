@@ -38,12 +38,10 @@ enum SystemMail {
     case endBatch
     /// A message found the mailbox full, and the overflow policy is to fail the actor.
     case mailboxOverflowed
-    /// The next job of the task that runs an asynchronous handler.
+    /// A job of the task that runs an asynchronous handler, or of a Swift actor that it calls.
     case job(HandlerJob)
     /// The answer to an ask that holds the mailbox.
     case answer(PipedAsk.Answer)
-    /// What `started` has sent to its own actor from another executor. It arrives before the hook's next job.
-    case sendAhead(NodePointer)
 
     /// The time by which this mail requires the incarnation to end, if any.
     var endTime: UInt64? {

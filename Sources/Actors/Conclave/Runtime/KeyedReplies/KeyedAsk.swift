@@ -16,12 +16,7 @@ final class KeyedAsk: TimerEntry, @unchecked Sendable {
         /// That of an ask by the calling code. A stopping actor comes first, because its time is limited.
         static var ofCaller: Origin? {
             let thread = ThreadState.current
-            let own: Origin? =
-                if let incarnation = thread.incarnationInCode {
-                    incarnation.call { $0.origin(isStopping: $0.life.phase == .ending) } ?? nil
-                } else {
-                    HandlerTask.current.flatMap { $0.actor.origin(isStopping: $0.executor.isStopping) }
-                }
+            let own = thread.callingIncarnation?.call { $0.origin(isStopping: $0.life.phase == .ending) } ?? nil
             let inherited = thread.pointee.replies.cause?.origin
             return inherited?.isStopping == true && own?.isStopping != true ? inherited : own ?? inherited
         }

@@ -87,7 +87,7 @@ package struct ActorHandle: Hashable, Sendable {
 
     /// Reports a message for this actor that its caller has destroyed.
     package func noteDeadLetter(_ reason: DeadLetter.Reason) {
-        cell.publishDeadLetter(sender: ThreadState.current.pointee.current, reason)
+        cell.publishDeadLetter(sender: ThreadState.current.sendingIncarnation, reason)
     }
 
     /// Reports a message for an actor of this system that is no longer known.

@@ -33,7 +33,7 @@ extension Context {
 /// `Context.blocking` for code without a context. On a thread that is not a worker, it just runs `body`.
 package func runBlocking<Result>(_ body: () throws -> Result) throws -> Result {
     let thread = ThreadState.current
-    thread.pointee.current?.call { cell in
+    thread.sendingIncarnation?.call { cell in
         if cell.incarnation.pointee.needsAttention { cell.failDroppedAsks() }
         cell.refuseTaskThreads()
         thread.pointee.loanStart.store(0, ordering: .relaxed)  // nothing to report

@@ -53,7 +53,7 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
     /// Whether the calling code was abandoned. Only for the calling thread.
     var isCutOff: Bool { conclave_load_sender(pointee.senderSlot) == nil || runsAbandonedTask }
 
-    /// Whether an abandoned handler runs here without being a job of its actor, as it does inside a Swift actor.
+    /// Whether the task of an abandoned handler is calling. Its thread is not cut off, because it may run other tasks.
     @inlinable var runsAbandonedTask: Bool { pointee.current == nil && HandlerTask.isAbandoned }
 
     /// Whether this thread's messages are discarded: true for abandoned code, but not for subscribers it triggers.

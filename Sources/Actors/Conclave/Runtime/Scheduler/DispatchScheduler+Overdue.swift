@@ -82,7 +82,7 @@ extension DispatchScheduler {
     }
 
     /// Whether the thread is in an actor's code. Waits briefly for a thread that is in the runtime's own code.
-    private func isInCode(_ thread: ThreadPointer) -> Bool {
+    func isInCode(_ thread: ThreadPointer) -> Bool {
         for _ in 0..<Self.checksForCode {
             // Acquiring: see `enterCode`.
             if thread.pointee.runsCode.load(ordering: .acquiring) { return true }
@@ -119,11 +119,15 @@ extension DispatchScheduler {
         let actor = outermost.pointee.cell
         guard let wait = actor.latestCodeDeadline.wait(at: now) else { return .max }
         if wait > 0 { return now + wait }
+        // A task of these actors may be using its context on another thread, or on the held one.
+        let awaiting = nested.filter { $0.incarnation.pointee.isAwaiting }.map { $0.incarnation.pointee.cell }
+        defer { for actor in awaiting { actor.handlerLock.release(ThreadState.current) } }
+        guard awaiting.allSatisfy({ $0.handlerLock.tryAcquire(ThreadState.current) }) else { return now + 1 }
         guard giveUp(thread, outermost) else {
             found.append(Found(actor: actor, isFirstStart: false, task: nil, isAbandoned: false))
             return now + 10 * CodeDeadline.graceNanoseconds
         }
-        thread.cutOff()
+        if !thread.runsOnlyJob { thread.cutOff() }
         for (incarnation, isFirstStart) in nested {
             let actor = incarnation.pointee.cell
             let task = actor.abandonCode()
@@ -133,7 +137,7 @@ extension DispatchScheduler {
     }
 
     /// Stops waiting for the thread and lets another one do its work. Returns false if too many threads are abandoned.
-    private func giveUp(_ thread: ThreadPointer, _ incarnation: IncarnationPointer) -> Bool {
+    func giveUp(_ thread: ThreadPointer, _ incarnation: IncarnationPointer) -> Bool {
         lock.lock()
         defer { lock.unlock() }
         let limit = Self.abandonedLimit

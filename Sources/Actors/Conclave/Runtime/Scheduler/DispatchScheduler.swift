@@ -21,6 +21,8 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     private var stopWaiters: [CheckedContinuation<Void, Never>] = []
     /// When to check for overdue code next. `.max` if no check is scheduled.
     let nextOverdueCheck = Atomic<UInt64>(.max)
+    /// See `watchJobs`.
+    let isJobCheckDue = Atomic<Bool>(false)
     /// Outside threads that briefly retain one of this scheduler's actors: the watchdog and trap clean-up.
     var visitors = 0
     var watch: Watch
@@ -207,16 +209,6 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
 
     package func schedule(mayBlock: Bool, _ code: @escaping @Sendable () -> Void) {
         if mayBlock { runOnOwnThread(DispatchQueue(label: "conclave.code"), code) } else { scheduleAsTask(code) }
-    }
-
-    /// Uses no thread of this scheduler, because its actors and its shutdown must not wait for the host's tasks.
-    package func scheduleSwiftActor(_ job: UnownedJob, mayBlock: Bool) {
-        // It must not wait for the budget, because the Swift actor's other callers would wait too.
-        guard mayBlock, ThreadBudget.take() else { return globalConcurrentExecutor.enqueue(job) }
-        DispatchThreads.run(on: DispatchQueue(label: "conclave.code")) {
-            job.runSynchronously(on: globalConcurrentExecutor.asUnownedTaskExecutor())
-            ThreadBudget.giveBack()
-        }
     }
 
     /// - Parameter isCounted: false takes nothing from `ThreadBudget`, and never waits for a thread.

@@ -9,8 +9,6 @@ package protocol Scheduler: TaskExecutor {
     func schedule(_ job: RunnableJob)
     /// Runs code that has no actor's scheduling right, soon. If it may block, it must not delay actors.
     func schedule(mayBlock: Bool, _ code: @escaping @Sendable () -> Void)
-    /// Runs the job of a Swift actor that a handler has called, which may run any of the host's tasks.
-    func scheduleSwiftActor(_ job: UnownedJob, mayBlock: Bool)
     /// The addresses of the incarnations that run on workers, for comparison only.
     func runningCells() -> [UInt]
     /// Checks at `deadline` for code that has overrun its `CodeDeadline`.
@@ -31,8 +29,6 @@ extension Scheduler {
     package func expectEnd(by deadline: UInt64) {}
 
     package func schedule(mayBlock: Bool, _ code: @escaping @Sendable () -> Void) { scheduleAsTask(code) }
-
-    package func scheduleSwiftActor(_ job: UnownedJob, mayBlock: Bool) { schedule(RunnableJob(job, on: self)) }
 
     func scheduleAsTask(_ code: @escaping @Sendable () -> Void) { Task.detached(executorPreference: self) { code() } }
 

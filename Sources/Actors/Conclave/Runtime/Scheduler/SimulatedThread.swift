@@ -13,6 +13,13 @@ package enum SimulatedThread {
     /// Counts the messages that the calling thread sends in a simulation.
     package static var sendCount: UInt16 { ThreadState.current.pointee.simulation.sendCount }
 
+    /// False if another step might then wait for a `HandlerLock` of this thread. While an actor's own job or hook has
+    /// that lock, its system mail waits anyway.
+    package static var mayBeInterrupted: Bool {
+        let thread = ThreadState.current
+        return thread.pointee.job.lockCount == 0 || thread.pointee.current != nil || thread.pointee.job.executor != nil
+    }
+
     package static func leave() {
         let thread = ThreadState.current
         thread.pointee.batch.messagesToFirstCheck = BatchLimit.firstClockCheck

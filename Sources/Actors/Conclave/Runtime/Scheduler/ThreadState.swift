@@ -25,8 +25,9 @@ struct ThreadState: ~Copyable {
 
     @usableFromInline var memory = ThreadMemory()
     @usableFromInline var replies = ReplyWatch()
-    /// The incarnation whose handler runs on this thread, if any.
+    /// The incarnation whose synchronous handler or start runs on this thread, if any. For tasks, see `HandlerTask`.
     @usableFromInline var current: IncarnationPointer?
+    @usableFromInline var job = RunningJob()
     @usableFromInline var worker: WorkerPointer?
     var role = ThreadRole()
     @usableFromInline var batch = BatchTiming()
@@ -93,14 +94,6 @@ struct ThreadState: ~Copyable {
 @usableFromInline typealias ThreadPointer = UnsafeMutablePointer<ThreadState>
 
 extension UnsafeMutablePointer where Pointee == ThreadState {
-    /// The incarnation whose handler or hook runs on this thread.
-    var incarnationInCode: IncarnationPointer? {
-        // A synchronous `stopping` runs without `current`. Relaxed: this thread has stored `running`.
-        let running = pointee.running.load(ordering: .relaxed)
-        return pointee.current ?? pointee.spawns.innermost?.pointee.incarnation
-            ?? (running > ThreadState.job ? IncarnationPointer(bitPattern: running) : nil)
-    }
-
     func replaceCurrent(with incarnation: IncarnationPointer?) -> IncarnationPointer? {
         defer { pointee.current = incarnation }
         return pointee.current

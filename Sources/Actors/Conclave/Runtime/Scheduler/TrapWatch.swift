@@ -20,7 +20,13 @@ final class TrapWatch: @unchecked Sendable {
 
     init(_ isolation: TrapIsolation) {
         let total = ThreadAllowance.current.forTraps
-        domain = isolation != .off && Platform.hasTrapIsolation ? TrapDomain(limit: isolation.limit, total: total) : nil
+        if isolation != .off, Platform.hasTrapIsolation {
+            domain = TrapDomain(limit: isolation.limit, total: total) {
+                $0?.assumingMemoryBound(to: ThreadState.self).blameTrap() == true
+            }
+        } else {
+            domain = nil
+        }
         wanted = isolation.limit
     }
 
@@ -61,6 +67,42 @@ final class TrapWatch: @unchecked Sendable {
     }
 }
 
+extension UnsafeMutablePointer where Pointee == ThreadState {
+    /// Called in the signal handler of this thread, which runs an actor or a job. Returns whether the trap belongs to
+    /// an actor. Allocates nothing, and waits for no other code of the library.
+    fileprivate func blameTrap() -> Bool {
+        // Relaxed: if another thread takes the job's turn meanwhile, `handleTrap` notices that.
+        let hasActor = pointee.running.load(ordering: .relaxed) != ThreadState.job
+        if hasActor, pointee.job.executor == nil { return true }
+        let owner = hasActor ? pointee.job.executor?.takeUnretainedValue() : nil
+        // The first job of a hook, and an immediate task, run above the frames of the code that has started them.
+        let isNested = pointee.current?.pointee.isAwaiting == true
+        let culprit: HandlerExecutor? =
+            if isNested || withUnsafeCurrentTask(body: { $0 == nil }) {
+                owner
+            } else {
+                HandlerTask.current?.executor ?? (HandlerTask.inherited?.executor === owner ? owner : nil)
+            }
+        guard let culprit, culprit.header.pointee.cell.realScheduler({ $0.traps.areSurvived }) == true else {
+            return false
+        }
+        pointee.job.trappedExecutor = .passUnretained(culprit)
+        return true
+    }
+
+    /// Fails the actor whose task has trapped on this thread. If the job was another actor's, that actor continues.
+    fileprivate func loseJob(of culprit: HandlerExecutor, _ signal: TrapSignal) {
+        let turn = pointee.job.turn
+        if let turn, runsJob(of: culprit) {
+            return turn.loseThread(self, .failed(ActorTrap.trapped(signal)), isFirstStart: false)
+        }
+        culprit.header.pointee.cell.handlerLock.release(self)
+        culprit.trapSignal.store(signal.number, ordering: .relaxed)
+        culprit.header.post(.endBatch)  // any system mail wakes it
+        turn?.continueWithoutJob()
+    }
+}
+
 extension DispatchScheduler {
     /// Takes over the scheduling right from a thread that trapped, and frees its seat, if any, for another thread.
     func handleTrap(_ thread: ThreadPointer, _ incarnation: IncarnationPointer, _ signal: TrapSignal) {
@@ -82,13 +124,17 @@ extension DispatchScheduler {
         // Fail the actors that the handler was starting, innermost first.
         var start = thread.pointee.spawns.innermost
         while let frame = start {
-            frame.pointee.incarnation.loseThread(reason, isFirstStart: true)
+            frame.pointee.incarnation.loseThread(thread, reason, isFirstStart: true)
             start = frame.pointee.outer
         }
         // The search for overdue code must find nothing on this thread.
         thread.pointee.running.store(0, ordering: .relaxed)
         thread.pointee.runsCode.store(false, ordering: .relaxed)
-        incarnation.loseThread(reason, isFirstStart: false)
+        if let culprit = thread.pointee.job.trappedExecutor {
+            thread.loseJob(of: culprit.takeUnretainedValue(), signal)
+        } else {
+            incarnation.loseThread(thread, reason, isFirstStart: false)
+        }
         notifyOfWork()
         visitorLeft()
     }

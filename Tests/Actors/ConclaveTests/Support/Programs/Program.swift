@@ -23,6 +23,8 @@ struct Program: Sendable {
 
         let kind: Kind
         var steps: [Step]
+        /// Those of a caller that can await.
+        var scopes: [Scope] = []
     }
 
     struct Step {
@@ -30,6 +32,8 @@ struct Program: Sendable {
         let way: Way
         let work: Work
         var key = 0
+        /// Those of the receiver. If it cannot await, only `isolatedDeinit` applies.
+        var scopes: [Scope] = []
 
         var isFault: Bool { work == .fail || Way.stops.contains(way) }
     }
@@ -103,9 +107,12 @@ struct Program: Sendable {
         let steps = (0...random.below(10)).map { _ in
             let work = random.pick(works.dropLast(isSimulated ? 1 : 0))
             let member = random.below(members.count)
-            return Step(member: member, way: random.pick(Way.messages), work: work, key: random.below(2))
+            let way = random.pick(Way.messages)
+            return Step(member: member, way: way, work: work, key: random.below(2), scopes: Scope.nest(&random))
         }
-        return Caller(kind: random.pick(Caller.Kind.allCases.dropLast(isSimulated ? 2 : 0)), steps: steps)
+        let kind = random.pick(Caller.Kind.allCases.dropLast(isSimulated ? 2 : 0))
+        let hasScopes = kind == .task || kind == .awaitingHandler
+        return Caller(kind: kind, steps: steps, scopes: hasScopes ? Scope.nest(&random) : [])
     }
 }
 
@@ -162,9 +169,12 @@ extension Program: CustomStringConvertible {
         for (index, caller) in callers.enumerated() {
             let steps = caller.steps.map { step in
                 let key = members[step.member].kind == .keyed ? "[\(step.key)]" : ""
-                return "m\(step.member)\(key).\(step.way)(\(step.work == .nothing ? "" : "\(step.work)"))"
+                let work = step.work == .nothing ? "" : "\(step.work)"
+                return "m\(step.member)\(key).\(step.way)(\(work)\(Scope.describe(step.scopes)))"
             }
-            lines.append("caller \(index), \(caller.kind): \(steps.joined(separator: " "))")
+            lines.append(
+                "caller \(index), \(caller.kind)\(Scope.describe(caller.scopes)): \(steps.joined(separator: " "))"
+            )
         }
         lines.append(
             "\(backlog.count) messages wait for m\(backlog.member); shutdown\(finishesMail ? "AfterMail" : "")"

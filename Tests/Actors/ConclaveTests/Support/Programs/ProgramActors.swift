@@ -17,11 +17,16 @@ extension Program {
     /// Callers and handlers share it.
     actor SwiftActor {
         func run(_ body: @Sendable (isolated SwiftActor) async -> Void) async { await body(self) }
+
+        /// Suspends the caller inside this actor.
+        func suspend(_ body: @Sendable (CheckedContinuation<Void, Never>) -> Void) async {
+            await withCheckedContinuation(body)
+        }
     }
 
     /// Answers at once, or when it is opened.
     struct Gate: Behavior {
-        enum Message { case pass(waits: Bool, Reply<Void>), open }
+        enum Message { case pass(waits: Bool, Reply<Void>), open, sentByAbandoned(ProgramRecord) }
 
         var waiting: [Reply<Void>]? = []
 
@@ -29,12 +34,15 @@ extension Program {
             switch message {
             case .pass(let waits, let reply): if waits, waiting != nil { waiting?.append(reply) } else { reply() }
             case .open: for reply in waiting.take() ?? [] { reply() }
+            case .sentByAbandoned(let record): record.check(false, "an abandoned handler's message was delivered")
             }
         }
     }
 
     /// What all members of one run share.
     struct Scene: Sendable {
+        let program: Program
+        let workers: any TaskExecutor
         let gate: ActorRef<Gate.Message>
         let threadGate = DispatchSemaphore(value: 0)
         let swiftActor = SwiftActor()
@@ -64,6 +72,7 @@ extension Program {
             let letter = mail.letter
             let reply = mail.reply
             if mail.isResumed { letter.record.checkCarriedValue(letter) } else { try letter.record.receive(letter) }
+            if letter.step.scopes.contains(.isolatedDeinit) { scene.program.releaseSessions() }
             let waits = letter.step.work == .waitAtGate
             guard !mail.isResumed, waits || (holds && letter.step.work != .nothing) else {
                 reply?(letter.id)
@@ -85,6 +94,7 @@ extension Program {
 
         mutating func receive(_ mail: consuming Mail, _ context: borrowing Context<Mail>) async throws {
             try await scene.work(on: mail.letter)
+            await scene.checkScopes(of: mail.letter, context)
             mail.reply?(mail.letter.id)
         }
     }

@@ -48,6 +48,8 @@ final class ProgramRecord: ActorInstrument, @unchecked Sendable {
         var openAsks = 0
         /// An ask may time out before it makes its request.
         var requested: Set<LetterID> = []
+        /// By the actor's path.
+        var abandonments: [String: Int] = [:]
         var hasThrown = false
         var isShuttingDown = false
         var complaints: [String] = []
@@ -69,6 +71,8 @@ final class ProgramRecord: ActorInstrument, @unchecked Sendable {
     var carriedValues: [CarriedValue] { [CarriedValue(Self.carried)] }
 
     subscript(member: Int) -> Member { update { $0.members[member] } }
+
+    func abandonments(of path: String) -> Int { update { $0.abandonments[path] ?? 0 } }
 
     func update<Result>(_ body: (inout Facts) -> Result) -> Result { lock.withLock { body(&facts) } }
 
@@ -94,7 +98,9 @@ final class ProgramRecord: ActorInstrument, @unchecked Sendable {
             }
         case .actorRestarted(let path, _): change(path) { $0.restarts += 1 }
         case .actorStopped(let path, _): change(path) { $0.hasEnded = true }
-        case .handlerOverdue(let handler): change(handler.actor, includesChildren: true) { $0.wasAbandoned = true }
+        case .handlerOverdue(let handler):
+            change(handler.actor, includesChildren: true) { $0.wasAbandoned = true }
+            if handler.isAbandoned { update { $0.abandonments[handler.actor, default: 0] += 1 } }
         case .restartIntensityExceeded: check(false, "restarts: \(event)")
         default: break
         }

@@ -19,7 +19,8 @@ struct ProgramRun: Sendable {
     }
 
     private func runUntilShutdown() async throws {
-        let scene = Program.Scene(gate: try system.spawn("gate") { Program.Gate() })
+        let gate = try system.spawn("gate") { Program.Gate() }
+        let scene = Program.Scene(program: program, workers: system.taskExecutor, gate: gate)
         // Older than the members, so that its asks stay open while they stop.
         let sender = try system.spawn("sender") { Puppet() }
         let intensity = RestartIntensity(200, per: .seconds(3600))
@@ -88,6 +89,7 @@ struct ProgramRun: Sendable {
             )
             let pool = try WorkerPool(workers: 1, in: system, name: name, options: limits) { (letter: Program.Letter) in
                 try await scene.work(on: letter)
+                await scene.run(in: letter.step.scopes[...]) { letter.record.checkCarriedValue(letter) }
                 return letter.id
             }
             return Program.PoolTarget(pool: pool)
@@ -97,13 +99,14 @@ struct ProgramRun: Sendable {
     // MARK: Callers
 
     private func run(_ caller: Int, _ targets: [any ProgramTarget], _ scene: Program.Scene) async throws {
+        let scopes = program.callers[caller].scopes[...]
         switch program.callers[caller].kind {
-        case .task: await perform(caller, targets)
+        case .task: await scene.run(in: scopes) { await perform(caller, targets) }
         case .swiftActor: await scene.swiftActor.run { _ in await perform(caller, targets) }
         case .mainActor: await Task { @MainActor in await perform(caller, targets) }.value
         case .awaitingHandler:
             let actor = try system.spawn { AsyncPuppet() }
-            actor.act { _ in await perform(caller, targets) }
+            actor.act { _ in await scene.run(in: scopes) { await perform(caller, targets) } }
             _ = try await actor.ask(timeout: ProgramRecord.patience * 20) { .count($0) }
         case .handler:
             let actor = try system.spawn { Puppet() }

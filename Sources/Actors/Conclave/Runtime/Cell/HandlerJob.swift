@@ -1,0 +1,99 @@
+internal import Synchronization
+
+/// A job that Swift has given to a `HandlerExecutor`.
+struct HandlerJob {
+    let job: UnownedJob
+    let executor: HandlerExecutor
+
+    /// The caller has the actor's scheduling right. Returns false if another thread has taken it over: the caller must
+    /// then touch neither the actor nor the incarnation.
+    func run(for cell: ActorCell) -> Bool {
+        if let abandoned = executor.abandonedCode {
+            abandoned.enqueue(self)
+            return true
+        }
+        let incarnation = executor.incarnation
+        let thread = ThreadState.current
+        let lock = cell.handlerLock
+        cell.expectEndOfHook()
+        lock.release(thread)
+        guard run(on: thread) else { return false }
+        if incarnation.pointee.isAbandoned { return true }
+        if incarnation.pointee.isAwaiting { lock.acquire(thread) }
+        cell.failDroppedAsks()
+        return true
+    }
+
+    /// The caller has the turn. Returns false if it has lost it.
+    func run(on thread: ThreadPointer) -> Bool {
+        thread.withAskFailure(nil) {
+            // Abandoned code may continue inside the job of an actor that was spawning it.
+            let outer = (executor: thread.pointee.job.executor, turn: thread.pointee.job.turn)
+            let outerCause = thread.pointee.replies.cause
+            thread.pointee.job.executor = .passUnretained(executor)
+            thread.pointee.job.turn = executor.incarnation
+            thread.pointee.job.hasTaskLeft.store(false, ordering: .relaxed)
+            thread.pointee.job.count = thread.pointee.job.count &+ 1
+            thread.pointee.job.number.store(thread.pointee.job.count, ordering: .relaxed)
+            thread.pointee.replies.cause = executor.cause
+            thread.pointee.batch.jobStart = 0
+            thread.enter(executor.incarnation)
+            thread.enterCode()
+            job.runSynchronously(on: executor.asUnownedTaskExecutor())
+            thread.leaveCode()
+            thread.leave()
+            thread.pointee.job.number.store(0, ordering: .relaxed)
+            let keepsTurn = thread.pointee.job.turn != nil
+            if keepsTurn { executor.cause = thread.pointee.replies.cause }
+            thread.pointee.replies.cause = outerCause
+            thread.pointee.job.executor = outer.executor
+            thread.pointee.job.turn = outer.turn
+            return keepsTurn
+        }
+    }
+}
+
+/// The `HandlerJob` that a thread runs. Another thread may use it while it holds that thread, or after a trap.
+@usableFromInline
+struct RunningJob: ~Copyable {
+    /// Not retained: the job's frame owns it.
+    var executor: Unmanaged<HandlerExecutor>?
+    /// The incarnation for which the job has the scheduling right, or the turn of its `AbandonedCode`. Nil once
+    /// another thread has taken that over. Read it only outside of the actor's code.
+    @usableFromInline var turn: IncarnationPointer?
+    /// How many jobs the thread has begun.
+    var count: UInt = 0
+    /// `count` during a job, or else 0. Relaxed: other threads only check whether it changes.
+    let number = Atomic<UInt>(0)
+    /// A task has left this job for a Swift actor, or has returned from one. Relaxed: the task's next job is
+    /// posted afterwards.
+    let hasTaskLeft = Atomic(false)
+    /// The executor of the task that has trapped on this thread, also outside of such a job. The task retains it.
+    var trappedExecutor: Unmanaged<HandlerExecutor>?
+    /// How many `HandlerLock`s the thread holds.
+    var lockCount = 0
+
+    /// Whether the job now runs only other callers of a Swift actor, given that the handler's next job waits.
+    ///
+    /// A single task cannot wait and run at once. With child tasks, the task must have been seen to leave.
+    var isOutlasted: Bool {
+        hasTaskLeft.load(ordering: .relaxed)
+            || executor?.takeUnretainedValue().mayHaveChildTasks.load(ordering: .relaxed) == false
+    }
+}
+
+extension UnsafeMutablePointer where Pointee == ThreadState {
+    func runsJob(of executor: HandlerExecutor) -> Bool {
+        pointee.job.executor?.toOpaque() == Unmanaged.passUnretained(executor).toOpaque()
+    }
+
+    /// Whether this thread runs a `HandlerJob`, and no actor's start inside it.
+    var runsOnlyJob: Bool { pointee.job.executor != nil && pointee.current == nil && pointee.spawns.innermost == nil }
+
+    /// Whether the task of `incarnation` may use the mailbox here, or end. Call this outside of the actor's code.
+    @inlinable
+    func hasTurn(of incarnation: IncarnationPointer) -> Bool {
+        // The first job of a hook runs as a part of the synchronous hook.
+        pointee.job.turn == incarnation || pointee.current == incarnation
+    }
+}

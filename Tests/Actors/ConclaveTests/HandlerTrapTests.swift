@@ -1,0 +1,118 @@
+#if os(Linux)
+    import Conclave
+    import ConclaveTestSupport
+    import Testing
+
+    /// A trap in asynchronous code fails the actor whose task it is. Each test runs in a separate process.
+    @Suite(.timeLimit(.minutes(3))) struct HandlerTrapTests {
+        private struct Scene {
+            let system = ActorSystem("traps", workers: 2, trapIsolation: .upTo(4), failureOutput: .none)
+            let shared = Program.SwiftActor()
+            let failures = Journal<String>()
+
+            init() {
+                system.onEvent { [failures] in
+                    if case .actorFailed(let path, is ActorTrap) = $0 { failures.note(path) }
+                }
+            }
+
+            func spawn(_ name: String, on threads: ActorThreads = .workers) throws -> ActorRef<AsyncPuppet.Message> {
+                try system.spawn(name, options: SpawnOptions(restart: .permanent, runsOn: threads)) { AsyncPuppet() }
+            }
+
+            /// The actor has failed alone, and has restarted.
+            func expectRestart(of actor: ActorRef<AsyncPuppet.Message>) async throws {
+                _ = await failures.first(1)
+                #expect(try await actor.ask(timeout: .seconds(45)) { .count($0) } == 1)
+                await system.shutdown()
+                #expect(failures.entries == [actor.path])
+            }
+        }
+
+        @Test("a trap in a Swift actor fails the actor whose handler has called it", .proves("worker-6", "task-11"))
+        func swiftActor() async {
+            await #expect(processExitsWith: .success) {
+                for threads in [ActorThreads.workers, .ownThread] {
+                    let scene = Scene()
+                    let caller = try scene.spawn("caller", on: threads)
+                    caller.act { _ in await scene.shared.run { _ in fatalError("planned") } }
+                    try await scene.expectRestart(of: caller)
+                }
+            }
+        }
+
+        @Test("a trap of a Swift actor's next caller fails only that caller's actor", .proves("worker-6", "task-11"))
+        func nextCaller() async {
+            await #expect(processExitsWith: .success) {
+                let scene = Scene()
+                let first = try scene.spawn("first")
+                let second = try scene.spawn("second")
+                let suspended = Journal<CheckedContinuation<Void, Never>>()
+                second.act { _ in
+                    await scene.shared.run { isolated in
+                        await isolated.suspend(suspended.note)
+                        fatalError("planned")
+                    }
+                }
+                let continuation = try #require(await suspended.first(1).first)
+                // The second handler resumes while the Swift actor runs as a job of the first.
+                first.act { _ in await scene.shared.run { _ in continuation.resume() } }
+                #expect(try await first.ask(timeout: .seconds(45)) { .count($0) } == 2)
+                try await scene.expectRestart(of: second)
+            }
+        }
+
+        @Test("a trap of the host's task ends the process, even in a handler's job", .proves("worker-7"))
+        func hostTask() async {
+            await #expect(processExitsWith: .failure) {
+                let scene = Scene()
+                let suspended = Journal<CheckedContinuation<Void, Never>>()
+                Task.detached {
+                    await scene.shared.run { isolated in
+                        await isolated.suspend(suspended.note)
+                        fatalError("planned")
+                    }
+                }
+                guard let continuation = await suspended.first(1).first else { return }
+                try scene.spawn("caller").act { _ in await scene.shared.run { _ in continuation.resume() } }
+                _ = await scene.failures.first(1)
+            }
+        }
+
+        @Test("a trap of a handler on the system's taskExecutor fails its actor", .proves("worker-6", "task-12"))
+        func taskExecutor() async {
+            await #expect(processExitsWith: .success) {
+                let scene = Scene()
+                let actor = try scene.spawn("actor")
+                let trap: @Sendable () async -> Void = { fatalError("planned") }
+                actor.act { _ in await withTaskExecutorPreference(scene.system.taskExecutor, operation: trap) }
+                try await scene.expectRestart(of: actor)
+            }
+        }
+
+        @Test(
+            "after the trap of a child task, the handler is cancelled and has no effect",
+            .proves("worker-6", "stop-6")
+        )
+        func childTask() async {
+            await #expect(processExitsWith: .success) {
+                let scene = Scene()
+                let actor = try scene.spawn("actor")
+                let gate = AsyncGate()
+                let spawns = Journal<Bool>()
+                actor.act { context in
+                    async let _: Void = { fatalError("planned") }()
+                    await gate.wait()
+                    spawns.note((try? context.spawn { Puppet() }) != nil)
+                    try? await untilCancelled()
+                    spawns.note(false)
+                }
+                _ = await scene.failures.first(1)
+                try await actor.settle()
+                gate.open()
+                #expect(await spawns.first(2, within: 20) == [false, false])
+                await scene.system.shutdown()
+            }
+        }
+    }
+#endif
