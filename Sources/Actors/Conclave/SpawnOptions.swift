@@ -53,7 +53,7 @@ public enum ActorThreads: Sendable {
 
 /// How every incarnation of an actor is started, restarted and stopped.
 ///
-/// If one of its times is negative, `spawn` throws an error that names the option.
+/// If the time of its shutdown, intensity or backoff is negative, `spawn` throws an error that names the option.
 public struct SpawnOptions: Sendable {
     /// When the actor is restarted after it ended by itself.
     public var restart: RestartType
@@ -153,7 +153,6 @@ extension SpawnOptions {
             if time < .zero { throw NegativeTime(option: option, time: time) }
         }
         if case .timeout(let time) = shutdown { try check("shutdown", time) }
-        if let startTimeout { try check("startTimeout", startTimeout) }
         try check("intensity.period", intensity.period)
         guard let backoff else { return }
         try check("backoff.minimum", backoff.minimum)

@@ -81,6 +81,55 @@ import Testing
         await system.shutdown()
     }
 
+    @Test("a stop does not wait for the Swift actor's next caller", .proves("task-9", "shape-5"))
+    func stopBesideNextCaller() async throws {
+        // A kill would cancel the handler too.
+        let actor = try system.spawn(options: SpawnOptions(shutdown: .infinite)) { AsyncPuppet() }
+        let suspended = Journal<CheckedContinuation<Void, Never>>()
+        let gate = DispatchSemaphore(value: 0)
+        let block: @Sendable () -> Void = {
+            actor.stop()
+            journal.note("\(gate.wait(timeout: .now() + 45))")
+        }
+        actor.act { _ in
+            await withTaskCancellationHandler {
+                await shared.run { isolated in
+                    Task {
+                        _ = isolated
+                        block()
+                    }
+                    await isolated.suspend(suspended.note)
+                }
+            } onCancel: {
+                gate.signal()
+            }
+        }
+        #expect(await journal.first(1, within: 60) == ["success"])
+        await suspended.first(1).first?.resume()
+        await system.shutdown()
+    }
+
+    @Test("a killed handler's hung child task does not block a Swift actor", .proves("task-9", "stop-6"))
+    func hungBeforeSwiftActor() async throws {
+        let actor = try system.spawn { AsyncPuppet() }
+        let gate = DispatchSemaphore(value: 0)
+        let block: @Sendable () -> Void = {
+            journal.note("blocks")
+            journal.note("\(gate.wait(timeout: .now() + 45))")
+        }
+        actor.act { _ in
+            await withDiscardingTaskGroup { group in
+                group.addTask { await shared.run { _ in } }
+                group.addTask { block() }
+            }
+        }
+        _ = await journal.first(1)
+        actor.kill()
+        await shared.run { _ in gate.signal() }
+        #expect(await journal.first(2, within: 60) == ["blocks", "success"])
+        await system.shutdown()
+    }
+
     @Test("a handler's call of an idle Swift actor runs on the system's workers", .proves("task-9", "task-11"))
     func workers() async throws {
         try system.spawn { AsyncPuppet() }.act { _ in

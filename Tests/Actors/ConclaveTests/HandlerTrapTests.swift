@@ -5,6 +5,11 @@
 
     /// A trap in asynchronous code fails the actor whose task it is. Each test runs in a separate process.
     @Suite(.timeLimit(.minutes(3))) struct HandlerTrapTests {
+        private struct TrapsInStart: AsyncBehavior {
+            func started(_ context: borrowing Context<Void>) async throws { fatalError("planned") }
+            func receive(_ message: consuming Void, _ context: borrowing Context<Void>) async {}
+        }
+
         private struct Scene {
             let system = ActorSystem("traps", workers: 2, trapIsolation: .upTo(4), failureOutput: .none)
             let shared = Program.SwiftActor()
@@ -87,6 +92,39 @@
                 let trap: @Sendable () async -> Void = { fatalError("planned") }
                 actor.act { _ in await withTaskExecutorPreference(scene.system.taskExecutor, operation: trap) }
                 try await scene.expectRestart(of: actor)
+            }
+        }
+
+        @Test("a trap of an async start fails a handler that spawns on taskExecutor", .proves("worker-6", "task-12"))
+        func startOnTaskExecutor() async {
+            await #expect(processExitsWith: .success) {
+                let scene = Scene()
+                let actor = try scene.spawn("actor")
+                actor.act { context in
+                    try await withTaskExecutorPreference(scene.system.taskExecutor) {
+                        _ = try context.spawn { TrapsInStart() }
+                    }
+                }
+                _ = await scene.failures.first(2)
+                try await actor.settle()
+                #expect(scene.failures.entries.contains(actor.path))
+            }
+        }
+
+        @Test("a handler on taskExecutor survives the trap of an actor that it asks", .proves("worker-6", "task-12"))
+        func askOnTaskExecutor() async {
+            await #expect(processExitsWith: .success) {
+                let scene = Scene()
+                let actor = try scene.spawn("actor")
+                var options = SpawnOptions()
+                options.borrowsTaskThreads = true
+                let asked = try scene.system.spawn(options: options) { Puppet() }
+                actor.act { _ in
+                    await withTaskExecutorPreference(scene.system.taskExecutor) {
+                        let _: Int? = try? await asked.ask { _ in .act { _ in fatalError("planned") } }
+                    }
+                }
+                try await actor.settle()
             }
         }
 

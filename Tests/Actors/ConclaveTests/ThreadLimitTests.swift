@@ -64,8 +64,9 @@
                 try await Self.trap(times: 64, in: system)
             }
             let printed = String(decoding: result?.standardErrorContent ?? [], as: UTF8.self)
-            #expect(printed.contains("survive only 54 traps"))
-            #expect(printed.contains("survived trap 54") && !printed.contains("survived trap 55"))
+            // The count depends on the threads that the process has at its start.
+            let count = (40...54).first { printed.contains("survive only \($0) traps") } ?? 0
+            #expect(printed.contains("survived trap \(count)\n") && !printed.contains("survived trap \(count + 1)"))
         }
 
         @Test(
@@ -109,7 +110,7 @@
                 }
                 return [allowance.forActors(afterLosing: 0), allowance.forActors(afterLosing: 40), allowance.forTraps]
             }
-            #expect(threads(user: 7) == [50, 30, 118])
+            #expect(threads(user: 7) == [50, 30, 90])
             #expect(threads(user: 0) == [352, 352, 256])
             #expect(threads(user: 7, capabilities: "0000000001000000") == [352, 352, 256])
             #expect(threads(user: 0, capabilities: "000001ffffffffff", map: "0 1000 1") == [64, 44, 118])

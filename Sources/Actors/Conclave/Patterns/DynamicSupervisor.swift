@@ -38,8 +38,8 @@ public struct DynamicSupervisor<Argument: Sendable, Child: ActorBehavior>: Behav
 
     /// Makes a supervisor that has at most `limit` children, and refuses further starts with `TooManyChildren`.
     ///
-    /// A child counts until it has ended for good, also while it waits to restart. The other initialiser describes the
-    /// other parameters.
+    /// A child counts until it has ended permanently, also while it waits to restart. The other initialiser describes
+    /// the other parameters.
     public init(
         limit: Int,
         options: SpawnOptions = SpawnOptions(),

@@ -14,7 +14,6 @@ import Testing
     func options() async {
         let changes: [String: (inout SpawnOptions, Duration) -> Void] = [
             "shutdown": { $0.shutdown = .timeout($1) },
-            "startTimeout": { $0.startTimeout = $1 },
             "intensity.period": { $0.intensity.period = $1 },
             "backoff.minimum": { $0.backoff?.minimum = $1 },
             "backoff.maximum": { $0.backoff?.maximum = $1 },

@@ -177,8 +177,9 @@ extension Agent {
 extension Agent {
     /// The state after a recent batch, read without waiting and never in the middle of an action.
     ///
-    /// A batch ends when no more actions wait, or after 0.5 ms and the current action. After `settled`, `get` or `ask`
-    /// returns, the snapshot contains everything they waited for. See also `AgentRules.copiesForSnapshots`.
+    /// A batch ends when no more actions wait, or at most 16 actions after it has run for 0.5 ms. After `settled` or
+    /// `get` returns, the snapshot contains everything they waited for. The same holds for `ask`, unless
+    /// `AgentRules.copiesForSnapshots` is false.
     public var snapshot: State { shared.store.snapshot }
 
     /// The state after everything that this sender has sent so far.

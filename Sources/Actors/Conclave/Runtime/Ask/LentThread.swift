@@ -96,10 +96,13 @@ extension ActorCell {
         // Relaxed: no other data depends on the flags, and the mailbox decides who runs the actor.
         guard borrowsTaskThreads.load(ordering: .relaxed), isPlain.load(ordering: .relaxed) else { return false }
         let thread = ThreadState.current
-        guard let worker = thread.pointee.worker else { return canBorrowTaskThread(thread) }
+        // The ask of a handler must notice its abandonment, and the handler must survive the other actor's trap.
+        guard let worker = thread.pointee.worker else {
+            return canBorrowTaskThread(thread) && HandlerTask.inherited == nil
+        }
         return thread.pointee.loans.left > 0
             && worker.pointee.schedulerID == header.pointee.workersID.load(ordering: .relaxed)
-            && worker.pointee.nextSlot.load(ordering: .relaxed) == 0
+            && worker.pointee.nextSlot.load(ordering: .relaxed) == 0 && HandlerTask.inherited == nil
     }
 
     /// Puts a message in the mailbox. If the actor was idle, runs it on this thread. Requires `canBorrowThread`.

@@ -9,7 +9,7 @@ extension ActorCell {
     /// The caller has the scheduling right, or holds the thread that has it: see `ThreadPointer.leaveCode`. If the
     /// code has a task, the caller also has the `HandlerLock`.
     ///
-    /// - Parameter isSuspended: no thread runs the code, because it is a task that awaits.
+    /// - Parameter isSuspended: no thread has the turn of the code's task.
     /// - Returns: the task of an asynchronous handler, which must be cancelled.
     func abandonCode(isSuspended: Bool = false) -> Task<Void, Never>? {
         let old = incarnation

@@ -19,7 +19,7 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
     /// posted afterwards.
     let mayHaveChildTasks = Atomic(false)
     /// Whether a task has ever left one of these jobs for a Swift actor. Relaxed: a hint.
-    private let callsSwiftActors = Atomic(false)
+    let callsSwiftActors = Atomic(false)
     /// Takes the jobs once the actor has continued without the handler.
     private var abandoned: AbandonedCode?
     /// Releasing and acquiring: set once, after `abandoned`. An `AtomicLazyReference` looks up metadata for each load.
@@ -70,7 +70,7 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
     private func noteEnqueuer() {
         let thread = ThreadState.current
         let isInJob = thread.runsJob(of: self)
-        // Most jobs come from the replies of other actors, which should not pay for a look at their task.
+        // Most jobs come from the replies of other actors, which should not pay for a check of their task.
         guard isInJob || thread.pointee.current == incarnation || callsSwiftActors.load(ordering: .relaxed) else {
             return
         }
@@ -78,7 +78,9 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
             if HandlerTask.inherited?.executor === self { mayHaveChildTasks.store(true, ordering: .relaxed) }
         } else if isInJob {
             thread.pointee.job.hasTaskLeft.store(true, ordering: .relaxed)
+            if callsSwiftActors.load(ordering: .relaxed) { return }
             callsSwiftActors.store(true, ordering: .relaxed)
+            header.pointee.cell.realScheduler { $0.hasSwiftActorCalls.store(true, ordering: .relaxed) }
         }
     }
 }

@@ -16,6 +16,7 @@ struct HandlerJob {
         let thread = ThreadState.current
         let lock = cell.handlerLock
         cell.expectEndOfHook()
+        if executor.callsSwiftActors.load(ordering: .relaxed) { cell.realScheduler { $0.watchJobs() } }
         lock.release(thread)
         guard run(on: thread) else { return false }
         if incarnation.pointee.isAbandoned { return true }

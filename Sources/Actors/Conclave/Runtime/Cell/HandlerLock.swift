@@ -3,8 +3,8 @@ internal import Synchronization
 /// Guards an actor while a task of it exists, because that task may use its `Context` on any thread.
 ///
 /// `Incarnation.call` takes the lock. So does the holder of the scheduling right, except while it runs a job. No thread
-/// holds the lock during a handler or a start. Destructors and subscribers do run under it, and may call again or trap.
-/// So the lock knows its owner.
+/// holds the lock during a handler. Destructors, subscribers and the start of an ended child in a group's restart do
+/// run under it, and may call again or trap. So the lock knows its owner.
 struct HandlerLock {
     fileprivate let relations: CellRelations
 

@@ -54,7 +54,7 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
 
     /// Runs runtime code that changes the actor, for the actor's own code. Returns nil without running `body` if the
     /// actor has continued without this incarnation.
-    /// That can happen during `body` only if it starts a child, which an asynchronous actor must do outside of `call`.
+    /// An abandonment during `body` needs a child's start, which an asynchronous actor must run outside of `call`.
     @inlinable @discardableResult
     func call<Result>(_ body: (ActorCell) throws -> Result) rethrows -> Result? {
         let thread = ThreadState.current

@@ -127,10 +127,13 @@ extension DispatchScheduler {
             found.append(Found(actor: actor, isFirstStart: false, task: nil, isAbandoned: false))
             return now + 10 * CodeDeadline.graceNanoseconds
         }
+        // The job of a Swift actor may wait behind this one, and the Swift actor has other callers.
+        let losesTurn = thread.runsOnlyJob && thread.pointee.job.turn == outermost && outermost.pointee.isAwaiting
+        if losesTurn { takeTurn(from: thread) }
         if !thread.runsOnlyJob { thread.cutOff() }
         for (incarnation, isFirstStart) in nested {
             let actor = incarnation.pointee.cell
-            let task = actor.abandonCode()
+            let task = actor.abandonCode(isSuspended: losesTurn)
             found.append(Found(actor: actor, isFirstStart: isFirstStart, task: task, isAbandoned: true))
         }
         return .max

@@ -17,7 +17,10 @@ package enum SimulatedThread {
     /// that lock, its system mail waits anyway.
     package static var mayBeInterrupted: Bool {
         let thread = ThreadState.current
-        return thread.pointee.job.lockCount == 0 || thread.pointee.current != nil || thread.pointee.job.executor != nil
+        if thread.pointee.job.lockCount == 0 { return true }
+        // A restart of a group may start a child under its parent's lock.
+        if thread.pointee.spawns.innermost != nil { return false }
+        return thread.pointee.current != nil || thread.pointee.job.executor != nil
     }
 
     package static func leave() {

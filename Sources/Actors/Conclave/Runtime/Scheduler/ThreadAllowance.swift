@@ -9,9 +9,7 @@ struct ThreadAllowance {
     /// Four workers, the main thread, and Dispatch's threads for timers, traps and tasks.
     private static var leastLivingThreads: Int { 10 }
 
-    /// The threads that the process could have if its user had no others.
-    private let total: Int
-    /// The threads that it could still start when the limits were read.
+    /// The threads that the process could still start when the limits were read.
     private let free: Int
 
     static let current = ThreadAllowance(
@@ -40,18 +38,17 @@ struct ThreadAllowance {
                 if status.user == own.user { used += status.threads }
             }
         }
-        total = min(limit, groupsLeave ?? .max)
         free = min(limit - used, groupsLeave ?? .max)
     }
 
-    /// How many living threads actors may use, after traps have stopped `lost` threads for good.
+    /// How many living threads actors may use, after traps have stopped `lost` threads permanently.
     ///
     /// That is half of those left. The others are for the host, for timers, and for the idle threads that Dispatch
     /// keeps. If Dispatch cannot start a thread, it blocks the caller until it can.
     func forActors(afterLosing lost: Int) -> Int { min(ThreadShares.mostThreads, max(4, (free - lost) / 2)) }
 
     /// How many traps all systems together survive. After more, the process would hang for lack of threads.
-    var forTraps: Int { min(Self.mostTraps, max(1, total - Self.leastLivingThreads)) }
+    var forTraps: Int { min(Self.mostTraps, max(1, free - Self.leastLivingThreads)) }
 }
 
 /// The content of `/proc/PID/status`.

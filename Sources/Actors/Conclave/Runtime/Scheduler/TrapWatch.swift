@@ -21,6 +21,7 @@ final class TrapWatch: @unchecked Sendable {
     init(_ isolation: TrapIsolation) {
         let total = ThreadAllowance.current.forTraps
         if isolation != .off, Platform.hasTrapIsolation {
+            _ = HandlerTask.mark  // `blameTrap` must not be the first to use it
             domain = TrapDomain(limit: isolation.limit, total: total) {
                 $0?.assumingMemoryBound(to: ThreadState.self).blameTrap() == true
             }
@@ -79,7 +80,7 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
         let isNested = pointee.current?.pointee.isAwaiting == true
         let culprit: HandlerExecutor? =
             if isNested || withUnsafeCurrentTask(body: { $0 == nil }) {
-                owner
+                owner ?? pointee.spawns.innermost?.pointee.spawner?.takeUnretainedValue()
             } else {
                 HandlerTask.current?.executor ?? (HandlerTask.inherited?.executor === owner ? owner : nil)
             }
