@@ -9,6 +9,8 @@ from typing import Any, TypeVar
 _Value = TypeVar("_Value")
 
 ROOT: str
+CHECK_FAILED: int
+TOOL_MISSING: int
 STABLE_LEADER: tuple[str, str]
 
 class CheckFailed(Exception): ...

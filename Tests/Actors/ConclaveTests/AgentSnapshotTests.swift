@@ -45,7 +45,7 @@ import Testing
         }
     #endif
 
-    @Test("an agent that changes its state in place renews its copy a second after each change", .proves("agent-8"))
+    @Test("an agent that changes in place renews its copy a second after each change", .proves("agent-8"))
     func renewal() async throws {
         let world = SteppedWorld()
         let agent = try Agent([Int](), in: world.system, rules: AgentRules(copiesForSnapshots: false))
@@ -62,7 +62,7 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("an idle agent releases the objects that an action has removed", .proves("agent-3"), arguments: [true, false])
+    @Test("an idle agent releases objects that an action has removed", .proves("agent-3"), arguments: [true, false])
     func removedObjects(copies: Bool) async throws {
         final class Token: Sendable {}
         let world = SteppedWorld()

@@ -11,7 +11,8 @@ extension DispatchScheduler {
     /// The time before each of the two checks of a job.
     private static var jobPatience: DispatchTimeInterval { .milliseconds(5) }
 
-    /// Called after a job or other system mail was posted, which may have to wait for a running one. Frequent calls share one check.
+    /// Called after a job or other system mail was posted, which may have to wait for a running one.
+    /// Frequent calls share one check.
     func watchJobs() {
         // Sequentially consistent, like the preceding post: either the check sees that job, or we schedule another.
         guard !isJobCheckDue.load(ordering: .sequentiallyConsistent),
