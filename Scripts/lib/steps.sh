@@ -9,12 +9,14 @@
 background_pids=()
 background_logs=()
 are_steps_done=false
-# The steps that this run leaves out, one in each line.
+# The steps that the last run has passed or left out, and those that this run leaves out. One is in each line.
+passed_steps=""
 omitted_steps=""
 
 # Empties the folder for the steps' logs. From here on, the shell prints the last line when it exits.
 begin_steps() {
     step_logs=$1
+    [[ ! -e $step_logs/passed ]] || passed_steps=$(<"$step_logs/passed")
     rm -rf "$step_logs"
     mkdir -p "$step_logs"
     trap 'sum_up $?' EXIT
@@ -39,16 +41,20 @@ list_steps() (
 )
 
 # usage: omit_steps_before NAME FUNCTION
-# Fails if the function has no such step. The last line names what is left out.
+# Leaves out only steps that have passed, because a failure also stops earlier steps that run in the background.
+# Fails if the function has no such step. The last line says that steps are left out.
 omit_steps_before() {
     local names
     names=$(list_steps "$2")
     if ! grep -qxF -- "$1" <<<"$names"; then
         printf "There is no step '%s'. Use one of these:\n%s\n" "$1" "$names" >&2
+        echo "$passed_steps" >"$step_logs/passed"
         return 2
     fi
-    omitted_steps=$(NAME=$1 awk '$0 == ENVIRON["NAME"] { exit } { print }' <<<"$names")
-    [[ -z $omitted_steps ]] || echo "skipped: the checks before '$1': --from" >"$step_logs/from.step"
+    names=$(NAME=$1 awk '$0 == ENVIRON["NAME"] { exit } { print }' <<<"$names")
+    omitted_steps=$(grep -xF -- "$passed_steps" <<<"$names") || return 0
+    echo "$omitted_steps" >"$step_logs/passed"
+    echo "skipped: checks before '$1': they have passed in an earlier run" >"$step_logs/from.step"
 }
 
 # usage: step NAME COMMAND...
@@ -56,7 +62,7 @@ step() { grep -qxF -- "$1" <<<"$omitted_steps" || build_step "$@"; }
 
 # A step that is never left out, because later steps must not use an outdated build.
 build_step() {
-    local name=$1 wall user system TIMEFORMAT='%0R %0U %0S'
+    local name=$1 start=$SECONDS TIMEFORMAT='%0R %1U %1S'
     shift
     # Does not start another step after one has failed in the background.
     [[ ! -e $step_logs/failed ]] || exit 1
@@ -65,9 +71,10 @@ build_step() {
         echo "$name" >>"$step_logs/failed"
         exit 1
     fi
-    read -r wall user system <"$step_logs/$name.time"
-    printf '%7d %9d  %s\n' "$wall" $((user + system)) "$name" >>"$step_logs/seconds"
-    echo "== $name: done in $wall s"
+    NAME=$name awk '{ printf "%7d %9.0f  %s\n", $1, $2 + $3, ENVIRON["NAME"] }' "$step_logs/$name.time" \
+        >>"$step_logs/seconds"
+    echo "$name" >>"$step_logs/passed"
+    echo "== $name: done in $((SECONDS - start)) s"
 }
 
 # usage: in_background FUNCTION [ARGUMENT...]

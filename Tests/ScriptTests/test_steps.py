@@ -88,12 +88,13 @@ class StepsTests(unittest.TestCase):
                             False, 0, "all checks passed")
         self.assertRegex("\n".join(lines[-4:-1]), r"seconds processor  step\n +\d+ +[1-9]  busy\n +\d+ +0  idle")
 
-    def test_a_run_from_a_step_builds_and_names_what_it_leaves_out(self):
-        steps = ('early() { step rules false; }\nfirst() { step one false; }\nsecond() { step two "$@" echo ran; }\n'
-                 'in_own_network() { "$@"; }\nall() { in_background early; build_step build echo built; '
-                 "two_at_a_time first second; step last echo ended; }\n")
-        lines = self.expect(f"{steps}omit_steps_before two all\nall", True, 0, "the checks before 'two'")
-        self.assertLessEqual({"built", "ran", "ended"}, set(lines))
+    def test_a_run_from_a_step_builds_and_leaves_out_only_what_has_passed(self):
+        steps = ('early() { step rules echo ruled; }\nfirst() { step one false; }\n'
+                 'second() { step two "$@" echo ran; }\nin_own_network() { "$@"; }\n'
+                 "all() { in_background early; build_step build echo built; two_at_a_time first second; }\n"
+                 "step one true\nstep two true\nbuild_step build true\nbegin_steps logs\n")
+        lines = self.expect(f"{steps}omit_steps_before two all\nall", True, 0, "checks before 'two'")
+        self.assertLessEqual({"ruled", "built", "ran"}, set(lines))
         self.assertIn("rules", self.expect(f"{steps}omit_steps_before three all\nall", False, 2, "failed"))
 
     def test_the_steps_of_the_check_have_different_names(self):
