@@ -38,7 +38,8 @@ struct Ticker<Message: Sendable> {
         return Int(count)
     }
 
-    /// - Parameter rest: for how long the actor needs no tick. Nil if it needs each, and unless `maySleep`.
+    /// - Parameter rest: for how long the actor needs no tick. Nil if it needs every tick, or if `maySleep` is
+    ///   false.
     mutating func batchEnded(rest: Rest?, _ context: borrowing Context<Message>) {
         maySleep = false
         let idleTime = rest.map(parts.idleTime) ?? 0
@@ -60,7 +61,7 @@ struct Ticker<Message: Sendable> {
 
 /// An actor needs no tick until the first of these two deadlines.
 struct Rest {
-    /// From now on.
+    /// The time from now until the next work.
     var time = Nanoseconds.max
     /// See `LogTime`.
     var logTime: Microseconds?

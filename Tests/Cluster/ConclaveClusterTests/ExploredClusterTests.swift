@@ -23,11 +23,10 @@ private func exploreBug(
     _ program: (Simulation, _ isFixed: Bool) throws -> Void
 ) throws -> String {
     let start = ContinuousClock.now
+    let first = shrinksClusterFailures ? 0 : knownSeed
     let failure = try #require(throws: ExplorationFailure.self, sourceLocation: sourceLocation) {
         try shrinkingOnlyInFullSize {
-            try Simulation.explore(seeds: 100, startingAt: shrinksClusterFailures ? 0 : knownSeed) {
-                try program($0, false)
-            }
+            try Simulation.explore(seeds: 100, startingAt: first) { try program($0, false) }
         }
     }
     let elapsed = start.duration(to: .now)
@@ -35,7 +34,8 @@ private func exploreBug(
     #expect(lines <= 30, sourceLocation: sourceLocation)
     let time = stressDuration(0)
     let seeds = Int(TestSettings.seedCount ?? testSize(quick: 1, full: 20))
-    let runs = try Simulation.explore(seeds: time > .zero ? nil : seeds, for: time > .zero ? time : nil) {
+    let isTimed = time > .zero
+    let runs = try Simulation.explore(seeds: isTimed ? nil : seeds, for: isTimed ? time : nil, startingAt: first) {
         try program($0, true)
     }
     if TestSettings.measures {

@@ -185,7 +185,7 @@ struct MembershipActor: Behavior {
         if raft.role == .leader, hasOthers { parts.server.reportSilence { myself.send(.silence($0)) } }
     }
 
-    /// See `Ticker`. Only on a server that runs alone, because others renew their leases.
+    /// See `Ticker`. Nil in a cluster, where this actor must renew the lease.
     private func rest(_ ownership: Ownership) -> Rest? {
         guard ticker.maySleep, lease.epoch != nil, stop == nil, proposed.isEmpty, ownership.memberships.count == 1,
             !singletons.hasEndedInstance

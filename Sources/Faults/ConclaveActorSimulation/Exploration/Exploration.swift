@@ -229,7 +229,7 @@ struct Exploration {
             hurrying: state.hurriedCondition
         )
         state.userMoments = outcome.userMoments
-        // A late run counts as a whole one, so that its early end saves time instead of paying for further runs.
+        // A late run is charged as a whole run, so that ending it early shortens the search.
         let steps = endsIfLate && outcome.steps > lateStep ? max(outcome.steps, length.steps) : outcome.steps
         // A stuck run has waited for half a second.
         let cost = outcome.stuckStep == nil ? (runs: 1, steps: steps) : (runs: 200, steps: 200 * state.found.steps)

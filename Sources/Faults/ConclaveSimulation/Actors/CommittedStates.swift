@@ -18,7 +18,7 @@ final class CommittedStates: @unchecked Sendable {
         init(_ source: ReplicatedState) { self.source = source }
     }
 
-    /// Also their value, which callers share.
+    /// Stored bytes and their decoded value, which callers share.
     private final class SharedReading<Actor>: Reading {
         let value: Actor
 
@@ -32,7 +32,7 @@ final class CommittedStates: @unchecked Sendable {
     private final class Entry {
         let type: ObjectIdentifier
         let key: String
-        /// If so, an equal string with as many bytes has the same bytes.
+        /// For an ASCII key, an equal string with as many bytes has the same bytes.
         let isASCII: Bool
         /// Another entry whose key is an equal string.
         let next: Entry?
