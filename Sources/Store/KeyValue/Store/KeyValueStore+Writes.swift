@@ -56,7 +56,7 @@ extension KeyValueStore {
         guard comparison.isDigest else { return (value == comparison.value) == comparison.wantsEqual }
         guard comparison.value.count == ValueDigest.digitCount else { throw .invalidDigest }
         try work.spend(bytes: value.count)
-        return (ValueDigest.digits(of: value) == comparison.value.lowercased) == comparison.wantsEqual
+        return ValueDigest.matches(comparison.value, value) == comparison.wantsEqual
     }
 
     private mutating func set(

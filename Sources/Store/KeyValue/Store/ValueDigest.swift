@@ -17,6 +17,8 @@ struct ValueDigest {
         0x2B16_BE58_7D47_A1FC, 0x8FF8_B8D1_7AD0_31CE, 0x45CB_3A8F_9516_0428, 0xAFD7_FBCA_BB4B_407E,
     ]
     private static let defaultSecret = secretWords.flatMap { withUnsafeBytes(of: $0.bigEndian) { Array($0) } }
+    /// What the hash of one to three bytes uses of the secret.
+    static let shortSecret = (secretWords[0].byteSwapped & 0xFFFF_FFFF) ^ (secretWords[0].byteSwapped >> 32)
 
     private let input: UnsafeRawBufferPointer
     private let secret: UnsafeRawBufferPointer
@@ -38,9 +40,11 @@ struct ValueDigest {
         switch end {
         case 0: return shortAvalanche(secretPair(at: 56))
         case 1...3:
-            let bytes: [UInt8] = [input[end - 1], UInt8(end), input[0], input[end / 2]]
-            let word = bytes.withUnsafeBytes { $0.half(at: 0) }
-            return shortAvalanche(word ^ secret.half(at: 0) ^ secret.half(at: 4))
+            // Not a load from an array of these bytes: the optimizer of Swift 6.3 then keeps only the first.
+            var word = UInt64(input[end - 1]) | length << 8
+            word |= UInt64(input[0]) << 16
+            word |= UInt64(input[end / 2]) << 24
+            return shortAvalanche(word ^ Self.shortSecret)
         case 4...8:
             let prime: UInt64 = 0x9FB2_1C65_1E98_DF25
             var word = input.half(at: 0) << 32 | input.half(at: end - 4)
