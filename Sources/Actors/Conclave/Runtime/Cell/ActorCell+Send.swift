@@ -42,7 +42,10 @@ extension ActorCell {
 
     /// Notifies the simulation, if any, when mail comes from a thread that is not simulated.
     func noteSender(_ thread: ThreadPointer) {
-        if thread.pointee.batch.yieldsAtCheck { return thread.pointee.simulation.sendCount &+= 1 }
+        if thread.pointee.batch.yieldsAtCheck {
+            thread.pointee.simulation.sendCount = thread.pointee.simulation.sendCount &+ 1
+            return
+        }
         owningSystem._withUnsafeGuaranteedRef { $0.onOutsider?() }
     }
 
