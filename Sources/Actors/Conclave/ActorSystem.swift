@@ -353,7 +353,7 @@ extension ActorCell {
     ) throws -> ActorCell {
         precondition(MemoryLayout<Child.Message>.alignment <= 16, "the alignment of a message must be at most 16 bytes")
         if case .timeout = options.shutdown, Child.isSupervisor { throw SpawnError.supervisorWithTimeout }
-        try options.checkTimes()
+        try options.checkShutdownTime()
         let factory = options.restart == .temporary ? nil : BehaviorFactory(make)
         return try register(Child.self, under: parent, name, options, factory)
     }

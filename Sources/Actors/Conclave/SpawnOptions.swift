@@ -53,7 +53,7 @@ public enum ActorThreads: Sendable {
 
 /// How every incarnation of an actor is started, restarted and stopped.
 ///
-/// If the time of its shutdown, intensity or backoff is negative, `spawn` throws an error that names the option.
+/// If its shutdown time is negative, `spawn` throws an error that says so.
 public struct SpawnOptions: Sendable {
     /// When the actor is restarted after it ended by itself.
     public var restart: RestartType
@@ -140,24 +140,15 @@ public struct SpawnOptions: Sendable {
 
 extension SpawnOptions {
     /// Not a case of `SpawnError`, because programs switch over all of those.
-    private struct NegativeTime: Error, CustomStringConvertible {
-        let option: StaticString
+    private struct NegativeShutdownTime: Error, CustomStringConvertible {
         let time: Duration
 
-        var description: String { "the option \(option) is \(time). Pass a time that is not negative" }
+        var description: String { "the option shutdown is \(time). Pass a time that is not negative" }
     }
 
     @usableFromInline
-    func checkTimes() throws {
-        func check(_ option: StaticString, _ time: Duration) throws {
-            if time < .zero { throw NegativeTime(option: option, time: time) }
-        }
-        if case .timeout(let time) = shutdown { try check("shutdown", time) }
-        try check("intensity.period", intensity.period)
-        guard let backoff else { return }
-        try check("backoff.minimum", backoff.minimum)
-        try check("backoff.maximum", backoff.maximum)
-        try check("backoff.quietTime", backoff.quietTime)
+    func checkShutdownTime() throws {
+        if case .timeout(let time) = shutdown, time < .zero { throw NegativeShutdownTime(time: time) }
     }
 }
 

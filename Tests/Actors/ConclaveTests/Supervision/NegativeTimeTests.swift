@@ -10,22 +10,22 @@ import Testing
         return nil
     }
 
-    @Test("spawn names an option whose time is negative", .proves("start-7"))
-    func options() async {
-        let changes: [String: (inout SpawnOptions, Duration) -> Void] = [
-            "shutdown": { $0.shutdown = .timeout($1) },
-            "intensity.period": { $0.intensity.period = $1 },
-            "backoff.minimum": { $0.backoff?.minimum = $1 },
-            "backoff.maximum": { $0.backoff?.maximum = $1 },
-            "backoff.quietTime": { $0.backoff?.quietTime = $1 },
-        ]
-        for (name, change) in changes {
-            var options = SpawnOptions(backoff: RestartBackoff(.seconds(1), upTo: .seconds(2)))
-            change(&options, .seconds(-1))
-            let text = refusal { try system.spawn(options: options) { Puppet() } }
-            #expect(text == "the option \(name) is -1.0 seconds. Pass a time that is not negative")
-        }
+    @Test("spawn refuses a negative shutdown time", .proves("start-7"))
+    func shutdownTime() async {
+        let text = refusal { try system.spawn(options: SpawnOptions(shutdown: .timeout(.seconds(-1)))) { Puppet() } }
+        #expect(text == "the option shutdown is -1.0 seconds. Pass a time that is not negative")
         #expect(refusal { try system.spawn(options: SpawnOptions(shutdown: .timeout(.zero))) { Puppet() } } == nil)
+        await system.shutdown()
+    }
+
+    @Test("spawn accepts negative times for restarts, as releases do")
+    func restartTimes() async {
+        var options = SpawnOptions(backoff: RestartBackoff(.seconds(1), upTo: .seconds(2)))
+        options.intensity.period = .seconds(-1)
+        options.backoff?.minimum = .seconds(-1)
+        options.backoff?.maximum = .seconds(-1)
+        options.backoff?.quietTime = .seconds(-1)
+        #expect(refusal { try system.spawn(options: options) { Puppet() } } == nil)
         await system.shutdown()
     }
 
