@@ -1,6 +1,3 @@
-// Examples of Sources/Manual/Actors/*.md
-// Examples of Sources/Manual/Testing/*.md
-
 import Conclave
 import ConclaveRaft
 import ConclaveSimulation
@@ -36,50 +33,6 @@ import Testing
             return try await saver?.ask { .total($0) }
         }
         #expect(total == 60)
-    }
-
-    private struct Till: Behavior {
-        enum Message { case put(Int), total(Reply<Int>) }
-        var total = 0
-
-        mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-            switch message {
-            case .put(let coins): total += coins
-            case .total(let reply): reply(total)
-            }
-        }
-    }
-
-    @Test("the example of explore in \"Testing your code\" runs")
-    func simulatingYourActors() throws {
-        try Simulation.explore(seeds: exampleSeeds(200)) { simulation in
-            let shop = try simulation.machine("shop") { _ in }
-            let till = try shop.system.spawn("till") { Till() }
-            simulation.always("the total is not negative") {
-                simulation.state(of: till, as: Till.self)?.total ?? 0 >= 0
-            }
-            try simulation.run {
-                till.send(.put(5))
-                await simulation.sleep(for: .seconds(3600))
-                till.send(.put(-5))
-            }
-            try simulation.eventually("the till is empty", within: .seconds(1)) {
-                try await till.ask { .total($0) } == 0
-            }
-        }
-    }
-
-    @Test("the example of faults in \"Testing your code\" runs")
-    func simulatingFaults() throws {
-        try Simulation.explore(seeds: exampleSeeds(20)) { simulation in
-            let shop = try simulation.machine("shop") { machine in
-                try machine.system.registry.register("till", machine.system.spawn("till") { Till() })
-            }
-            shop.injectFaults(for: .seconds(30))
-            try simulation.eventually("the till answers", within: .seconds(1)) {
-                try await shop.system.registry.lookup("till", of: Till.Message.self)?.ask { .total($0) } != nil
-            }
-        }
     }
 
     /// Adds up the bytes of its commands.
@@ -189,7 +142,7 @@ import Testing
         return sum
     }
 
-    @Test("the cluster in \"Testing your code\" loses no write in a power cut")
+    @Test("a simulated cluster loses no write in a power cut")
     func simulatingACluster() throws {
         for seed in 0..<10 as Range<UInt64> { #expect(try tally(seed: seed) >= 5) }
     }

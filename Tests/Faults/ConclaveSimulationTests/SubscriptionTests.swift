@@ -1,5 +1,5 @@
-// Examples of Sources/Manual/Testing/*.md
-// The code of "Skip time" in the article "Testing your code".
+// Examples of Sources/Manual/Testing/TestingClusters.md
+// The code of "Skip time" in the article "Testing clusters".
 
 import ConclaveCluster
 import ConclaveSimulation
@@ -7,7 +7,7 @@ import ConclaveTestSupport
 import Testing
 
 private let day = Duration.seconds(86_400)
-private let charge = JobKind("charge", input: Int.self, outcome: Subscription.Message.charged)
+private let renewal = JobKind("renewal", input: Int.self, outcome: Subscription.Message.charged)
 
 private struct Subscription: DurableBehavior {
     static let kind = "subscription"
@@ -21,7 +21,7 @@ private struct Subscription: DurableBehavior {
         case .begin: try turn.startTimer("bill", every: day * 30, send: .bill)
         case .bill:
             month += 1
-            try turn.start(charge, with: month)
+            try turn.start(renewal, with: month)
         case .charged(.done): paid += 1
         case .charged: unpaid += 1
         }
@@ -34,7 +34,7 @@ private struct Subscription: DurableBehavior {
         try Simulation.explore(seeds: exampleSeeds(2)) { simulation in
             let servers = try SimulatedActorCluster(simulation, servers: 3) { cluster in
                 // The card fails twice in the fourth month, and always in the seventh.
-                try cluster.run(charge, options: JobOptions(attempts: 3)) { month, attempt in
+                try cluster.run(renewal, options: JobOptions(attempts: 3)) { month, attempt in
                     if month == 7 || month == 4 && attempt.number < 3 { throw JobRetry("declined", after: day * 3) }
                     return Done()
                 }

@@ -44,9 +44,10 @@ enum BridgeExamples {
     }
 
     static func run() async throws {
-        let system = ActorSystem("shop", instrument: Traces())
-        for system in [system, ActorSystem("measured", instrument: ActorMetrics())] {
-            let account = try system.spawn { GettingStarted.Account() }
+        let measured = ActorSystem("bank", instrument: ActorMetrics())
+        let traced = ActorSystem("bank", instrument: Traces())
+        for system in [measured, traced] {
+            let account = try system.spawn { BankGuides.Account() }
             #expect(try await account.ask { .balance($0) } == 0)
             await system.shutdown()
         }

@@ -8,24 +8,20 @@ import Testing
     @Test("the examples in the articles run")
     func examplesRun() async throws { try await withPauselessClock(runExamples) }
 
+    @Test("a kill replaces the connection that hangs in the guide to supervision")
+    func hungConnection() async {
+        await #expect(processExitsWith: .success) { try await withPauselessClock(BankGuides.replaceHungConnection) }
+    }
+
     private func runExamples() async throws {
-        try await GettingStarted.bank()
-        try await GettingStarted.branch()
-        try await GettingStarted.heartbeat()
-        try await DeliveryAndOrder.run()
-        try await SupervisionArticle.run()
-        try await AgentsArticle.run()
-        try await BlockingArticle.run()
-        try await NamesGroupsPools.run()
-        try await ObservabilityArticle.run()
-        try await FromSwiftActors.run()
-        try await HookExamples.run()
-        try await MessageExamples.run()
+        try await BankGuides.run()
         try await HostingArticle.run()
-        try await ServiceExamples.run()
+        try await ObservabilityArticle.run()
         try await BridgeExamples.run()
+        try await ActorRulesArticle.run()
+        try await FromSwiftActors.run()
         #if os(Linux)
-            await #expect(processExitsWith: .success) { try await withPauselessClock(SurvivingTraps.run) }
+            await #expect(processExitsWith: .success) { try await withPauselessClock(BankGuides.surviveTrap) }
         #endif
     }
 }

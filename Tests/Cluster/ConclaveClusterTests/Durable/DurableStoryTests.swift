@@ -86,7 +86,7 @@ private struct Oracle: Behavior {
     @Test("the manual prints the story of a double charge, and its code repeats it")
     func manual() throws {
         let failure = try failure(keys: ["17"])
-        let path = "Sources/Manual/Testing/SimulatingYourActors.md"
+        let path = "Sources/Manual/Testing/TestingClusters.md"
         let manual = try String(contentsOf: repositoryRoot.appending(path: path), encoding: .utf8)
         // The times of commits depend on the simulated network.
         func withoutTimes(_ text: String) -> String { text.replacing(#/\n  [0-9. s]{9} /#, with: "\n") }
