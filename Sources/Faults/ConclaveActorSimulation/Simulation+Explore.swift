@@ -6,7 +6,7 @@ extension Simulation {
     /// The runs vary the order of actors and tasks, the size of batches, and how late actors are for their timers. They
     /// also let other steps run between the sends of one handler or task. A run fails if `body` throws, if a property
     /// does not hold, if an actor fails, if a durable message is set aside, or if a handler or a job waits for real
-    /// time. <doc:SimulatingYourActors> has an example and the limits.
+    /// time. <doc:TestingActors> has an example, and <doc:SimulationRules> the limits.
     ///
     /// Without a limit, the search ends after 10,000 seeds or 10 s. Progress goes to standard error every 15 s, and
     /// so does a line with what was tested. That line warns if the time ran out after fewer than 20 seeds.

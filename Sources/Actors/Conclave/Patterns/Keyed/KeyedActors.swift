@@ -17,7 +17,7 @@ internal import Synchronization
 ///
 /// Send all messages with their key. An actor's own reference is valid only until the actor ends.
 ///
-/// Load state in `started` and save it in `stopping`. Other keys do not wait for these hooks. <doc:NamesGroupsPools>
+/// Load state in `started` and save it in `stopping`. Other keys do not wait for these hooks. <doc:ActorRules>
 /// says how many hooks run at a time, and what happens when a mailbox is full.
 public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behavior {
     /// The messages of this actor. Use the methods of its reference instead.
@@ -97,7 +97,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     /// Makes the actor that starts and stops the others, and runs at most `limit` of them.
     ///
     /// At the limit, a new key waits until the least recently used actor has stopped. Actors that would not be stopped
-    /// as idle are passed over. <doc:NamesGroupsPools> says when a key may start beyond the limit. The other
+    /// as idle are passed over. <doc:ActorRules> says when a key may start beyond the limit. The other
     /// initialiser describes the other parameters.
     @inlinable
     public init(
