@@ -102,7 +102,7 @@ let package = Package(
             name: "ConclaveRemote",
             dependencies: [
                 "Conclave", "ConclaveBytes", "ConclaveCoding", "ConclaveFaultSites", "ConclaveNet", "ConclaveSystem",
-                "RaftCore",
+                "ConclaveText", "RaftCore",
             ],
             path: "Sources/Cluster/ConclaveRemote"
         ),
@@ -486,6 +486,7 @@ let package = Package(
                 "ConclaveAgentsDemo", "ConclaveBankDemo", "ConclaveChatServerDemo", "ConclaveClusterDemo",
                 "ConclaveDurableBankDemo", "ConclaveJobServiceDemo", "ConclaveParallelSumDemo",
                 "ConclaveReplicatedAgentDemo", "ConclaveShopDemo", "ConclaveSimulatedBankDemo", "ConclaveWorkQueueDemo",
+                "Conclave", "ConclaveRaft", "RaftCore",
             ],
             path: "Tests/Demos/DemoTests"
         ),

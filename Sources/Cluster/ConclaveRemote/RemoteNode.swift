@@ -27,7 +27,7 @@ package final class RemoteNode: Sendable {
         onEvent: @escaping @Sendable (RemoteEvent) -> Void
     ) throws {
         try options.validate()
-        let directory = Directory(id: id, process: process, options, root: try ActorHandle(rootOf: system), onEvent)
+        let directory = try Directory(id: id, process: process, options, in: system, onEvent)
         self.directory = directory
         self.transport = transport
         var supervision = SpawnOptions()

@@ -6,8 +6,10 @@ import ConclaveText
 ///     let library = try cluster.singleton("library") { _ in RemoteAgent(Library()) }
 ///     let isLent = try await library.call(Lend(book: "Emma", reader: "Ann"))
 ///
-/// It is an ordinary behaviour: spawn it, register it or make it a singleton. Its state is not replicated. A function
-/// that throws changes nothing, and the agent continues. Unlike `Agent`, it does not hold back what a function sends.
+/// It is an ordinary behaviour: spawn it, register it or make it a singleton. A function that throws changes nothing,
+/// and the agent continues. Unlike `Agent`, it does not hold back what a function sends.
+///
+/// Its state ends with its server. That of a ``DurableAgent`` does not.
 public struct RemoteAgent<State: RemoteAgentState>: Behavior {
     private var state: State
 
@@ -15,21 +17,26 @@ public struct RemoteAgent<State: RemoteAgentState>: Behavior {
     public init(_ state: State) { self.state = state }
 
     /// Fails with a `ClusterError` if two functions of `State` have the same name.
-    public func started(_ context: borrowing Context<AgentCall<State>>) throws {
-        var names: Set<[UInt8]> = []
-        for function in State.functions where !names.insert(Array(function.name.utf8)).inserted {
-            throw ClusterError(.invalid, "\(State.self) has two functions \(function.name.jsonQuoted). Rename one")
-        }
-    }
+    public func started(_ context: borrowing Context<AgentCall<State>>) throws { try State.checkFunctionNames() }
 
     /// Runs the function.
     public mutating func receive(_ message: consuming AgentCall<State>, _ context: borrowing Context<AgentCall<State>>)
     {
-        do { try message.body.run(on: &state) } catch {
-            let path = context.myself.path
-            let reason = "\(error)".printable
-            let text = "a function that was cast to \(path) failed: \(reason)"
-            context.system.publishAndPrint(LogLine(.warning, text, event: "cluster", ["actor": path]))
+        let body = message.body
+        // A copy makes the first change expensive, so it is made only if the function can throw.
+        let before = body.canThrow ? state : nil
+        do { try body.run(on: &state) } catch {
+            if let before { state = before }
+            if !body.hasReply || !body.isRegistered { log(error, of: body, context) }
+            body.fail(error)
         }
+    }
+
+    private func log(_ error: any Error, of body: any CallBody<State>, _ context: borrowing Context<AgentCall<State>>) {
+        let path = context.myself.path
+        let subject = body.hasReply ? "a call of \(path)" : "a function that was cast to \(path)"
+        let text = "\(subject) failed: \("\(error)".printable)"
+        let fields = ["actor": path, "function": body.name.printable]
+        context.system.publishAndPrint(LogLine(.warning, text, event: "cluster", fields))
     }
 }

@@ -6,6 +6,7 @@ final class Directory: Sendable {
     let id: NodeID
     let process: UInt64
     let options: RemoteOptions
+    let system: ActorSystem
     let root: ActorHandle
     let onEvent: @Sendable (RemoteEvent) -> Void
     let exports = Exports()
@@ -15,13 +16,14 @@ final class Directory: Sendable {
         id: NodeID,
         process: UInt64,
         _ options: RemoteOptions,
-        root: ActorHandle,
+        in system: ActorSystem,
         _ onEvent: @escaping @Sendable (RemoteEvent) -> Void
-    ) {
+    ) throws {
         self.id = id
         self.process = process
         self.options = options
-        self.root = root
+        self.system = system
+        root = try ActorHandle(rootOf: system)
         self.onEvent = onEvent
     }
 

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveText
 import RaftCore
 
 /// A message or a reply's value between its receipt and its delivery. Also the context in which its references and
@@ -121,6 +122,7 @@ final class IncomingMessage: @unchecked Sendable {
     }
 
     private func fail(_ error: RemoteError, _ recipient: any Recipient) {
+        if let export { logRefusal(error, for: export.actor.path) }
         for index in header.replyTimes.indices {
             session.expire(number(index))
             session.post(.thrown(reply: number(index), .other(error)), .none)
@@ -130,6 +132,15 @@ final class IncomingMessage: @unchecked Sendable {
         session.directory.root.noteDeadLetter(for: path, of: recipient.valueType, .failed(error))
         if header.kind == .value { session.takeReply(header.target)?.fail(error) }
         returnCredit()
+    }
+
+    /// The sender of a message without a reply never learns of the error.
+    private func logRefusal(_ error: RemoteError, for path: String) {
+        let id = session.directory.id
+        let text = "\(id): a message from \(session.server) to \(path) is unreadable: \(error.description.printable)"
+        session.directory.system.publishAndPrint(
+            LogLine(.warning, text, event: "cluster", ["node": "\(id)", "actor": path])
+        )
     }
 
     /// In order, because a reply that the value did not keep fails its ask here.

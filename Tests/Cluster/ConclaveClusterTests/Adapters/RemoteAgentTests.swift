@@ -1,9 +1,13 @@
 import ConclaveCluster
 import ConclaveSimulation
+import ConclaveTestSupport
+import Synchronization
 import Testing
 
 private struct Shelf: RemoteAgentState {
-    static let functions: [any AgentFunction<Shelf>.Type] = [Put.self, Spoil.self, Report.self, Locate.self]
+    static let functions: [any AgentFunction<Shelf>.Type] = [
+        Put.self, Spoil.self, Report.self, Locate.self, Clear.self, Echo.self,
+    ]
     var items: [Int] = []
 }
 
@@ -60,6 +64,42 @@ private struct PutText: AgentFunction {
     let item: String
 
     func callAsFunction(_ shelf: inout Shelf) -> Done { Done() }
+}
+
+private struct Clear: AgentFunction {
+    static let name = "clear"
+
+    func callAsFunction(_ shelf: inout Shelf) -> Done {
+        shelf.items = []
+        return Done()
+    }
+}
+
+/// A newer build has added an argument to `Clear`.
+private struct ClearOrTry: AgentFunction {
+    static let name = "clear"
+    let dryRun: Bool?
+
+    func callAsFunction(_ shelf: inout Shelf) -> Done { Done() }
+}
+
+/// Writes a field that it does not read.
+private struct Echo: AgentFunction {
+    enum CodingKeys: CodingKey { case listener, note }
+    static let name = "echo"
+    let listener: ActorRef<Int>
+    let note = "derived"
+
+    func callAsFunction(_ shelf: inout Shelf) -> Done {
+        listener.send(7)
+        return Done()
+    }
+
+    init(listener: ActorRef<Int>) { self.listener = listener }
+
+    init(from decoder: any Decoder) throws {
+        listener = try decoder.container(keyedBy: CodingKeys.self).decode(ActorRef<Int>.self, forKey: .listener)
+    }
 }
 
 private struct Twins: RemoteAgentState {
@@ -133,6 +173,49 @@ private struct Twins: RemoteAgentState {
             #expect(error?.text.contains("arguments.item") == true)
             let items = try await far.call(Put(item: 1))
             #expect(items == [1])
+        }
+    }
+
+    @Test("the agent's server logs each function that its build lacks", .proves("function-1"))
+    func unknownFunctionIsLogged() throws {
+        let pair = try ServerPair()
+        let count = Mutex(0)
+        pair.home.system.onLog(from: .warning) { if $0.text.contains(#""sort\n""#) { count.withLock { $0 += 1 } } }
+        try run(pair) { near, far in
+            for agent in [near, far] {
+                agent.cast(Sort())
+                _ = try await agent.call(Put(item: 1))
+                #expect(count.withLock { exchange(&$0, with: 0) } == 1)
+                _ = try? await agent.call(Sort())
+                #expect(count.withLock { exchange(&$0, with: 0) } == 1)
+            }
+        }
+    }
+
+    @Test("a function with an argument that the build lacks is refused and logged", .proves("function-1"))
+    func unknownArgument() throws {
+        let pair = try ServerPair()
+        let lines = Mutex<[String]>([])
+        pair.home.system.onLog(from: .warning) { line in lines.withLock { $0.append(line.text) } }
+        try run(pair) { _, far in
+            far.cast(Put(item: 1))
+            far.cast(ClearOrTry(dryRun: true))
+            let error = await remoteError { _ = try await far.call(ClearOrTry(dryRun: true)) }
+            #expect(error?.text.contains("arguments.dryRun") == true)
+            #expect(try await far.call(Put(item: 2)) == [1, 2])
+            #expect(lines.withLock { $0.count { $0.contains(#""clear""#) && $0.contains("dryRun") } } == 2)
+            _ = try await far.call(ClearOrTry(dryRun: nil))
+            #expect(try await far.call(Put(item: 3)) == [3])
+        }
+    }
+
+    @Test("a function may write a field that it does not read, beside a reference")
+    func derivedArgument() throws {
+        let pair = try ServerPair()
+        try run(pair) { _, far in
+            let probe = try Probe<Int>(in: pair.away.system)
+            _ = try await far.call(Echo(listener: probe.ref))
+            #expect(try await probe.next() == 7)
         }
     }
 

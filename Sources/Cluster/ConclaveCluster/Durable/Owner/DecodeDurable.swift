@@ -9,6 +9,6 @@ func decodeDurable<Message: Codable>(_ type: Message.Type, from bytes: [UInt8], 
 }
 
 /// Lets a message be encoded only to see its fields.
-private final class IgnoredReplies: ReplyWriter {
+final class IgnoredReplies: ReplyWriter, ReferenceSkipper {
     func index<Value: Codable>(of reply: Reply<Value>) -> Int { 0 }
 }

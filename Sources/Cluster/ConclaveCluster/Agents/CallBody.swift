@@ -1,0 +1,85 @@
+import Conclave
+import ConclaveCoding
+import ConclaveRemote
+import ConclaveText
+
+enum CallField: String, CodingKey { case name, arguments, reply }
+
+/// A call of any function over `State`.
+protocol CallBody<State>: Sendable {
+    associatedtype State
+
+    var name: String { get }
+    var arguments: Any { get }
+    var isRegistered: Bool { get }
+    var canThrow: Bool { get }
+    var hasReply: Bool { get }
+
+    /// Runs the function, and replies with its result. After an error, `state` may be changed in part.
+    func run(on state: inout State) throws
+    func fail(_ error: any Error)
+    /// Writes the reply and the arguments.
+    func write(to fields: inout KeyedEncodingContainer<CallField>) throws
+}
+
+struct TypedCall<Function: AgentFunction>: CallBody {
+    let function: Function
+    let reply: Reply<Function.Output>?
+
+    var name: String { Function.name }
+    var arguments: Any { function }
+    var isRegistered: Bool { Function.State.functions.contains { $0 is Function.Type } }
+    var canThrow: Bool { Function.Failure.self != Never.self }
+    var hasReply: Bool { reply != nil }
+
+    func run(on state: inout Function.State) throws {
+        // Checked for local calls too, so that a call does not depend on where a singleton runs.
+        guard isRegistered else { throw Function.State.unknownFunction(name) }
+        let output = try function(&state)
+        reply?(output)
+    }
+
+    func fail(_ error: any Error) { reply?(throwing: error) }
+
+    func write(to fields: inout KeyedEncodingContainer<CallField>) throws {
+        // First, so that `caseDigest` does not take an argument for a nested case.
+        try fields.encodeIfPresent(reply, forKey: .reply)
+        try fields.encode(function, forKey: .arguments)
+    }
+}
+
+extension AgentFunction {
+    /// Reads what `CallBody.write` has written.
+    ///
+    /// - Parameter addsReply: whether the decoder makes a reply although the input has none.
+    static func readCall(from decoder: any Decoder, addsReply: Bool) throws -> any CallBody<State> {
+        let fields = try decoder.container(keyedBy: CallField.self)
+        let reply =
+            try addsReply ? Reply<Output>(from: decoder) : fields.decodeIfPresent(Reply<Output>.self, forKey: .reply)
+        let function = try readWhole(from: decoder) ?? fields.decode(Self.self, forKey: .arguments)
+        return TypedCall(function: function, reply: reply)
+    }
+
+    /// Throws if an argument is set that this build does not know. Nil if `uncheckedField` is.
+    private static func readWhole(from decoder: any Decoder) throws -> Self? {
+        guard let bytes = try uncheckedField(CallField.arguments.rawValue, of: decoder) else { return nil }
+        let context = wireContext(of: decoder)
+        do {
+            return try WireFormat.decodeWhole(
+                ArgumentField<Self>.self,
+                from: bytes,
+                context: context,
+                encodingContext: IgnoredReplies()
+            ).arguments
+        } catch {
+            let cause = RemoteError(error)
+            let text = "the agent's build cannot read the function \"\(name.excerpt)\": \(cause.text)"
+            throw RemoteError(typeName: cause.typeName, text: text + ". Upgrade the agent's server first")
+        }
+    }
+}
+
+/// Gives the paths in errors their usual start.
+private struct ArgumentField<Function: Codable>: Codable {
+    let arguments: Function
+}
