@@ -57,11 +57,8 @@ struct ReplicatedAgentDemo {
         demo.part("Two readers ask for one book at the same time, through different nodes")
         let here = try RaftClient([nodes[NodeID(1)]!.node], in: nodes[NodeID(1)]!.system)
         let there = try client()
-        async let ann = here.submit(try ReplicatedLibrary.command(Lend(book: "Emma", reader: "Ann")), timeout: patience)
-        async let bob = there.submit(
-            try ReplicatedLibrary.command(Lend(book: "Emma", reader: "Bob")),
-            timeout: patience
-        )
+        async let ann = here.call(Lend(book: "Emma", reader: "Ann"), timeout: patience)
+        async let bob = there.call(Lend(book: "Emma", reader: "Bob"), timeout: patience)
         let answers = try await [ann, bob]
         for answer in answers { print("   \(answer)") }
         let reader = try await there.query("Emma", timeout: patience)
@@ -78,7 +75,7 @@ struct ReplicatedAgentDemo {
         let client = try client()
         let clock = ContinuousClock()
         let stoppedAt = clock.now
-        print("   \(try await client.submit(try ReplicatedLibrary.command(Return(book: "Emma")), timeout: patience))")
+        print("   \(try await client.call(Return(book: "Emma"), timeout: patience))")
         demo.expect(true, "the next action was applied after \((clock.now - stoppedAt).text)")
 
         demo.part("\(leader) restarts from its directory and receives what it missed")
