@@ -47,7 +47,7 @@ extension ActorCluster {
     /// could expire an ask early.
     ///
     /// - Throws: `ClusterError`, with `nameTaken` if this server uses another type with the same kind, or with
-    ///   `invalid` if an error or its name is declared in two ways.
+    ///   `invalid` if an error or its name is declared in two ways, or if two functions of an agent have one name.
     @discardableResult
     public func host<Actor: DurableBehavior>(_ type: Actor.Type) throws -> ActorRef<KeyedMessage<String, Actor.Message>>
     {
@@ -96,6 +96,7 @@ extension ActorCluster {
     {
         guard !parts.isStopped else { throw ClusterError.stopped }
         let kind = try ClusterName(Actor.kind, as: "a kind")
+        try (type as? any DurableAgentState.Type)?.checkFunctionNames()
         let errors = try parts.errors.adding(Actor.declaredErrors)
         let router = actors.durable.router
         let admission = actors.durable.admission
