@@ -35,6 +35,8 @@ final class ClusterParts: Sendable {
     let stateTypes = Guarded<[ClusterName: any DurableBehavior.Type]>([:])
     /// The states whose conversion has trapped, by kind. The budgets of `Isolation` limit their number.
     let trappedStates = Guarded<[ClusterName: [StoredState]]>([:])
+    /// For the casts to durable agents, by kind.
+    let castWarnings = Guarded<[ClusterName: FailureWarnings]>([:])
     let decodedStates = DecodedStates()
     /// Counts the lookups that did not suspend. Relaxed: it only spaces their yields.
     let directReads = Atomic(0)

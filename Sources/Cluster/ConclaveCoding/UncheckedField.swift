@@ -7,5 +7,9 @@ package func uncheckedField(_ name: String, of decoder: some Decoder) throws -> 
     let record = try decoder.reading.openRecord(at: decoder.place)
     let input = decoder.reading.input
     guard let offset = input.value(named: Array(name.utf8), at: record.offset) else { return nil }
-    return WireFormat.record([name: Array(input[offset..<input.end(at: offset)])])
+    let value = input[offset..<input.end(at: offset)]
+    let label = WireBytes.length(name.utf8.count) + Array(name.utf8)
+    var bytes = [Tag.record] + WireBytes.length(label.count + value.count) + label
+    bytes.append(contentsOf: value)
+    return bytes
 }

@@ -16,7 +16,7 @@ extension Agent where State: RemoteAgentState {
         send { (state: inout State) in _ = function(&state) }
     }
 
-    /// Sends a function that may throw. Then nothing changes, and the agent's `AgentErrorMode` decides what follows.
+    /// Sends a function that may throw. If it throws, the state is unchanged, and the agent's `AgentErrorMode` applies.
     public func cast<Function: AgentFunction<State>>(_ function: Function) {
         send { (state: inout State) throws in _ = try function(&state) }
     }

@@ -7,7 +7,8 @@ import ConclaveText
 /// the agent's own build. A ``DurableAgent``, a ``RemoteAgent`` and a local `Agent` take the same functions.
 ///
 /// A build refuses and logs a function that it has not registered, or that has an argument which it does not know. An
-/// argument that is nil does not count, so make a new argument optional.
+/// argument that is nil does not count, so make a new argument optional. If your own `init(from:)` catches an
+/// argument's error, as with `try?`, the function is not refused, and runs with the value that you chose.
 public protocol AgentFunction<State>: Codable, Sendable {
     /// The state that the function reads or changes.
     associatedtype State: RemoteAgentState

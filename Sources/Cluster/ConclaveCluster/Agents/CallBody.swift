@@ -7,10 +7,10 @@ enum CallField: String, CodingKey { case name, arguments, reply }
 
 /// A call of any function over `State`.
 protocol CallBody<State>: Sendable {
-    associatedtype State
+    associatedtype State: RemoteAgentState
 
     var name: String { get }
-    var arguments: Any { get }
+    var anyFunction: any AgentFunction<State> { get }
     var isRegistered: Bool { get }
     var canThrow: Bool { get }
     var hasReply: Bool { get }
@@ -27,7 +27,7 @@ struct TypedCall<Function: AgentFunction>: CallBody {
     let reply: Reply<Function.Output>?
 
     var name: String { Function.name }
-    var arguments: Any { function }
+    var anyFunction: any AgentFunction<Function.State> { function }
     var isRegistered: Bool { Function.State.functions.contains { $0 is Function.Type } }
     var canThrow: Bool { Function.Failure.self != Never.self }
     var hasReply: Bool { reply != nil }
@@ -60,7 +60,7 @@ extension AgentFunction {
         return TypedCall(function: function, reply: reply)
     }
 
-    /// Throws if an argument is set that this build does not know. Nil if `uncheckedField` is.
+    /// Throws if an argument is set that this build does not know. Returns nil if `uncheckedField` returns nil.
     private static func readWhole(from decoder: any Decoder) throws -> Self? {
         guard let bytes = try uncheckedField(CallField.arguments.rawValue, of: decoder) else { return nil }
         let context = wireContext(of: decoder)
@@ -74,7 +74,7 @@ extension AgentFunction {
         } catch {
             let cause = RemoteError(error)
             let text = "the agent's build cannot read the function \"\(name.excerpt)\": \(cause.text)"
-            throw RemoteError(typeName: cause.typeName, text: text + ". Upgrade the agent's server first")
+            throw RemoteError(typeName: cause.typeName, text: text + ". Deploy builds that agree on its arguments")
         }
     }
 }

@@ -14,11 +14,13 @@ public struct DurableAgent<State: DurableAgentState>: Sendable {
     public let key: String
 
     private let cluster: ActorCluster
+    private let actor: ActorKey
     private let agents: DurableRef<State>
 
     fileprivate init(key: String, in cluster: ActorCluster, hosts: Bool) throws {
         guard !cluster.parts.isStopped else { throw ClusterError.stopped }
-        let kind = try ActorKey(kind: State.kind, key: key).kind
+        actor = try ActorKey(kind: State.kind, key: key)
+        let kind = actor.kind
         self.key = key
         self.cluster = cluster
         // `host` and `reference` start an actor at each call, and a program may make an agent for each request.
@@ -63,7 +65,22 @@ public struct DurableAgent<State: DurableAgentState>: Sendable {
     /// Sends a function, and returns at once. It runs at most once, before this server's later calls and casts.
     ///
     /// This server logs a failure. A crash can lose the function: use a call or ``Turn/cast(_:to:)`` if it must run.
-    public func cast(_ function: some AgentFunction<State>) { agents.send(DurableAgentCall(function), to: key) }
+    ///
+    /// The function is discarded and logged if this server stops, or beyond the limits of `offer` in
+    /// ``ActorCluster/host(_:)``. For backpressure, use a call, or `sendWhenRoom` of the ``DurableRef``.
+    public func cast(_ function: some AgentFunction<State>) {
+        guard agents.offer(.to(key, DurableAgentCall(function))) != nil else { return }
+        let error = refusal(of: DurableAgentCall(function))
+        cluster.parts.noteDeadLetter(for: actor.description, of: DurableAgentCall<State>.self, error)
+        cluster.parts.logCast(to: key, of: actor.kind, error)
+    }
+
+    /// Why `offer` has returned the message.
+    private func refusal(of message: DurableAgentCall<State>) -> ClusterError {
+        do { _ = try EncodedMessage(message, cluster.parts.durable) } catch { return error }
+        let text = "it is discarded, because too many messages wait or this server stops. For backpressure, use call"
+        return ClusterError(.limit, text)
+    }
 
     /// The committed state, read on this server without a turn. It includes each call that has returned.
     ///

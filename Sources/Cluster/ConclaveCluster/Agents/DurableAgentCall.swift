@@ -1,11 +1,15 @@
 public import Conclave
 import ConclaveRemote
+import ConclaveText
 
 /// The message of a ``DurableAgent``: a function, and the reply that takes its result.
 ///
 /// The inspector shows and takes it as `{"lend":{"arguments":{"book":"Emma","reader":"Ann"}}}`.
 public struct DurableAgentCall<State: RemoteAgentState>: Sendable {
     let body: any CallBody<State>
+
+    /// The function with its arguments. A test can check what ``TestTurn/sends(to:)`` returns with `function as? Lend`.
+    public var function: any AgentFunction<State> { body.anyFunction }
 
     /// Makes the message, for a ``DurableRef`` or a ``TestTurn``. A ``DurableAgent`` makes its own.
     public init<Function: AgentFunction<State>>(_ function: Function, reply: Reply<Function.Output>? = nil) {
@@ -40,13 +44,32 @@ extension DurableAgentCall: Codable {
 
 extension DurableAgentCall: CustomReflectable {
     /// Shows the function, as in the story of a simulated run.
-    public var customMirror: Mirror { Mirror(reflecting: body.arguments) }
+    public var customMirror: Mirror { Mirror(reflecting: function) }
 }
 
 /// Marks the messages whose dead letters are logged, because a cast has no caller to take the error.
-protocol AnyDurableAgentCall {}
+protocol AnyDurableAgentCall {
+    var isCast: Bool { get }
+}
 
-extension DurableAgentCall: AnyDurableAgentCall {}
+extension DurableAgentCall: AnyDurableAgentCall {
+    var isCast: Bool { !body.hasReply }
+}
+
+extension ClusterParts {
+    /// Logs a cast that has ended with an error.
+    func logCast(to key: String, of kind: ClusterName, _ error: any Error) {
+        let reason = (error as? ClusterError)?.reason
+        let level = castWarnings.withLock { [now] in
+            $0[kind, default: FailureWarnings()].level(isRefusal: reason != nil, at: now, every: times.warningInterval)
+        }
+        // A server that stops also fails the casts that are in flight.
+        let outcome = reason == .outcomeUnknown || reason == .stopped ? "may or may not have run" : "failed"
+        let cause = String(forLog: "\(error)".shortened)
+        let text = "a function for the agent \(kind) \"\(key.excerpt)\" \(outcome): \(cause)"
+        log(level, text, ["kind": kind.text, "key": key], printed: true)
+    }
+}
 
 private struct FunctionName: CodingKey {
     let stringValue: String

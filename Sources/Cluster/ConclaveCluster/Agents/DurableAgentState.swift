@@ -22,7 +22,8 @@ extension DurableAgentState {
 extension Turn {
     /// Sends a function to the ``DurableAgent`` with this key. It takes effect exactly once, like ``send(_:to:key:)``.
     ///
-    /// If the function throws, or the agent's build cannot read it, it is tried again and at last set aside.
+    /// If the function throws, or the agent's build cannot read it, it is set aside after five attempts. Until then,
+    /// later stored casts for that key wait behind it.
     public mutating func cast<Function: AgentFunction>(_ function: Function, to key: String) throws
     where Function.State: DurableAgentState {
         try send(DurableAgentCall(function), to: Function.State.self, key: key)

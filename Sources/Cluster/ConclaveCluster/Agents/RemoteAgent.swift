@@ -9,9 +9,10 @@ import ConclaveText
 /// It is an ordinary behaviour: spawn it, register it or make it a singleton. A function that throws changes nothing,
 /// and the agent continues. Unlike `Agent`, it does not hold back what a function sends.
 ///
-/// Its state ends with its server. That of a ``DurableAgent`` does not.
+/// Its state is lost when its server stops. To keep the state, use a ``DurableAgent``.
 public struct RemoteAgent<State: RemoteAgentState>: Behavior {
     private var state: State
+    private var warnings = FailureWarnings()
 
     /// Makes the behaviour with its initial state.
     public init(_ state: State) { self.state = state }
@@ -32,11 +33,17 @@ public struct RemoteAgent<State: RemoteAgentState>: Behavior {
         }
     }
 
-    private func log(_ error: any Error, of body: any CallBody<State>, _ context: borrowing Context<AgentCall<State>>) {
+    private mutating func log(
+        _ error: any Error,
+        of body: any CallBody<State>,
+        _ context: borrowing Context<AgentCall<State>>
+    ) {
+        let now = Nanoseconds(count: context.system.clock.steadyNow)
+        let level = warnings.level(isRefusal: !body.isRegistered, at: now, every: Nanoseconds(.seconds(30)))
         let path = context.myself.path
-        let subject = body.hasReply ? "a call of \(path)" : "a function that was cast to \(path)"
+        let subject = body.hasReply ? "a call of \(path.printable)" : "a function that was cast to \(path.printable)"
         let text = "\(subject) failed: \("\(error)".printable)"
         let fields = ["actor": path, "function": body.name.printable]
-        context.system.publishAndPrint(LogLine(.warning, text, event: "cluster", fields))
+        context.system.publishAndPrint(LogLine(level, text, event: "cluster", fields))
     }
 }

@@ -10,6 +10,8 @@ final class Directory: Sendable {
     let root: ActorHandle
     let onEvent: @Sendable (RemoteEvent) -> Void
     let exports = Exports()
+    /// For unreadable messages, by the path of their actor.
+    let refusalWarnings = Guarded(WarningQuota<String>(limit: 10, interval: 30_000_000_000))
     private let table = Guarded<[NodeID: Peer]>([:])
 
     init(

@@ -136,11 +136,13 @@ final class IncomingMessage: @unchecked Sendable {
 
     /// The sender of a message without a reply never learns of the error.
     private func logRefusal(_ error: RemoteError, for path: String) {
-        let id = session.directory.id
-        let text = "\(id): a message from \(session.server) to \(path) is unreadable: \(error.description.printable)"
-        session.directory.system.publishAndPrint(
-            LogLine(.warning, text, event: "cluster", ["node": "\(id)", "actor": path])
-        )
+        let directory = session.directory
+        let now = directory.system.clock.steadyNow
+        let level: LogLine.Level = directory.refusalWarnings.withLock { $0.allows(path, at: now) } ? .warning : .debug
+        let subject = "a message from \(session.server) to \(path.printable)"
+        let text = "\(directory.id): \(subject) is unreadable: \(error.description.printable)"
+        let fields = ["node": "\(directory.id)", "actor": path]
+        directory.system.publishAndPrint(LogLine(level, text, event: "cluster", fields))
     }
 
     /// In order, because a reply that the value did not keep fails its ask here.

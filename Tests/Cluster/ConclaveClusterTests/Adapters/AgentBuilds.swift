@@ -77,7 +77,7 @@ final class DiaryCluster: Sendable {
 
     private final class Shared: Sendable {
         let builds = Mutex<[NodeID: Build]>([:])
-        let lines = Mutex<[(server: NodeID, text: String)]>([])
+        let lines = Mutex<[(server: NodeID, line: LogLine)]>([])
     }
 
     let servers: SimulatedActorCluster<Build>
@@ -87,7 +87,9 @@ final class DiaryCluster: Sendable {
     init(_ simulation: Simulation, servers count: Int) throws {
         servers = try SimulatedActorCluster(simulation, servers: count) { [shared] cluster in
             let id = cluster.id
-            cluster.system.onLog(from: .warning) { line in shared.lines.withLock { $0.append((id, line.text)) } }
+            cluster.system.onLog(from: .debug) { line in
+                if line.fields["event"] != "deadLetter" { shared.lines.withLock { $0.append((id, line)) } }
+            }
             let build = shared.builds.withLock { $0[id] } ?? .old
             switch build {
             case .old: _ = try cluster.agent(OldDiary.self, key: "a")
@@ -121,12 +123,29 @@ final class DiaryCluster: Sendable {
         try newCluster(on: server)?.reference(to: DiaryClerk.self)
     }
 
-    func hasLogged(_ part: String, on server: NodeID) -> Bool {
-        shared.lines.withLock { $0.contains { $0.server == server && $0.text.contains(part) } }
+    func hasLogged(_ part: String, on server: NodeID, from level: LogLine.Level = .warning) -> Bool {
+        let lines = shared.lines.withLock { $0 }
+        return lines.contains { $0.server == server && $0.line.level >= level && $0.line.text.contains(part) }
     }
 
     private func newCluster(on server: NodeID) -> ActorCluster? {
         servers.program(on: server) ?? .old == .old ? nil : servers.cluster(on: server)
+    }
+}
+
+/// A system's log, without its dead letters.
+final class AgentLog: Sendable {
+    private let lines = Mutex<[LogLine]>([])
+
+    init(_ system: ActorSystem) {
+        system.onLog(from: .debug) { [weak self] line in
+            if line.fields["event"] != "deadLetter" { self?.lines.withLock { $0.append(line) } }
+        }
+    }
+
+    /// The levels of the lines that contain `part`, in order.
+    func levels(of part: String) -> [LogLine.Level] {
+        lines.withLock { $0 }.filter { $0.text.contains(part) }.map(\.level)
     }
 }
 

@@ -38,7 +38,7 @@ import Testing
             diary.cast(NewDiary.Stamp(entry: "no"))
             diary.cast(NewDiary.Write(entry: "no", dryRun: true))
             #expect(try await diary.call(NewDiary.Write(entry: "two")) == 2)
-            #expect(diaries.hasLogged("stamp", on: caller) && diaries.hasLogged("dryRun", on: caller))
+            #expect(diaries.hasLogged("stamp", on: caller) && diaries.hasLogged("dryRun", on: caller, from: .debug))
         }
         try deploy(.new, to: owner, diaries, simulation)
         try simulation.run { () async throws in

@@ -73,6 +73,24 @@ private struct Report: AgentFunction {
     func callAsFunction(_ purse: inout Purse) -> Done { Done() }
 }
 
+/// Not registered.
+private struct Steal: AgentFunction {
+    static let name = "steal"
+
+    func callAsFunction(_ purse: inout Purse) -> Done { Done() }
+}
+
+/// Stores a cast that throws, and then one that does not.
+private struct Shopper: DurableBehavior {
+    static let kind = "shopper"
+    enum Message: Codable { case shop }
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+        try turn.cast(Spend(coins: 100), to: turn.key)
+        try turn.cast(Earn(coins: 1), to: turn.key)
+    }
+}
+
 private struct Twins: DurableAgentState {
     struct Function: AgentFunction {
         static let name = "twin"
@@ -100,6 +118,9 @@ private struct Twins: DurableAgentState {
             for try await state in library.states() where state.readers.count > 1 { break }
             #expect(reader == "Ann")
             #expect(try await library.state().readers["Persuasion"] == "Bob")
+
+            let libraries = try cluster.reference(to: Library.self)
+            try await libraries.sendWhenRoom(.to("city", DurableAgentCall(Lend(book: "Emma", reader: "Bob"))))
 
             let local = Agent(Library(), in: system)
             let isLentHere = try await local.call(Lend(book: "Emma", reader: "Ann"))
@@ -163,6 +184,96 @@ private struct Twins: DurableAgentState {
             #expect(try await purse.call(Spend(coins: 12), requestID: "1") == 0)
             #expect(lines.withLock { $0.count { $0.contains("a function for the agent") } } == 2)
         }
+    }
+
+    @Test("a cast that finds no room is logged, with one warning", .proves("function-2"))
+    func castWithoutRoom() throws {
+        let pair = try ServerPair()
+        let log = AgentLog(pair.away.system)
+        let purse = try pair.away.reference(toAgent: Purse.self, key: "ann")
+        for _ in 0..<10_003 { purse.cast(Earn(coins: 1)) }
+        #expect(log.levels(of: "For backpressure, use call") == [.warning, .debug, .debug])
+    }
+
+    @Test("a cast after its server has stopped is logged", .proves("function-2"))
+    func castAfterStop() throws {
+        let pair = try ServerPair()
+        let log = AgentLog(pair.away.system)
+        let purse = try pair.away.reference(toAgent: Purse.self, key: "ann")
+        try pair.simulation.run { await pair.away.stop() }
+        purse.cast(Earn(coins: 1))
+        #expect(log.levels(of: #""purse" "ann" failed: it is discarded"#) == [.warning])
+    }
+
+    @Test("a cast whose owner crashes is not logged as failed", .proves("function-2"))
+    func castWithUnknownOutcome() throws {
+        let pair = try ServerPair()
+        let log = AgentLog(pair.away.system)
+        _ = try pair.home.agent(Purse.self, key: "ann")
+        let purse = try pair.away.reference(toAgent: Purse.self, key: "ann")
+        _ = try pair.simulation.run { try await purse.call(Earn(coins: 1)) }
+        purse.cast(Earn(coins: 1))
+        pair.servers.kill(pair.home.id)
+        try pair.simulation.advance(by: .seconds(10))
+        #expect(log.levels(of: #""ann" may or may not have run"#) == [.warning])
+    }
+
+    @Test("errors and refusals each cause one warning in 30 s", .proves("function-1", "function-2"))
+    func warningLimits() throws {
+        let pair = try ServerPair()
+        let owner = AgentLog(pair.home.system)
+        let sender = AgentLog(pair.away.system)
+        _ = try pair.home.agent(Purse.self, key: "ann")
+        let purse = try pair.away.reference(toAgent: Purse.self, key: "ann")
+        func fail() throws {
+            purse.cast(Spend(coins: 100))
+            purse.cast(Steal())
+            _ = try pair.simulation.run { try await purse.call(Earn(coins: 1)) }
+        }
+        try fail()
+        try fail()
+        try pair.simulation.advance(by: .seconds(30))
+        try fail()
+        for log in [owner, sender] {
+            #expect(log.levels(of: "Overdrawn") == [.warning, .debug, .warning])
+            #expect(log.levels(of: "steal") == [.warning, .debug, .warning])
+        }
+    }
+
+    @Test("a function that cannot be encoded is logged only if it has no caller", .proves("function-2"))
+    func unencodable() throws {
+        let pair = try ServerPair()
+        let log = AgentLog(pair.home.system)
+        try pair.simulation.run {
+            let purse = try pair.home.agent(Purse.self, key: "ann")
+            let report = Report(listener: try Probe<Int>(in: pair.home.system).ref)
+            await #expect(throws: ClusterError.self) { try await purse.call(report) }
+            #expect(log.levels(of: "a function for the agent").isEmpty)
+            try pair.home.reference(to: Purse.self).send(DurableAgentCall(report), to: "ann")
+            _ = try await purse.call(Earn(coins: 1))
+            purse.cast(report)
+            #expect(log.levels(of: "a function for the agent") == [.warning, .debug])
+            #expect(log.levels(of: "backpressure").isEmpty)
+        }
+    }
+
+    @Test("a stored cast that throws holds up later ones until it is set aside")
+    func storedCastThrows() throws {
+        let pair = try ServerPair()
+        let purse = try pair.home.agent(Purse.self, key: "ann")
+        try pair.home.host(Shopper.self).send(.shop, to: "ann")
+        try pair.simulation.advance(by: .seconds(5))
+        try pair.simulation.run { () async throws in
+            #expect(try await purse.state().coins == 10)
+            try await purse.wait(timeout: .seconds(20)) { $0.coins == 11 }
+            #expect(try await pair.home.durableActors.setAsideMessages().count == 1)
+        }
+    }
+
+    @Test("a test turn shows the functions that it has cast")
+    func castFunctions() throws {
+        let sends = try TestTurn(Shopper(), key: "ann", at: Date(), message: .shop).sends(to: Purse.self)
+        #expect(sends.map { ($0.message.function as? Spend)?.coins } == [100, nil])
     }
 
     @Test("a request id belongs to one function", .proves("function-2"))

@@ -1,12 +1,11 @@
 import ConclaveCluster
 import ConclaveSimulation
 import ConclaveTestSupport
-import Synchronization
 import Testing
 
 private struct Shelf: RemoteAgentState {
     static let functions: [any AgentFunction<Shelf>.Type] = [
-        Put.self, Spoil.self, Report.self, Locate.self, Clear.self, Echo.self,
+        Put.self, Spoil.self, Report.self, Locate.self, Clear.self, Echo.self, Count.self,
     ]
     var items: [Int] = []
 }
@@ -102,6 +101,28 @@ private struct Echo: AgentFunction {
     }
 }
 
+/// Takes an unreadable text for an empty one.
+private struct Count: AgentFunction {
+    static let name = "count"
+    let text: String
+
+    func callAsFunction(_ shelf: inout Shelf) -> Int { text.utf8.count }
+
+    init(text: String) { self.text = text }
+
+    init(from decoder: any Decoder) throws {
+        text = (try? decoder.container(keyedBy: CodingKeys.self).decode(String.self, forKey: .text)) ?? ""
+    }
+}
+
+/// Another build's idea of `Count`.
+private struct CountNumber: AgentFunction {
+    static let name = "count"
+    let text: Int
+
+    func callAsFunction(_ shelf: inout Shelf) -> Int { text }
+}
+
 private struct Twins: RemoteAgentState {
     struct Function: AgentFunction {
         static let name = "twin"
@@ -179,15 +200,47 @@ private struct Twins: RemoteAgentState {
     @Test("the agent's server logs each function that its build lacks", .proves("function-1"))
     func unknownFunctionIsLogged() throws {
         let pair = try ServerPair()
-        let count = Mutex(0)
-        pair.home.system.onLog(from: .warning) { if $0.text.contains(#""sort\n""#) { count.withLock { $0 += 1 } } }
+        let log = AgentLog(pair.home.system)
         try run(pair) { near, far in
             for agent in [near, far] {
+                agent.cast(Spoil())
                 agent.cast(Sort())
-                _ = try await agent.call(Put(item: 1))
-                #expect(count.withLock { exchange(&$0, with: 0) } == 1)
                 _ = try? await agent.call(Sort())
-                #expect(count.withLock { exchange(&$0, with: 0) } == 1)
+            }
+            await pair.simulation.sleep(for: .seconds(30))
+            for agent in [near, far] { _ = try? await agent.call(Sort()) }
+        }
+        #expect(log.levels(of: #""sort\n""#) == [.warning, .debug, .warning, .debug, .warning, .warning])
+        #expect(log.levels(of: "Spoiled") == [.warning, .debug])
+    }
+
+    @Test("the log escapes an agent's path")
+    func pathIsEscaped() throws {
+        let pair = try ServerPair()
+        let log = AgentLog(pair.home.system)
+        try pair.simulation.run {
+            let near = try pair.home.system.spawn("a\nb") { RemoteAgent(Shelf()) }
+            try await pair.home.register(near, as: "shelf")
+            let far = try await pair.away.find("shelf", of: AgentCall<Shelf>.self)
+            for agent in [near, far] { _ = try? await agent.call(Sort()) }
+        }
+        #expect(log.levels(of: #"/a\nb"#) == [.warning, .warning])
+    }
+
+    @Test("a function that catches the error of an argument is not refused", .proves("function-1"))
+    func caughtError() throws {
+        try run(ServerPair()) { _, far in
+            let count = try await far.call(CountNumber(text: 7))
+            #expect(count == 0)
+        }
+    }
+
+    @Test("arguments arrive whole, whatever the size of their length")
+    func argumentSizes() throws {
+        try run(ServerPair()) { _, far in
+            for size in [0, 108, 109, 200, 20_000] {
+                let count = try await far.call(Count(text: String(repeating: "x", count: size)))
+                #expect(count == size)
             }
         }
     }
@@ -195,15 +248,17 @@ private struct Twins: RemoteAgentState {
     @Test("a function with an argument that the build lacks is refused and logged", .proves("function-1"))
     func unknownArgument() throws {
         let pair = try ServerPair()
-        let lines = Mutex<[String]>([])
-        pair.home.system.onLog(from: .warning) { line in lines.withLock { $0.append(line.text) } }
+        let log = AgentLog(pair.home.system)
         try run(pair) { _, far in
             far.cast(Put(item: 1))
             far.cast(ClearOrTry(dryRun: true))
             let error = await remoteError { _ = try await far.call(ClearOrTry(dryRun: true)) }
             #expect(error?.text.contains("arguments.dryRun") == true)
             #expect(try await far.call(Put(item: 2)) == [1, 2])
-            #expect(lines.withLock { $0.count { $0.contains(#""clear""#) && $0.contains("dryRun") } } == 2)
+            // The sender may also be an older build, and the argument a removed one.
+            #expect(error?.text.hasSuffix("Deploy builds that agree on its arguments") == true)
+            #expect(log.levels(of: #""clear""#) == [.warning, .debug])
+            #expect(log.levels(of: "dryRun") == [.warning, .debug])
             _ = try await far.call(ClearOrTry(dryRun: nil))
             #expect(try await far.call(Put(item: 3)) == [3])
         }

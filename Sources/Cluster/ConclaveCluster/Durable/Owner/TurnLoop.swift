@@ -182,7 +182,9 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
 
     /// Adds what to do about an unreadable message. The cause comes last, because reasons are shortened.
     private func advised(_ error: ClusterError, about input: TurnInput) -> ClusterError {
-        guard case .item(let item) = input else { return ClusterError(.incompatible, "\(error). Upgrade that server") }
+        guard case .item(let item) = input else {
+            return ClusterError(.incompatible, "\(error). Deploy builds that agree on this message")
+        }
         let origin = item.job.map { "the outcome of a job of the kind \($0)" } ?? "a stored message"
         let advice = "Deploy a build that reads this form of it, then retry the message if it is set aside"
         return ClusterError(.incompatible, "\(origin) comes from a build with other types. \(advice). Cause: \(error)")

@@ -8,7 +8,7 @@ struct TurnReleaser {
     private let noticeSender: ActorRef<Notice>
     private var endedTurns = EndedTurns()
     /// For failed calls, by kind.
-    private var warnings: [ClusterName: WarningLimit] = [:]
+    private var warnings: [ClusterName: FailureWarnings] = [:]
 
     init(_ parts: ClusterParts, noticeSender: ActorRef<Notice>) {
         self.parts = parts
@@ -46,9 +46,9 @@ struct TurnReleaser {
         counter.add(hasFailed: failure != nil)
         endedTurns.add(beganAt: turn.beganAt, hasFailed: failure != nil)
         guard let failure, turn.call != nil else { return }
-        let interval = parts.times.warningInterval
-        let mayWarn = warnings[actor.kind, default: WarningLimit()].allows(at: parts.now, every: interval)
-        let level: LogLine.Level = mayWarn ? .warning : .debug
+        let isRefusal = if case .failed(let error)? = turn.outcome { error.reason == .incompatible } else { false }
+        let level = warnings[actor.kind, default: FailureWarnings()]
+            .level(isRefusal: isRefusal, at: parts.now, every: parts.times.warningInterval)
         parts.log(level, about: actor, "has failed a caller's message: " + String(forLog: failure.shortened))
     }
 

@@ -34,6 +34,7 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
                 _ = try? encodeDurable(message, limit: ReplyRefuser.limitBytes, context: ReplyRefuser(error))
                 parts.durable.witness?.callEnds(key: key, isAsk: false, failure: error)
                 parts.noteDeadLetter(for: kind.text, of: Actor.Message.self, error)
+                if (message as? any AnyDurableAgentCall)?.isCast == true { parts.logCast(to: key, of: kind, error) }
                 refused = (message, error)
             }
         } keys: { reply in

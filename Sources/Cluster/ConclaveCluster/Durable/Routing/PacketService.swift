@@ -74,9 +74,6 @@ extension ClusterParts {
 
     func noteDeadLetter(for recipient: String, of type: Any.Type, _ error: any Error) {
         root.noteDeadLetter(for: recipient, of: type, .failed(error))
-        guard type is any AnyDurableAgentCall.Type else { return }
-        let reason = String(forLog: "\(error)".shortened)
-        log(.warning, "a function for the agent \(recipient) failed: \(reason)", printed: true)
     }
 }
 

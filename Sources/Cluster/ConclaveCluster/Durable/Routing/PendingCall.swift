@@ -58,7 +58,9 @@ struct PendingCall: Sendable {
         case .moved: preconditionFailure("a call that was refused must be sent again")
         }
         for reply in replies { reply.fail(error) }
-        if replies.isEmpty { parts.noteDeadLetter(for: call.actor.description, of: type, error) }
+        guard replies.isEmpty else { return }
+        parts.noteDeadLetter(for: call.actor.description, of: type, error)
+        if type is any AnyDurableAgentCall.Type { parts.logCast(to: call.actor.key.text, of: call.actor.kind, error) }
     }
 
     /// An operator's tools know no kind's errors. A `RemoteError` tells them that the handler has refused.
