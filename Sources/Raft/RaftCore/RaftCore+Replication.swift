@@ -178,6 +178,7 @@ extension RaftCore {
         following.goal.leaderCommitted(append.leaderCommit, delay: UInt64(timing.electionTicks.upperBound), now: now)
 
         if append.previous.index < commitIndex {
+            reportLostCommit(in: append, from: sender)
             // An old message. Each later leader has all committed entries, so the logs agree up to there.
             return accept(upTo: commitIndex, append, from: sender)
         }
@@ -213,6 +214,7 @@ extension RaftCore {
         var fresh = append.entries[...]
         while let entry = fresh.first, let present = log.term(at: entry.index) {
             if present != entry.term {
+                reportDiscardedEntries(from: entry.index)
                 cut(from: entry.index)
                 break
             }
@@ -258,6 +260,7 @@ extension RaftCore {
 
     /// Rejects entries, with a hint that lets the leader skip whole terms that cannot match (rule P13).
     private mutating func reject(_ append: AppendEntries, from sender: NodeID) {
+        reportLostCommit(in: append, from: sender)
         if isQuarantined && append.previous.index > log.lastIndex {
             return sendAfterPersist(.entriesLost(from: log.lastIndex.next, session: append.session), to: sender)
         }

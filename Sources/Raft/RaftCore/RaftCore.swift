@@ -45,6 +45,10 @@ package struct RaftCore: Sendable {
     /// Set while this server may have lost entries that it acknowledged. Invariant: never nil while `hardState.lost` is
     /// set.
     var quarantine: Quarantine?
+    /// The last entry that the disk had at the start. See `reportDiscardedEntries`.
+    var restoredIndex: LogIndex
+    /// The last term in which `reportLostCommit` has reported a loss.
+    var lostCommitTerm = Term.zero
 
     /// This server has no data and must not found a cluster by itself (rule P28).
     package internal(set) var awaitsFounding: Bool
@@ -111,6 +115,7 @@ package struct RaftCore: Sendable {
         handedToApply = start.index
         appliedIndex = start.index
         persistedIndex = log.lastIndex
+        restoredIndex = log.lastIndex
         persistedTerm = hardState.term
         handedToDisk = log.lastIndex
         nextReadTicket = ReadTicket(random.next())

@@ -104,6 +104,8 @@ package enum RaftEvent: Hashable, Sendable {
     case snapshotDamaged(index: LogIndex, reason: String)
     /// A problem that the core or its owner has found, for the operator's log.
     case warning(String)
+    /// A guarantee is broken. For the operator's log.
+    case error(String)
 }
 
 package enum ProposeOutcome: Hashable, Sendable {

@@ -79,6 +79,8 @@ package struct RaftLimits: Hashable, Sendable {
     package var bulkBytes: Int?
     /// Whether a change of the voters needs a `RollCall`.
     package var needsRollCall = false
+    /// Whether a follower warns when it discards entries from before its start.
+    package var reportsDiscardedEntries = false
 
     package init(
         entriesPerMessage: Int = 4096,

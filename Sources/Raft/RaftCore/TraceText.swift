@@ -15,6 +15,7 @@ extension RaftEvent {
         case .foundersAwaited: "has no data, and awaits the other founders"
         case .snapshotDamaged(let index, _): "finds its snapshot at \(index) damaged"
         case .warning(let text): "warns: \(text)"
+        case .error(let text): "reports: \(text)"
         }
     }
 }

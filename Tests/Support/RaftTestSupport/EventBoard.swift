@@ -79,7 +79,7 @@ struct BoardObserver: NodeObserver {
             case .quarantineOver: facts.repaired.insert(id)
             case .lossFound: facts.losses.insert(id)
             case .foundersAwaited: facts.foundersAwaited[id, default: 0] += 1
-            case .transferAborted, .diskStalled, .warning, .snapshotDamaged: break
+            case .transferAborted, .diskStalled, .warning, .error, .snapshotDamaged: break
             }
         }
     }

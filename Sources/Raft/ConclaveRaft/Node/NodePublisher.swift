@@ -38,6 +38,7 @@ final class NodePublisher: NodeObserver {
     func note(_ event: RaftEvent) {
         if let event = RaftNodeEvent(event) { return publish(event) }
         if case .warning(let text) = event { log(.warning, text) }
+        if case .error(let text) = event { log(.error, text) }
         if event == .diskStalled {
             log(.warning, "a write has taken longer than an election timeout. Check for a failing or overloaded disk")
         }

@@ -603,7 +603,7 @@ struct Consensus: Behavior {
             followVoters()
         case .leaderChanged(nil, _): leaderWait.reset()
         case .roleChanged, .diskStalled, .lossFound, .quarantineOver, .foundersAwaited,
-            .snapshotDamaged, .warning:
+            .snapshotDamaged, .warning, .error:
             break
         }
     }

@@ -64,6 +64,33 @@ import Testing
         #expect(output.events.contains(.lossFound(LogIndex(3)...LogIndex(6))))
     }
 
+    private func reports(of core: inout RaftCore) -> [String] {
+        core.takeOutput().events.map(\.traceText).filter { $0.hasPrefix("reports") || $0.hasPrefix("warns") }
+    }
+
+    @Test("P34: a follower reports once that its leader lacks committed entries", arguments: [2, 3] as [UInt64])
+    func lostCommit(index: UInt64) {
+        var core = RaftCore.lone(term: 3, log: [1, 1, 1])
+        core.hear(append(after: position(3, 1), commit: 3), from: n2, session: session)
+        core.hear(append(after: position(1, 1)), from: n2, session: session)
+        #expect(core.commitIndex == LogIndex(3) && reports(of: &core).isEmpty)
+        for _ in 0..<2 { core.hear(append(after: position(index, 3)), from: n2, session: session) }
+        let texts = reports(of: &core)
+        #expect(texts.count == 1 && texts.allSatisfy { $0.contains("ACKNOWLEDGED WRITES ARE LOST") })
+        #expect(core.lastPosition == position(3, 1))
+    }
+
+    @Test("P34: a follower says which entries from before its start it discards")
+    func discarded() {
+        var limits = RaftLimits()
+        limits.reportsDiscardedEntries = true
+        var core = RaftCore.lone(term: 3, log: [1, 1, 1], limits: limits)
+        core.hear(append(after: position(1, 1), terms: [3]), from: n2, session: session)
+        #expect(reports(of: &core).map { $0.contains("lacks entries 2 to 3") } == [true])
+        core.hear(append(after: position(1, 1), terms: [4]), from: n2, term: 4, session: session)
+        #expect(reports(of: &core).isEmpty)
+    }
+
     @Test("P34: a server that lost nothing does not answer a reminder")
     func hasAll() {
         var core = RaftCore.lone(term: 3, log: [1, 1])
