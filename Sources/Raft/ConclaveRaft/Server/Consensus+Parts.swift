@@ -45,6 +45,8 @@ extension Consensus {
         var standing: MemberStanding?
         /// The number of terms in which this server knew a leader, and the latest such term.
         var leaders = (count: 0, term: Term.zero)
+        /// The last leader that was known in `leaders.term`.
+        var leader: NodeID?
         var trace: ConsensusTrace?
     }
 }

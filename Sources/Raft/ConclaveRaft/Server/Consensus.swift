@@ -592,6 +592,10 @@ struct Consensus: Behavior {
         onEvent(event)
         switch event {
         case .leaderChanged(let leader?, let term):
+            if term == observed.leaders.term, let other = observed.leader, other != leader {
+                onEvent(.secondLeader(leader, after: other, in: term))
+            }
+            observed.leader = leader
             if term > observed.leaders.term { observed.leaders = (observed.leaders.count + 1, term) }
             membership.leaderChanged(to: leader)
             leaderFound()
