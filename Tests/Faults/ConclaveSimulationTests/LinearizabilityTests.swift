@@ -94,6 +94,37 @@ import Testing
         #expect(!page.contains("http://") || !page.contains("src="))
     }
 
+    @Test("a history without an answer does not pass, and a pass says what it has tested")
+    func withoutAnswers() {
+        let checker = LinearizabilityChecker(RegisterModel())
+        let silent = [
+            Operation(client: 1, key: "a", call: .read, invoked: 1, outcome: .failed(at: 2)),
+            Operation(client: 2, key: "b", call: .write("1"), invoked: 1, outcome: .unknown),
+        ]
+        #expect(!verdict([]).isPass && !verdict(silent).isPass)
+        #expect(checker.report(on: History(silent)).description.hasPrefix("undecided: no operation was answered"))
+        let report = checker.report(on: History(silent + [operation(0, .write("1"), 10...20)]))
+        #expect(report.verdict.isPass && report.untestedKeys == ["a", "b"])
+        #expect(report.description.contains("1 answered, 1 without effect, 1 with unknown outcome; keys: 3"))
+    }
+
+    @Test("each bar of a timeline has room for its label", arguments: [1, 30, 300])
+    func labels(length: Int) throws {
+        let value = String(repeating: "W", count: length)
+        let history = [operation(0, .write(value), 1...2), operation(0, .read, 3...4, .value(value + "!"))]
+        guard case .violation(let violation) = verdict(history) else { throw CancellationError() }
+        let bars = violation.timelineHTML.matches(
+            of: /(?s)<svg x="\d+" y="\d+" width="(\d+)" height="(\d+)">(.*?)<\/svg>/
+        )
+        #expect(bars.count == 2)
+        for bar in bars {
+            let lines = bar.3.matches(of: /<tspan[^>]*>([^<]*)/).map { $0.1.replacing("&quot;", with: "'") }
+            #expect(lines.joined().contains(value))
+            #expect(try lines.map { $0.count * 8 }.max() ?? 0 < #require(Int(bar.1)))
+            #expect(try lines.count * 16 < #require(Int(bar.2)))
+        }
+    }
+
     @Test("a check that reaches its limit does not pass")
     func limits() {
         var random = TestRandom(seed: 1)

@@ -1,0 +1,58 @@
+internal import ConclaveText
+
+/// The verdict on a history, and how much the history has tested. Only answers can show a violation.
+///
+/// Print it after a test, and require as many answers as your test should get.
+public struct LinearizabilityReport<Model: SequentialModel>: Sendable, CustomStringConvertible {
+    /// The result of ``LinearizabilityChecker/check(_:)``.
+    public let verdict: LinearizabilityVerdict<Model>
+    /// The number of calls with an answer.
+    public private(set) var answered = 0
+    /// The number of calls that had no effect.
+    public private(set) var failed = 0
+    /// The number of calls whose outcome is unknown.
+    public private(set) var unknown = 0
+    /// The number of keys that were called.
+    public let keyCount: Int
+    /// The keys on which no call was answered, sorted. The verdict says nothing about them.
+    public let untestedKeys: [String]
+
+    fileprivate init(_ verdict: LinearizabilityVerdict<Model>, _ history: History<Model>) {
+        self.verdict = verdict
+        let keys = Set(history.operations.lazy.map { ExactText($0.key) })
+        let tested = history.operations.lazy.filter { $0.returned != nil }.map { ExactText($0.key) }
+        keyCount = keys.count
+        untestedKeys = keys.subtracting(tested).sorted().map(\.text)
+        for operation in history.operations {
+            switch operation.outcome {
+            case .answered: answered += 1
+            case .failed: failed += 1
+            case .unknown: unknown += 1
+            }
+        }
+    }
+
+    /// The verdict, and a line with the counts.
+    public var description: String {
+        let finding =
+            switch verdict {
+            case .linearizable: "linearizable\n"
+            case .violation(let violation): "\(violation)"
+            case .undecided where answered == 0: "undecided: no operation was answered\n"
+            case .undecided(let keys): "undecided: the search reached its limit for \(Self.list(keys))\n"
+            }
+        return finding + "operations: \(answered) answered, \(failed) without effect, \(unknown) with unknown outcome; "
+            + "keys: \(keyCount)" + (untestedKeys.isEmpty ? "" : "; without any answer: \(Self.list(untestedKeys))")
+    }
+
+    private static func list(_ keys: [String]) -> String {
+        keys.prefix(5).map(\.excerpt).joined(separator: ", ") + (keys.count > 5 ? " and \(keys.count - 5) more" : "")
+    }
+}
+
+extension LinearizabilityChecker {
+    /// Like ``check(_:)``, and counts what the history has tested.
+    public func report(on history: History<Model>) -> LinearizabilityReport<Model> {
+        LinearizabilityReport(check(history), history)
+    }
+}
