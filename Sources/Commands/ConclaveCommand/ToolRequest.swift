@@ -40,7 +40,7 @@ enum ToolRequest: Equatable {
             if options.plantsBugs {
                 return try await runPlantedBugs(of: options.workload, scenarios: options.scenarioDirectory)
             }
-            if let file = options.scenario { return try playScenario(file) }
+            if let file = options.scenario { return try playScenario(file, tellsStory: options.tellsStory) }
             return try await runSimulation(options)
         case .torture(let options):
             return try await runTorture(options)

@@ -5,7 +5,7 @@ import ConclaveText
 
 /// Runs a scenario from a file. If it fails, writes a trace and a timeline next to the file.
 /// - Returns: `success` if the run does not fail, else the exit code of its failure.
-package func playScenario(_ file: String) throws -> ExitCode {
+package func playScenario(_ file: String, tellsStory: Bool = false) throws -> ExitCode {
     let input = InputFile(file)
     let scenario = try input.parse(.faults, ClusterScenario.init)
     if let planted = scenario.planted, scenario.bug == nil {
@@ -14,8 +14,9 @@ package func playScenario(_ file: String) throws -> ExitCode {
     if let bug = scenario.bug, bug.part == .store, scenario.workload != .store {
         throw CommandFailure(code: .dataError, message: "\(input.name): \(bug.rawValue) needs '> workload store'")
     }
+    var held: RaftRunReport?
     let failure = CrashNotice.during("seed \(scenario.seed). To repeat it: conclave sim --scenario \(file)") {
-        scenario.play(traceCapacity: FailureFiles.traceCapacity)
+        scenario.play(traceCapacity: FailureFiles.traceCapacity, tellsStory: tellsStory) { held = $0 }
     }
     let report = PlayReport(
         file: input.isStandardInput ? "conclave-seed-\(scenario.seed)" : file,
@@ -23,7 +24,9 @@ package func playScenario(_ file: String) throws -> ExitCode {
         failure: failure
     )
     let isWritten = writeReports(report.files, input: input)
-    StandardStreams.writeOutput(report.text)
+    var verdict = SimulationVerdict(scenario.workload, hasPlan: true)
+    if let held { verdict.add(held) }
+    StandardStreams.writeOutput((held?.storyText ?? "") + report.text + verdict.skips)
     guard isWritten else { return .ioError }
     return failure.map { ExitCode($0.kind) } ?? .success
 }
@@ -67,14 +70,17 @@ extension ClusterScenario {
         return bug
     }
 
-    /// Runs the scenario. Returns nil if it does not fail.
-    func play(traceCapacity: Int = 0) -> RaftRunFailure? {
+    /// Runs the scenario. If it does not fail, calls `onPass` and returns nil.
+    func play(traceCapacity: Int = 0, tellsStory: Bool = false, onPass: (RaftRunReport) -> Void = { _ in })
+        -> RaftRunFailure?
+    {
         var options = options
         options.use(workload)
         options.traceCapacity = traceCapacity
+        options.tellsStory = tellsStory
         if let bug { options.faultInjection = bug.faultInjection }
         do throws(RaftRunFailure) {
-            _ = try RaftSimulation.run(seed: seed, options)
+            onPass(try RaftSimulation.run(seed: seed, options))
             return nil
         } catch {
             return error

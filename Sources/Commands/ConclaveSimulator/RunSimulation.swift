@@ -26,7 +26,7 @@ package func runSimulation(_ options: SimulateOptions) async throws -> ExitCode 
             found.yield(.done)
         }
     }
-    let failure = await judge(results, workers, seeds)
+    let failure = await judge(results, workers, seeds, SimulationVerdict(options.workload, hasPlan: plan != nil))
     // Shrink on a separate thread. With one processor, blocking this task's thread would prevent handling Ctrl-C.
     return await withCheckedContinuation { continuation in
         DispatchQueue(label: "conclave.shrinking").async {
@@ -65,8 +65,10 @@ private final class SeedRange: Sendable {
 private func simulate(_ seed: UInt64, _ options: SimulateOptions, _ plan: FaultPlan?) -> SeedResult {
     do throws(RaftRunFailure) {
         let report = try CrashNotice.during("seed \(seed). To repeat it: \(options.replay(seed))") {
-            () throws(RaftRunFailure) in
-            try RaftSimulation.run(seed: seed, runOptions(options, plan))
+            () throws(RaftRunFailure) -> RaftRunReport in
+            var run = runOptions(options, plan)
+            run.tellsStory = options.tellsStory && seed == options.firstSeed
+            return try RaftSimulation.run(seed: seed, run)
         }
         return .held(report)
     } catch {
@@ -86,9 +88,13 @@ private func runOptions(_ options: SimulateOptions, _ plan: FaultPlan?) -> RaftR
     return run
 }
 
-/// Prints the progress until all workers are done. Returns the first failure.
-private func judge(_ results: AsyncStream<SeedResult>, _ workers: Int, _ seeds: SeedRange) async -> RaftRunFailure? {
+/// Prints the progress until all workers are done, and then the verdict. Returns the first failure.
+private func judge(_ results: AsyncStream<SeedResult>, _ workers: Int, _ seeds: SeedRange, _ verdict: SimulationVerdict)
+    async -> RaftRunFailure?
+{
     var tally = SimulationTally()
+    var verdict = verdict
+    var story = ""
     var working = workers
     var failure: RaftRunFailure?
     let start = ContinuousClock.now
@@ -96,7 +102,10 @@ private func judge(_ results: AsyncStream<SeedResult>, _ workers: Int, _ seeds: 
     var progress = ProgressLine()
     for await result in results {
         switch result {
-        case .held(let report): tally.add(report)
+        case .held(let report):
+            tally.add(report)
+            verdict.add(report)
+            story += report.storyText
         case .failed(let other):
             failure = failure ?? other
             seeds.end()
@@ -106,9 +115,10 @@ private func judge(_ results: AsyncStream<SeedResult>, _ workers: Int, _ seeds: 
         if working == 0 { break }
     }
     progress.clear()
-    StandardStreams.writeOutput(tally.line(after: ContinuousClock.now - start) + "\n")
+    StandardStreams.writeOutput(story + tally.line(after: ContinuousClock.now - start) + "\n")
     let processorTime = SystemClock.processorTime - processorStart
     StandardStreams.writeOutput(tally.closingLine(processorTime: processorTime) + "\n")
+    StandardStreams.writeOutput(failure.map { "verdict: \($0.kind.title)\n" } ?? verdict.text)
     return failure
 }
 

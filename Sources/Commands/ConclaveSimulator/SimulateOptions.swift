@@ -12,6 +12,8 @@ package struct SimulateOptions: Equatable {
     package var isRepeated = false
     /// A file with the faults of the run, instead of those of the seed.
     package var plan: String?
+    /// Print what happens in the first seed.
+    package var tellsStory = false
     /// A file with a scenario to run. The other options are then ignored.
     package var scenario: String?
     /// Plant known bugs, to check that they are caught. The other options are then ignored.

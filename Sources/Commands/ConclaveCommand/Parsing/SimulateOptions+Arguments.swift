@@ -7,6 +7,8 @@ extension SimulateOptions {
     init(_ arguments: ScannedArguments) throws(UsageError) {
         self = .defaults
         firstSeed = try arguments.integer("--seed", in: 0...Int.max).map { UInt64($0) } ?? firstSeed
+        tellsStory = arguments.has("--story")
+        if tellsStory { runs = 1 }
         if let count = try arguments.integer("--runs", in: 0...1_000_000_000) { runs = count == 0 ? nil : count }
         if let text = arguments.values["--minutes"] {
             let time = Quantity(text)?.milliseconds(defaultUnit: "minutes").map { Double($0) / 60_000 }

@@ -15,6 +15,7 @@ enum ToolVerbs {
         ),
         OptionSpec(name: "--twice", help: "run each seed twice; fail if the steps differ"),
         OptionSpec(name: "--plan", placeholder: "FILE", help: "use the faults in FILE instead of those of the seed"),
+        OptionSpec(name: "--story", help: "tell the first seed's faults, votes and leaders; makes --runs default to 1"),
         OptionSpec(name: "--scenario", placeholder: "FILE", help: "run the scenario of an earlier failure"),
         OptionSpec(name: "--planted", help: "plant known bugs, and print how many seeds it takes to catch each"),
         OptionSpec(
@@ -41,7 +42,8 @@ enum ToolVerbs {
         again and writes a new trace and timeline next to it. Its exit code is that of the failure.
 
         A plan has lines such as '1000 ms kill 1' or '2 s isolate leader'. All workloads have plans and scenarios. Such
-        a file has at most 32 MB and 1 million lines. Pass - to read it from standard input.
+        a file has at most 32 MB and 1 million lines. Pass - to read it from standard input. The verdict lists each
+        fault of the plan that was skipped, because it was impossible or no cluster could survive it.
 
         With --planted, known bugs of real implementations are planted in the servers, one at a time. The table shows
         how many seeds it took to catch each bug, which checker caught it, and how many lines its scenario has. The exit

@@ -42,6 +42,7 @@ extension ActorWorkload {
             cluster.system.onLog { runState.note($0.text) }
             return try setUp(cluster, in: runState.process(on: cluster.id))
         }
+        if options.tellsStory { servers.story.begin() }
         defer {
             // The running actors refer to the run state, and so to the simulation.
             for server in servers.servers { servers.kill(server) }
@@ -83,8 +84,8 @@ private final class Rounds<Workload: ActorWorkload> {
         let seed = random.next()
         let steps = plan.steps + [last]
         let world = runState.simulation.world
-        let faults = ClusterFaults(FaultPlan(steps), from: world.now) { [person] fault in
-            try person.inject(fault)
+        let faults = ClusterFaults(FaultPlan(steps), from: world.now) { [person] step in
+            person.servers.story.note(try person.inject(step.fault), of: step)
             return nil
         }
         // The plan's time stands still during bursts and checks.
@@ -143,6 +144,7 @@ private final class Rounds<Workload: ActorWorkload> {
             do {
                 try await verify()
                 runState.note("everything works")
+                person.servers.story.tell("everything works")
                 person.servers.compareReplicas()
                 return await workload.probe(person)
             } catch {

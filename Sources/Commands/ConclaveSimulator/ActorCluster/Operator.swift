@@ -52,10 +52,13 @@ final class Operator<Program: Sendable>: @unchecked Sendable {
     private var running: [NodeID] { members.filter { servers.cluster(on: $0) != nil } }
 
     /// Handles the faults that need operators, and passes the others to the cluster.
-    func inject(_ fault: Fault) throws {
+    @discardableResult
+    func inject(_ fault: Fault) throws -> FaultOutcome {
         runState.note("fault: \(fault)")
         history.append(FaultPlan.Step(time: runState.simulation.time, fault: fault))
-        func on(_ place: NodeID, _ body: (NodeID) -> Void) { servers.member(in: place).map(body) }
+        func on(_ place: NodeID, _ body: (NodeID) -> FaultOutcome) -> FaultOutcome {
+            servers.member(in: place).map(body) ?? .skipped("no server is running")
+        }
         switch fault {
         case .stop(let place): return on(place, stop)
         case .join(let seconds): return try addServer(clockShiftSeconds: seconds)
@@ -64,20 +67,26 @@ final class Operator<Program: Sendable>: @unchecked Sendable {
         case .switchBuild(let place):
             return on(place) {
                 install(runState.build(of: $0) == .old ? .new : .old, on: $0, isGraceful: random.oneIn(2))
+                return .happened("server-\($0.rawValue) gets the \(runState.build(of: $0)) build")
             }
         case .rollback:
             for server in members { install(.old, on: server, isGraceful: false) }
-            return
+            return .happened("all servers get the old build")
         case .pause(let place, let duration), .busyWorkers(let place, let duration):
             // With busy workers, an actor that is killed handles no more messages, but ends only when it gets a worker.
-            on(place) { if servers.machine(of: $0).isUp { runState.notePause(of: $0, for: duration) } }
-        case .rot: guard change == nil else { return }
+            if let server = servers.member(in: place), servers.machine(of: server).isUp {
+                runState.notePause(of: server, for: duration)
+            }
+        case .rot: guard change == nil else { return Self.busy }
         default: break
         }
-        let text = servers.suffer(fault)
+        let (outcome, text) = servers.face(fault)
         if let text { runState.note(text) }
         if fault == .repair || fault == .check { restartAll() } else if text != nil { faultCount += 1 }
+        return outcome
     }
+
+    private static var busy: FaultOutcome { .skipped("a repair or a change of members is under way") }
 
     // MARK: Processes
 
@@ -88,8 +97,12 @@ final class Operator<Program: Sendable>: @unchecked Sendable {
         }
     }
 
-    private func stop(_ server: NodeID) {
-        if let stop = attempt("the stop of \(server)", on: server, { await $0.stop() }) { stops.append(stop) }
+    private func stop(_ server: NodeID) -> FaultOutcome {
+        guard let stop = attempt("the stop of \(server)", on: server, { await $0.stop() }) else {
+            return .skipped("server-\(server.rawValue) is down")
+        }
+        stops.append(stop)
+        return .happened("server-\(server.rawValue) begins a graceful stop")
     }
 
     func restartAll() {
@@ -102,7 +115,10 @@ final class Operator<Program: Sendable>: @unchecked Sendable {
         guard runState.build(of: server) != build else { return }
         runState.note("install the \(build) build on \(server)")
         runState.setBuild(build, of: server)
-        guard !isGraceful else { return stop(server) }
+        guard !isGraceful else {
+            _ = stop(server)
+            return
+        }
         servers.kill(server)
         servers.relaunch(server)
     }
@@ -110,10 +126,14 @@ final class Operator<Program: Sendable>: @unchecked Sendable {
     // MARK: Clocks
 
     /// If one more wrong clock would be too many, shifts one that is already wrong.
-    private func shiftClock(of server: NodeID, seconds: Int) {
+    private func shiftClock(of server: NodeID, seconds: Int) -> FaultOutcome {
         let voterCount = members.count - (change == nil ? 0 : 1)
         let isAllowed = wrongClocks.contains(server) || wrongClocks.isEmpty && voterCount >= 3
-        if let victim = isAllowed ? server : wrongClocks.first { setClockShift(of: victim, seconds: seconds) }
+        guard let victim = isAllowed ? server : wrongClocks.first else {
+            return .skipped("half of the clocks would be wrong")
+        }
+        setClockShift(of: victim, seconds: seconds)
+        return .happened("the time of day of server-\(victim.rawValue) is off by \(seconds) s")
     }
 
     private func setClockShift(of server: NodeID, seconds: Int) {
@@ -128,19 +148,27 @@ final class Operator<Program: Sendable>: @unchecked Sendable {
 
     /// Does nothing while a change is under way, a log is damaged, or the cluster is smaller than at its start.
     /// If wrong clocks would no longer be a minority, removes a server with a wrong clock instead.
-    private func remove(_ server: NodeID) {
-        guard change == nil, members.count >= max(2, founderCount), servers.isWhole else { return }
-        change = (.remove(2 * wrongClocks.count < members.count - 1 ? server : wrongClocks[0]), nil)
+    private func remove(_ server: NodeID) -> FaultOutcome {
+        guard change == nil else { return Self.busy }
+        guard members.count >= max(2, founderCount) else { return .skipped("the cluster is too small") }
+        guard servers.isWhole else { return Self.busy }
+        let victim = 2 * wrongClocks.count < members.count - 1 ? server : wrongClocks[0]
+        change = (.remove(victim), nil)
+        return .happened("operators begin to remove server-\(victim.rawValue)")
     }
 
     /// Does nothing while a change is under way. The clock stays right if wrong ones would not be a minority.
-    private func addServer(clockShiftSeconds: Int) throws {
-        guard change == nil, members.count < WorkloadKind.actors.placeCount(founders: founderCount), servers.isWhole
-        else { return }
+    private func addServer(clockShiftSeconds: Int) throws -> FaultOutcome {
+        guard change == nil else { return Self.busy }
+        guard members.count < WorkloadKind.actors.placeCount(founders: founderCount) else {
+            return .skipped("the cluster is too large")
+        }
+        guard servers.isWhole else { return Self.busy }
         let cluster = try servers.startJoiningServer()
         watch(cluster.id)
         change = (.add(cluster.id, address: cluster.address), nil)
         if wrongClocks.isEmpty, members.count >= 3 { setClockShift(of: cluster.id, seconds: clockShiftSeconds) }
+        return .happened("operators begin to add server-\(cluster.id.rawValue)")
     }
 
     /// Ends the processes that have stopped, and repeats a change that has failed.

@@ -247,6 +247,11 @@ extension SimulatedActorCluster {
     /// Applies a fault that needs no operators, and returns what happened.
     package func suffer(_ fault: Fault) -> String? { inject(fault) }
 
+    /// Like `suffer`, and says why a fault is skipped.
+    package func face(_ fault: Fault) -> (outcome: FaultOutcome, text: String?) { attempt(fault) }
+
+    package var story: RunStory { world.site.story }
+
     /// Restarts a member that is down, as soon as its disk allows it.
     package func relaunch(_ server: NodeID) { launch(server) }
 
@@ -299,7 +304,9 @@ extension SimulatedActorCluster {
             repairs: 0,
             misdirections: 0,
             rottenSnapshots: 0,
-            replacedSnapshots: 0
+            replacedSnapshots: 0,
+            skipped: story.skipped,
+            story: story.lines
         )
     }
 }

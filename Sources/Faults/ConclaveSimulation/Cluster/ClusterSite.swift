@@ -12,6 +12,7 @@ final class ClusterSite: Sendable {
     let simulation: Simulation
     let network: SimulatedNetwork
     let watch: RaftWatch
+    let story: RunStory
     /// Whether all logs have the same layout, and so grow alike. Otherwise odd and even servers test different ones.
     let hasEqualDisks: Bool
     let wrapDisk: @Sendable (any Disk) -> any Disk
@@ -32,7 +33,9 @@ final class ClusterSite: Sendable {
         self.hasEqualDisks = hasEqualDisks
         self.wrapDisk = wrapDisk
         self.wrapTransport = wrapTransport
-        watch = RaftWatch(faultInjection: faultInjection) { [weak simulation] in simulation?.fail($0) }
+        let story = RunStory(simulation)
+        self.story = story
+        watch = RaftWatch(faultInjection: faultInjection, story: story) { [weak simulation] in simulation?.fail($0) }
         // A forwarded command must not arrive twice: it could be both applied and refused.
         network = SimulatedNetwork(simulation, linkPatience: linkPatience) { frame in
             if case .raft = try? frame.withUnsafeBytes({ try WireCodec.decode($0) }) { true } else { false }

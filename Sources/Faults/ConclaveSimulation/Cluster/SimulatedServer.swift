@@ -138,7 +138,8 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
             self?.failed(start: start, reason)
         }
         let tell = configuration.onEvent
-        configuration.onEvent = { [weak simulation = site.simulation, id] event in
+        configuration.onEvent = { [weak simulation = site.simulation, story = site.story, id] event in
+            story.note(event, of: id)
             simulation?.world.noteDetail("\(id) \(event.traceText)")
             tell(event)
         }

@@ -43,7 +43,9 @@ extension FaultTarget {
         let places = places
         let known = site.withRecord { $0.losses }
         let losses = places.filter { known.contains($0) || lacksData($0) }
-        return (losses.contains(id) || losses.count < (places.count - 1) / 2) && operatorsAllowLoss(of: id)
+        let isMinority = losses.contains(id) || losses.count < (places.count - 1) / 2
+        return allows(isMinority, else: "half of the servers would have lost data")
+            && allows(operatorsAllowLoss(of: id), else: "a repair or a change of members may be under way")
     }
 
     func noteLoss(of id: NodeID) { site.withRecord { _ = $0.losses.insert(id) } }

@@ -31,6 +31,10 @@ protocol FaultTarget: Sendable {
 /// What faults have done to a cluster.
 struct FaultRecord {
     var count = 0
+    /// The faults that harm nothing at once, such as tasks for operators.
+    var orders = 0
+    /// Why the current fault is skipped. See `attempt`.
+    var obstacle: String?
     /// The servers that have lost acknowledged data during the run, and their replacements.
     var losses: Set<NodeID> = []
     /// What `Fault.repair` applies, from last to first. These faults name servers by id.
@@ -111,10 +115,10 @@ extension FaultTarget {
         let knobs = FaultKnobs(weights, lease: max(.milliseconds(10), min(lease, duration / 8)), using: &random)
         var plan = FaultPlan(knobs, nodes: places, until: duration, using: &random)
         plan.steps.append(FaultPlan.Step(time: duration, fault: .repair))
-        let faults = ClusterFaults(plan, from: simulation.world.now) { fault in
+        let faults = ClusterFaults(plan, from: simulation.world.now) { step in
             // Damage would restart a server that the test has killed.
-            if let victim = fault.places.first.flatMap(id), host(victim)?.isUp != true { return nil }
-            return inject(fault)
+            if let victim = step.fault.places.first.flatMap(id), host(victim)?.isUp != true { return nil }
+            return inject(step.fault)
         }
         driver.start(faults)
         return driver

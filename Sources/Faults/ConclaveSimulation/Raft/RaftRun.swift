@@ -45,6 +45,8 @@ package struct RaftRunOptions: Sendable {
     package var linkPatience = SimulatedNetwork.defaultLinkPatience
     /// Whether each seed runs twice, and fails if the steps differ.
     package var isRepeated = false
+    /// Whether the report has the story of the run.
+    package var tellsStory = false
     /// How many of the last events the trace of a failure keeps; 0 by default.
     package var traceCapacity = 0
     package var wrapDisk: @Sendable (any Disk) -> any Disk = { $0 }
@@ -78,6 +80,9 @@ package struct RaftRunReport: Sendable {
     package var rottenSnapshots: Int
     /// Damaged snapshots that a leader found and replaced when it was about to send them.
     package var replacedSnapshots: Int
+    package var skipped: [SkippedFault] = []
+    /// Empty without `RaftRunOptions.tellsStory`.
+    package var story: [String] = []
 }
 
 package struct RaftRunFailure: Error, CustomStringConvertible {

@@ -116,6 +116,7 @@ private struct ClusterRun<Workload: ClusterWorkload>: Sendable {
         self.simulation = simulation
         self.plan = plan
         world = try RaftWorld(simulation, options, plan: plan)
+        if options.tellsStory { world.site.story.begin() }
     }
 
     func run() throws -> RaftRunReport {
@@ -148,7 +149,10 @@ private struct ClusterRun<Workload: ClusterWorkload>: Sendable {
                 }
             }
         }
+        tellLogs()
+        world.site.story.tell("> the clients stop, and all faults are repaired")
         try checkLiveness()
+        tellLogs()
         do { try workload.finish(on: servers) } catch let error as WorkloadFailure {
             throw failure(error.kind, error.complaint, timeline: error.timeline)
         }
@@ -170,7 +174,9 @@ private struct ClusterRun<Workload: ClusterWorkload>: Sendable {
             repairs: world.repairs,
             misdirections: world.misdirections,
             rottenSnapshots: world.rottenSnapshots,
-            replacedSnapshots: world.replacedSnapshots
+            replacedSnapshots: world.replacedSnapshots,
+            skipped: world.site.story.skipped,
+            story: world.site.story.lines
         )
     }
 
@@ -204,12 +210,22 @@ private struct ClusterRun<Workload: ClusterWorkload>: Sendable {
     }
 
     private var faults: ClusterFaults {
-        ClusterFaults(plan, from: SimulatedWorld.start) { fault in
+        ClusterFaults(plan, from: SimulatedWorld.start) { step in
             // The trace names each fault as a scenario file does.
-            simulation.note("fault: \(fault)")
-            world.inject(fault)
+            simulation.note("fault: \(step.fault)")
+            tellLogs()
+            world.site.story.note(world.attempt(step.fault).outcome, of: step)
             return nil
         }
+    }
+
+    private func tellLogs() {
+        func log(of id: NodeID) -> String {
+            let status = world.server(id)?.status.current
+            let state = status.map { "\($0.commitIndex.rawValue) of \($0.lastIndex.rawValue)" }
+            return "server-\(id.rawValue) \(state ?? "is down")"
+        }
+        world.site.story.tell("committed entries: " + world.ids.map(log).joined(separator: ", "))
     }
 
     // MARK: Checking
@@ -259,6 +275,7 @@ private struct ClusterRun<Workload: ClusterWorkload>: Sendable {
 
     /// Every server must answer a read and a write over the longest links that the default times allow.
     private func checkProgressAtDistance() throws {
+        world.site.story.tell("> a last check: all links get a round trip of 200 ms")
         world.network.setFaults(.distant)
         defer { world.network.setFaults(NetworkFaults()) }
         let end = simulation.time + options.livenessBound * 2

@@ -68,8 +68,10 @@ final class RaftWatch: Sendable {
     private let onlyPartners = Mutex<[NodeID: NodeID]>([:])
     private let onViolation: @Sendable (String) -> Void
     let faultInjection: FaultInjection
+    private let story: RunStory?
 
-    init(faultInjection: FaultInjection, onViolation: @escaping @Sendable (String) -> Void) {
+    init(faultInjection: FaultInjection, story: RunStory? = nil, onViolation: @escaping @Sendable (String) -> Void) {
+        self.story = story
         self.faultInjection = faultInjection
         self.onViolation = onViolation
     }
@@ -236,6 +238,7 @@ final class RaftWatch: Sendable {
 
     /// Notes the vote or acknowledgement in a message when it leaves the server.
     func promised(_ message: RaftMessage) {
+        story?.note(message)
         check { checkers in
             switch message.kind {
             case .voteResponse(granted: true):

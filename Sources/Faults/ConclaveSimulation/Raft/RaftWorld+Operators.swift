@@ -11,10 +11,9 @@ extension RaftWorld {
 
     func addTask(_ task: OperatorTask) {
         guard hasRoomForTask else { return }
-        withState { state in
-            guard task.places.allSatisfy(state.places.indices.contains) else { return }
-            state.operatorTasks.append(task)
-        }
+        guard task.places.allSatisfy(places.indices.contains) else { return }
+        withState { $0.operatorTasks.append(task) }
+        site.withRecord { $0.orders += 1 }
     }
 
     func addReplacement(ofLost id: NodeID) {
@@ -27,7 +26,9 @@ extension RaftWorld {
         }
     }
 
-    var hasRoomForTask: Bool { withState { $0.operatorTasks.count < Self.mostTasks } }
+    var hasRoomForTask: Bool {
+        allows(withState { $0.operatorTasks.count < Self.mostTasks }, else: "the operators have too many open tasks")
+    }
 
     var areOperatorsDone: Bool { withState { $0.operatorTasks.isEmpty } }
 
@@ -192,6 +193,9 @@ extension RaftWorld {
             server.administrate(command, AdminCompletion { continuation.resume(returning: $0) })
         }
         simulation.note("\(OperatorText.text(command)) at \(id): \(OperatorText.text(result))")
+        site.story.tell(
+            "operators ask server-\(id.rawValue) to \(OperatorText.text(command)): \(OperatorText.text(result))"
+        )
         guard case .failure(let error) = result else { return true }
         guard case .refused(let refusal) = error, case .change(let steps) = command else { return false }
         // A change is atomic, so checking its first step is enough.

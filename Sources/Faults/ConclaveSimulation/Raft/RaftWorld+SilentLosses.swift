@@ -24,7 +24,11 @@ extension RaftWorld {
     /// Restarts a server from the previous copy of its disk, if there is one, and makes a new copy.
     func restoreCopy(_ place: NodeID) {
         guard let id = id(place), let disk = host(id)?.disk else { return }
-        if let copy = withState({ $0.copies[id] }) { lose(place) { _ in copy.copy() } }
+        if let copy = withState({ $0.copies[id] }) {
+            lose(place) { _ in copy.copy() }
+        } else {
+            site.withRecord { $0.orders += 1 }
+        }
         withState { $0.copies[id] = disk.copy() }
     }
 

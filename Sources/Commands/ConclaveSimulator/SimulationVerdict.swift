@@ -1,0 +1,79 @@
+import ConclaveSimulation
+
+/// Says what the seeds that passed have tested, and which faults of a plan did not take place.
+///
+/// Scripts add up each number that precedes a word of `SimulationTally.line`. So here the numbers follow their words.
+struct SimulationVerdict {
+    /// Further skipped faults are only counted.
+    private static let lineLimit = 20
+
+    private let hasPlan: Bool
+    /// The workloads of actor clusters count only how many operations have ended.
+    private let countsAnswers: Bool
+    private var runs = 0
+    private var calls = 0
+    private var answered = 0
+    /// The runs in which no call was answered.
+    private var silentRuns = 0
+    private var skippedCount = 0
+    /// Only for a plan.
+    private var skipped: [SkippedFault: Int] = [:]
+
+    /// - Parameter hasPlan: whether the user has chosen the faults.
+    init(_ workload: WorkloadKind, hasPlan: Bool) {
+        self.hasPlan = hasPlan
+        countsAnswers = !workload.isActorCluster
+    }
+
+    mutating func add(_ report: RaftRunReport) {
+        runs += 1
+        calls += report.operations
+        answered += report.answered
+        if report.answered == 0 { silentRuns += 1 }
+        skippedCount += report.skipped.count
+        if hasPlan { for fault in Set(report.skipped) { skipped[fault, default: 0] += 1 } }
+    }
+
+    /// For a run without a failure.
+    var text: String {
+        guard runs > 0 else { return "verdict: UNDECIDED\n  ?     no seed was finished\n" }
+        var text = "verdict: PASSED" + (skipped.isEmpty ? "" : ", but not all of the plan took place") + "\n"
+        text += "  ok    Raft's invariants and the workload's checks held, and the cluster worked after the repair\n"
+        let answers = countsAnswers ? "; answered: \(grouped(answered))" : ""
+        text += "  ok    seeds: \(grouped(runs)); operations: \(grouped(calls))\(answers)\n"
+        if silentRuns > 0 { text += "  ?     seeds in which no operation was answered: \(grouped(silentRuns))\n" }
+        return text + skips
+    }
+
+    /// One line for each skipped fault of a plan, or else their number.
+    var skips: String {
+        guard hasPlan else {
+            return skippedCount == 0
+                ? "" : "  ?     skipped as impossible or not survivable: \(grouped(skippedCount))\n"
+        }
+        let lines = skipped.map { fault, count in
+            let step = "\(Int(fault.step.time / .milliseconds(1))) ms \(fault.step.fault)"
+            let share = runs == 1 ? "" : " (runs: \(grouped(count)) of \(grouped(runs)))"
+            return (fault.step.time, "  ?     skipped '\(step)': \(fault.reason)\(share)\n")
+        }
+        let rest = lines.count > Self.lineLimit ? "  ?     and \(grouped(lines.count - Self.lineLimit)) more\n" : ""
+        return lines.sorted { $0 < $1 }.prefix(Self.lineLimit).map(\.1).joined() + rest
+    }
+}
+
+extension RaftRunReport {
+    /// Empty if the story was not asked for.
+    var storyText: String {
+        story.isEmpty ? "" : "The story of seed \(seed). Lines with > are faults.\n\(story.joined(separator: "\n"))\n\n"
+    }
+}
+
+extension RaftRunFailure.Kind {
+    var title: String {
+        switch self {
+        case .correctness: "VIOLATION"
+        case .liveness: "UNAVAILABLE"
+        case .broken: "UNDECIDED"
+        }
+    }
+}
