@@ -14,6 +14,7 @@ struct NodeReporter: Behavior {
         case network(NetworkEvent)
         case client(ClientEvent)
         case report(ServerReport)
+        case trouble(NodeTrouble)
     }
 
     let id: NodeID
@@ -62,6 +63,8 @@ struct NodeReporter: Behavior {
         case .changed(.lossFound(let entries)): write(.quarantined(id: id, entries: entries))
         case .changed(.quarantineOver): write(.repaired(id: id))
         case .changed(.warning(let text)): StandardStreams.log("server \(id.rawValue): \(text)")
+        case .changed(.error(let text)): StandardStreams.log("error: server \(id.rawValue): \(text)")
+        case .trouble(let trouble): trouble.print(of: id)
         case .changed(.snapshotDamaged(_, let reason)):
             tellOnce(
                 "server \(id.rawValue) cannot read its snapshot for another server and takes a new one: \(reason)"

@@ -8,8 +8,8 @@ import RaftCore
 ///
 /// The contract with launchers and users:
 /// - It listens only on `options.access.host`, on `options.clientPort` and `options.peerPort`.
-/// - With `options.json`, standard output has one line per `NodeEvent` or `ReportRequest`. Human-readable text goes to
-///   standard error.
+/// - With `options.json`, standard output has one line per `NodeEvent`, `NodeTrouble` or `ReportRequest`.
+///   Human-readable text goes to standard error.
 /// - It returns after SIGTERM or SIGINT, when everything is stopped and on disk. A leader first transfers its role. The
 ///   exit code is then 0. With `--until-stdin-closes`, the end of standard input has the same effect.
 /// - It throws `CommandFailure`: `.dataError` for corrupt data or data of another cluster, `.unavailable` for a port in
@@ -37,7 +37,9 @@ package func runNode(_ options: NodeOptions, probe: (any ServerProbe)?) async th
         service = try startNode(options, in: system, probe: probe) { end.yield($0) }
     } catch {
         await system.shutdown()
-        throw options.failure(of: error)
+        let failure = options.failure(of: error)
+        if options.json { options.trouble(of: error, failure)?.print(of: options.id) }
+        throw failure
     }
     if let notice = unoptimizedBuildNotice { StandardStreams.log(notice) }
     for await reason in ends {

@@ -25,7 +25,12 @@ func startNode(
         $0.print(json: options.json, host: options.access.host)
     }
     raft.internals.clientAddress = options.access.advertisedHost.with(port: clientPort)
-    raft.internals.observer = ReportingObserver(id: options.id, reporter: reporter, onFailure: onFailure)
+    raft.internals.observer = ReportingObserver(
+        id: options.id,
+        json: options.json,
+        reporter: reporter,
+        onFailure: onFailure
+    )
     raft.internals.probe = probe
     // All other actors of this process have short handlers.
     raft.internals.hasStandby = false
@@ -83,6 +88,7 @@ private func clientLimits(_ options: NodeOptions) throws -> ClientLimits {
 
 private struct ReportingObserver: NodeObserver {
     let id: NodeID
+    let json: Bool
     let reporter: ActorRef<NodeReporter.Message>
     let onFailure: @Sendable (ExitReason) -> Void
 
@@ -91,7 +97,11 @@ private struct ReportingObserver: NodeObserver {
         if let lost = recovered.missing { reporter.send(.tell(.quarantined(id: id, entries: lost))) }
     }
 
-    func note(_ event: RaftEvent) { reporter.send(.changed(event)) }
+    func note(_ event: RaftEvent) {
+        reporter.send(.changed(event))
+        if json, case .error(let text) = event { reporter.send(.trouble(NodeTrouble(.error, text))) }
+    }
+
     func note(_ event: NetworkEvent) { reporter.send(.network(event)) }
     func note(_ standing: MemberStanding) { reporter.send(.standing(standing)) }
     func failed(_ reason: ExitReason) { onFailure(reason) }

@@ -62,49 +62,56 @@ package struct Corruption: Hashable, Sendable {
 
 extension LogError: CustomStringConvertible {
     private static let replaceServer =
-        "remove this server from the cluster and add it again, under a new id, with an empty directory. "
-        + "If it is the only server, restore a backup into an empty directory"
+        "If the cluster has other servers, remove this server, empty its directory, and add it again"
 
-    package static func recover(_ location: String) -> String {
-        "keep what is left with 'conclave recover --data \(location)'"
+    /// What has happened to acknowledged data, without advice. Nil if the error is no loss of data.
+    ///
+    /// The way out depends on the cluster's members, which the log does not know. A server that starts adds it.
+    package var damage: String? {
+        switch self {
+        case .lost(let location, let file): "the log in \(location) is missing: there is no \(file)"
+        case .lostEnd(let loss): "\(loss)"
+        case .corrupt(let corruption), .noServerToRepairFrom(let corruption): "\(corruption)"
+        case .gap(let location, let first, let snapshot, let file):
+            "the log in \(location) starts at entry \(first), but "
+                + (snapshot == .zero ? "there is no snapshot" : "the snapshot ends at \(snapshot)")
+                + ": \(file) is missing"
+        case .snapshotDamaged(let file, let offset): "\(file) is damaged at byte \(offset)"
+        case .missing, .incompleteRecovery, .alreadyInUse, .wrongCluster, .wrongNode, .unknownVersion, .diskFull, .io,
+            .failed:
+            nil
+        }
+    }
+
+    /// - Parameter recoverable: the directory, if `conclave recover` can keep a part of it.
+    private func advice(recoverable: String? = nil) -> String {
+        let recovery = recoverable.map {
+            ", or run: conclave recover --data \($0.shellQuoted), which loses the writes from the damage on"
+        }
+        return "\(damage ?? ""). Keep the directory for repair. \(Self.replaceServer). If this is the only server of "
+            + "its cluster, restore a backup, which loses all later writes\(recovery ?? "")"
     }
 
     package var description: String {
         switch self {
         case .missing(let location):
             "there is no log in \(location); create one for a new server, or correct the path"
-        case .lost(let location, let file):
-            "the log in \(location) is missing: there is no \(file). Restore the files, or \(Self.replaceServer)"
-        case .lostEnd(let loss):
-            "\(loss). Acknowledged data may be lost on this server. Restore that file, or \(Self.replaceServer), "
-                + "or \(Self.recover(loss.location)). To go back to an older copy of the whole directory, "
-                + "put it into an empty directory, not over these files"
+        case .lost, .corrupt, .gap, .snapshotDamaged: advice()
+        case .lostEnd(let loss): advice(recoverable: loss.location)
+        case .noServerToRepairFrom(let corruption): advice(recoverable: corruption.location)
         case .incompleteRecovery(let location):
-            "the recovery of \(location) was interrupted. Run it again to complete it"
+            "the recovery of \(location) was interrupted. To complete it, run:\n"
+                + "  conclave recover --data \(location.shellQuoted)"
         case .alreadyInUse(let location, let pid):
             "\(location) is in use by \(pid.map { "process \($0)" } ?? "another process"). "
                 + "Stop that process first, because two servers must never share a directory"
         case .wrongCluster(let location, let found, let expected):
-            "\(location) belongs to cluster \(found), not to \(expected). Use another directory, "
+            "\(location) belongs to cluster \(found), not to \(expected). Use this server's own directory, "
                 + "or start the server for the cluster that the data belongs to"
         case .wrongNode(let location, let found, let expected):
             "\(location) belongs to server \(found), not to \(expected). Give each server its own directory"
         case .unknownVersion(let file, let found, let supported):
-            "\(file) is in format \(found), but this build reads format \(supported). "
-                + "Start the build that wrote it, or \(Self.replaceServer)"
-        case .corrupt(let corruption):
-            "\(corruption). Acknowledged data may be lost on this server. Keep the directory for repair. "
-                + "Restore an intact copy of it, or \(Self.replaceServer). Never start an empty server under the same id"
-        case .noServerToRepairFrom(let corruption):
-            "\(corruption). This seems to be the only server of its cluster, so no other can repair it. Keep the "
-                + "directory. Restore an intact copy of it, or \(Self.recover(corruption.location)). "
-                + "If there are other servers, \(Self.replaceServer)"
-        case .gap(let location, let first, let snapshot, let file):
-            "the log in \(location) starts at entry \(first), but "
-                + (snapshot == .zero ? "there is no snapshot" : "the snapshot ends at \(snapshot)")
-                + ". The entries between are missing. Restore \(file), or \(Self.replaceServer)"
-        case .snapshotDamaged(let file, let offset):
-            "\(file) is damaged at byte \(offset). Restore an intact copy, or \(Self.replaceServer)"
+            "\(file) is in format \(found), but this build reads format \(supported). Start the build that wrote it"
         case .diskFull(let error) where error.cause == .tooManyOpenFiles,
             .io(let error) where error.cause == .tooManyOpenFiles,
             .failed(let error) where error.cause == .tooManyOpenFiles:
@@ -114,7 +121,7 @@ extension LogError: CustomStringConvertible {
         case .io(let error):
             "\(error). Check the disk and the directory's permissions"
         case .failed(let error) where error.cause == .deleted:
-            "\(error). The server has lost its data, so it stops. If there are other servers, \(Self.replaceServer)"
+            "\(error). The server has lost its data, so it stops. \(Self.replaceServer)"
         case .failed(let error):
             "the log stopped after a failed write (\(error)). Restart the server so that it checks its data. "
                 + "If it fails again, replace the disk"

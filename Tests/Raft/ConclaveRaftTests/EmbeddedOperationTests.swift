@@ -162,6 +162,39 @@ import Testing
         try await grow(storage, expecting: 3)
     }
 
+    @Test("the advice for lost storage depends on the members, and keeps all commands", arguments: [1, 2, 3])
+    func advice(count: UInt64) async throws {
+        let ids = Set((1...count).map { NodeID($0) })
+        let storages = (1...count).map { RaftStorage.directory("\(folder)/node \($0)") }
+        var nodes = try ids.sorted().map { try start($0, of: ids, storages[Int($0.rawValue) - 1]) }
+        #expect(try await client(nodes[0]).submit([7], timeout: patience) == 1)
+        await stopAll()
+        for name in try FileManager.default.contentsOfDirectory(atPath: "\(folder)/node 1") where name.hasSuffix(".wal")
+        {
+            try FileManager.default.removeItem(atPath: "\(folder)/node 1/\(name)")
+        }
+        let text = refusal { _ = try start(one, of: ids, storages[0]) }
+        #expect(text.contains("segment-") && text.contains("restore a backup") == (count == 1), "\(text)")
+        switch count {
+        case 1: #expect(text.contains("loses all writes after that backup"))
+        case 2:
+            #expect(text.contains("The only other voter, n2,") && text.contains("RaftStorage.recover"))
+            let storage = RaftStorage.memory()
+            try storage.recover(from: storages[1], cluster: "new", id: one)
+            try await grow(storage, expecting: 2)
+        default:
+            #expect(text.contains("remove(NodeID(1))") && !text.contains("recover"))
+            nodes = try [2, 3].map { try start(NodeID(UInt64($0)), of: ids, storages[$0 - 1]) }
+            let member = try client(nodes[0])
+            try await member.remove(one, timeout: patience)
+            try FileManager.default.removeItem(atPath: "\(folder)/node 1")
+            let node = try start(one, of: [], storages[0])
+            try await member.add(one, timeout: patience)
+            #expect(try await client(node).submit([7], timeout: patience) == 2)
+        }
+        await stopAll()
+    }
+
     /// Starts the only member of the new cluster, adds a second one, and submits a command there.
     private func grow(_ storage: RaftStorage, expecting count: Int) async throws {
         let first = try RaftPort()

@@ -197,7 +197,7 @@ struct QuarantineTests {
             return
         }
         #expect(error?.description.contains("only server of its cluster") == true)
-        #expect(error?.description.contains("Restore an intact copy of it") == true)
+        #expect(error?.description.contains("loses the writes from the damage on") == true)
         #expect(try cluster.disks[id]?.list() == before)
     }
 }

@@ -279,7 +279,7 @@ struct LogRefusalTests {
         try disk.remove(disk.segmentName(1))
         let expected = LogError.lost(location: "memory", file: disk.segmentName(1))
         #expect(throws: expected) { try open(disk, identity, .create) }
-        #expect("\(expected)".contains("under a new id"))
+        #expect("\(expected)".contains("remove this server, empty its directory, and add it again"))
         #expect(try WriteAheadLog.identity(on: disk) == identity)
     }
 

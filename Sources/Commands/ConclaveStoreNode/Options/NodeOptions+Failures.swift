@@ -6,7 +6,10 @@ import RaftCore
 extension NodeOptions {
     /// Gives an error at startup its exit code, and advice in terms of the command line.
     func failure(of error: any Error) -> any Error {
-        switch error {
+        if let damage = Remedy.damage(in: error) {
+            return CommandFailure(code: .dataError, message: "\(damage).\n\(advice())")
+        }
+        return switch error {
         case let error as RaftNodeError where error.reason == .sockets:
             CommandFailure(code: .unavailable, message: "\(error)")
         case let error as RaftNodeError: failure(of: error.cause)
@@ -17,7 +20,8 @@ extension NodeOptions {
                 message: """
                     server \(id.rawValue) has no data in \(dataDirectory), and --peers names no other server that \
                     could confirm that the cluster is new. If this is its first start, pass --new-cluster. If it is \
-                    not, put the data back
+                    not, check --data.
+                    \(advice())
                     """
             )
         case is TermWithoutData:
@@ -28,11 +32,28 @@ extension NodeOptions {
                     start it without --adopt-term
                     """
             )
+        case LogError.incompleteRecovery:
+            CommandFailure(
+                code: .dataError,
+                message: "the recovery of \(dataDirectory) was interrupted. To complete it, run:"
+                    + RepairAdvice.lines([RepairAdvice().recovery(of: dataDirectory)])
+            )
         case let error as LogError: CommandFailure(code: error.exitCode, message: "\(error)")
-        case let error as RestoreError: CommandFailure(code: .dataError, message: "\(error)")
         case let error as DiskError: CommandFailure(code: .ioError, message: "\(error)")
         default: error
         }
+    }
+
+    /// What the launcher must know about an error at startup. Nil if a restart may help.
+    func trouble(of error: any Error, _ failure: any Error) -> NodeTrouble? {
+        let cause = (error as? RaftNodeError)?.cause ?? error
+        if let damage = Remedy.damage(in: cause) { return NodeTrouble(.dataLost, damage) }
+        // A recovery leaves the other servers with data of the old cluster.
+        if case LogError.wrongCluster(let location, let found, _) = cause {
+            return NodeTrouble(.dataLost, "\(location) belongs to another cluster, \(found)")
+        }
+        guard let failure = failure as? CommandFailure, failure.code == .dataError else { return nil }
+        return NodeTrouble(.error, failure.message)
     }
 }
 

@@ -169,7 +169,9 @@ public struct RaftNodeError: Error, Sendable, CustomStringConvertible {
     /// The original error. For `machine`, the error of the state machine.
     public let cause: any Error
     /// A message that says what is wrong and what to do.
-    public var description: String { "\(cause)" }
+    public var description: String { advice ?? "\(cause)" }
+    /// Replaces the text of `cause`, if the way out depends on the members.
+    var advice: String?
 
     init(_ reason: Reason, _ cause: any Error) {
         self.reason = reason
@@ -241,6 +243,7 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
         let failure = NodeFailure()
         let observer = options.internals.observer ?? publisher
         configuration.logOptions = storage.logOptions
+        configuration.options.limits.reportsDiscardedEntries = disk is PosixDisk
         configuration.founders = transport.addingAddresses(to: configuration.founders)
         configuration.own = transport.record(of: options.id, clientAddress: options.internals.clientAddress)
         configuration.onOpen = { observer.opened($0) }
@@ -267,7 +270,12 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
                 in: system
             )
         } catch {
-            throw RaftNodeError(starting: error)
+            var failure = RaftNodeError(starting: error)
+            // A server with its own observer gives its own advice.
+            if let damage = Remedy.damage(in: error), options.internals.observer == nil {
+                failure.advice = "\(damage). \(options.advice(for: disk))"
+            }
+            throw failure
         }
         system.serverStarted()
         ActorHandle(server.node).watch { reason in
@@ -319,7 +327,7 @@ extension RaftNodeEvent {
         case .lossFound: self = .entriesLost
         case .quarantineOver: self = .repaired
         case .snapshotDamaged(_, let reason): self = .snapshotDamaged(reason: reason)
-        case .configurationChanged, .transferAborted, .diskStalled, .warning, .foundersAwaited: return nil
+        case .configurationChanged, .transferAborted, .diskStalled, .warning, .error, .foundersAwaited: return nil
         }
     }
 }

@@ -7,17 +7,17 @@ import RaftCore
 /// because the same options never start a server that has peers, whose data could outlive its own.
 struct CannotRunAlone: Error, CustomStringConvertible {
     let description: String
+    /// Set if the storage has lost data. See `Remedy`.
+    var damage: String?
 
     /// Throws if only the remains of a log are left.
     static func check(filesOn disk: any Disk) throws {
         let names = try disk.list()
         guard WriteAheadLog.hasLostItsLog(names) else { return }
-        let recovery = WriteAheadLog.hasRecoverableSnapshot(names) ? ", or \(LogError.recover(disk.location))" : ""
-        throw CannotRunAlone(
-            description: "\(disk.location) has files of a server, but its log is missing: there is no "
-                + "\(WriteAheadLog.expectedSegment(among: names)). Put the files back, or "
-                + "restore a backup into an empty directory\(recovery)"
-        )
+        let damage =
+            "\(disk.location) has files of a server, but its log is missing: there is no "
+            + WriteAheadLog.expectedSegment(among: names)
+        throw CannotRunAlone(description: damage, damage: damage)
     }
 
     /// Throws unless the data is unused, or belongs to a cluster that has no other member.

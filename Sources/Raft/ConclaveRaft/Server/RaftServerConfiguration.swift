@@ -82,7 +82,9 @@ package struct UnconfirmedFounder: Error, Hashable, CustomStringConvertible {
     package var description: String {
         """
         \(id) has no data and is the only founding member, so no other member can confirm that the cluster is new. If this is its \
-        first start, set isNewCluster. If it is not, put the data back
+        first start, set isNewCluster. If it is not, check the directory's path. If the data is lost and the cluster \
+        has other members, remove this node, start it as a joining node, and add it again. If it has none, restore a \
+        backup, which loses all later writes
         """
     }
 }

@@ -86,7 +86,7 @@ import Testing
         log.markEndAndClose()
         for name in try older.list() { disk.install(name, try content(of: name, on: older) ?? []) }
         let error = #expect(throws: LogError.self) { try recover(disk) }
-        #expect(error?.description.contains("not over these files") == true)
+        #expect(error?.description.contains("lacks its last writes") == true)
         #expect(try reopen(disk, .salvage).hardState == vote(1, 2))
         #expect(try recover(older).entries.count == 2)
     }
@@ -102,7 +102,11 @@ import Testing
                 let damaged = disk.copy()
                 if let sizeBytes { damaged.install(name, [], sizeBytes: sizeBytes) } else { try damaged.remove(name) }
                 do throws(LogError) { _ = try recover(damaged) } catch {
+                    let names = try? damaged.list()
+                    let remains = LogRemains(on: damaged)
+                    #expect(!remains.isIntact && (try? damaged.list()) == names)
                     let works = (try? SalvagedLog(disk: damaged, identity: identity)) != nil
+                    #expect(works || !remains.isRecoverable)
                     #expect("\(error)".contains(name) && "\(error)".contains("conclave recover") == works)
                     if name == (try newestSegment()) { #expect(works == (hasSnapshot || count > 3)) }
                 }

@@ -1,0 +1,72 @@
+import ConclaveNet
+import ConclaveRaft
+import ConclaveRaftLog
+import RaftCore
+
+extension NodeOptions {
+    /// Tells the operator of a server that has lost data what to do. Reads its directory, and those beside it.
+    func advice(_ advice: RepairAdvice = RepairAdvice()) -> String {
+        let own = ServerDirectory(dataDirectory)
+        let neighbours = own.neighbours()
+        let members = ServerDirectory.members(in: [own] + neighbours)
+        let otherwise =
+            "\nIf the cluster has more voters by now, lose nothing instead: see 'Replace a server that lost its data' "
+            + "in the manual"
+        let alone = "The remaining data shows no other voter. If files were only moved, put them back.\nOtherwise "
+        switch Remedy(for: id, own.remains, members: members, founders: Set(peers.map(\.id))) {
+        case .replace: return replacement(advice, own, members)
+        case .recoverOther(let other):
+            let directory = neighbours.first { $0.id == other }?.path
+            return "The only other voter, server \(other.rawValue), has all acknowledged writes, but is no majority. "
+                + "Stop it, and run this command on its machine. It prints how to add this server again:"
+                + RepairAdvice.lines([advice.recovery(of: directory ?? "/DIRECTORY-OF-SERVER-\(other.rawValue)")])
+                + otherwise
+        case .recoverOwn:
+            let start = advice.command.without("--cluster-id", "--new-cluster", "--adopt-term")
+            return alone + "run these commands. The first \(own.remains.losses):"
+                + RepairAdvice.lines([advice.recovery(of: own.path), isLaunched ? nil : "\(start)"]) + otherwise
+        case .restoreBackup:
+            let words = [advice.command.program, "cluster", "--nodes", "1", "--port", "\(clientPort)"]
+            return alone + RepairAdvice.restore(with: ShellCommand(words + access.arguments), beside: own.path)
+                + otherwise
+        }
+    }
+
+    /// Whether another program starts this server and reads its events.
+    private var isLaunched: Bool { json && untilStdinCloses }
+
+    private func replacement(_ advice: RepairAdvice, _ own: ServerDirectory, _ members: Configuration?) -> String {
+        let address = addresses(peerPort: peerPort)[id] ?? access.advertisedHost
+        let (endpoints, caveat) = endpoints(of: members)
+        let cluster = clusterID ?? own.remains.identity?.cluster
+        var start = advice.command.without("--peers", "--new-cluster", "--adopt-term")
+            .with("--join", endpoints[0]).with("--peer-port", "\(peerPort)").with(
+                "--cluster-id",
+                cluster.map { "\($0)" }
+            )
+        // Without --peers, the server needs these options to know its own address.
+        if start.value(of: "--host") == nil {
+            start = start.with("--host", address.host)
+        } else if start.value(of: "--advertise") == nil {
+            start = start.with("--advertise", address.host)
+        }
+        return caveat + advice.replacement(of: id, in: dataDirectory, at: "\(address)", through: endpoints)
+            + (isLaunched ? "\nThen the launcher must start the server with --join." : RepairAdvice.lines(["\(start)"]))
+            + "\nIf a majority has lost its data, see 'Recover from a lost majority' in the manual"
+    }
+
+    /// At least one client address of another server, and a line that says what is assumed about it.
+    private func endpoints(of members: Configuration?) -> (addresses: [String], caveat: String) {
+        let stored = (members?.records ?? []).filter { $0.id != id }.map(\.clientAddress).filter { !$0.isEmpty }
+        if !stored.isEmpty { return (stored, "") }
+        if let join { return (["\(join)"], "") }
+        // Only the log has client addresses. --peers has the peer ports.
+        let distance = Int(clientPort) - Int(peerPort)
+        let assumed = peers.filter { $0.id != id }.compactMap { peer in
+            UInt16(exactly: Int(peer.address.port) + distance).map { "\(peer.address.with(port: $0))" }
+        }
+        let unknown = "The remaining data does not show the client addresses of the other servers. "
+        guard !assumed.isEmpty else { return (["HOST:PORT"], unknown + "Write one in place of HOST:PORT.\n") }
+        return (assumed, unknown + "The commands assume \(assumed.joined(separator: ", ")). Check that first.\n")
+    }
+}

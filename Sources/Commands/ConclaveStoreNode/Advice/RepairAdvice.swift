@@ -1,0 +1,56 @@
+import ConclaveRaftLog
+package import RaftCore
+
+/// The paragraphs of advice that a server and a launcher share. Each command has its own line, after two spaces.
+package struct RepairAdvice {
+    /// How the operator has started the server or the launcher.
+    package let command: ShellCommand
+
+    package init(_ command: ShellCommand = .current) { self.command = command }
+
+    package static func lines(_ commands: [String?]) -> String {
+        commands.compactMap { $0 }.map { "\n  \($0)" }.joined()
+    }
+
+    /// - Parameter endpoints: the client addresses of the other servers.
+    package func replacement(
+        of id: NodeID,
+        in directory: String,
+        at peerAddress: String,
+        through endpoints: [String],
+        isMember: Bool = true
+    ) -> String {
+        func admin(_ verb: ShellCommand) -> String {
+            let asking = verb.with("--endpoints", endpoints.joined(separator: ","))
+            return "\(asking.with("--password-file", command.value(of: "--password-file")))"
+        }
+        let number = "\(id.rawValue)"
+        let steps =
+            isMember ? "remove server \(number), empty its directory," : "empty the directory of server \(number),"
+        let text = """
+            The other servers have all acknowledged writes. Never restore one server from a copy: that can lose them.
+            While a majority runs, \(steps) and add it again. Stop if a command fails:
+            """
+        return text
+            + Self.lines([
+                isMember ? admin(command.verb("remove", number)) : nil,
+                ServerDirectory.commandToEmpty(directory),
+                admin(command.verb("add", number, peerAddress)),
+            ])
+    }
+
+    package func recovery(of directory: String) -> String {
+        let verb = command.verb("recover", "--yes", "--kind", "store").with("--data", directory)
+        return "\(verb.with("--password-file", command.value(of: "--password-file")))"
+    }
+
+    /// - Parameters:
+    ///   - launcher: a `cluster` command.
+    ///   - directory: the unusable data. The restored cluster gets a directory beside it.
+    package static func restore(with launcher: ShellCommand, beside directory: String) -> String {
+        let old = ShellCommand.absolute(directory).split(separator: "/").joined(separator: "/")
+        let restoring = launcher.without("-d", "--restore", "--replace").with("--data", "/\(old)-restored")
+        return "restore a backup, which loses all writes after that backup. Set BACKUP to its file, and run:"
+            + lines(["\(restoring) --restore \"$BACKUP\""])
+    }
+}

@@ -1,0 +1,90 @@
+package import ConclaveRaftLog
+import ConclaveProgram
+import ConclaveRaft
+import ConclaveSystem
+package import RaftCore
+
+#if canImport(FoundationEssentials)
+    import FoundationEssentials
+#else
+    import Foundation
+#endif
+
+/// A server's directory, and what is left in it. Nothing here changes a file.
+package struct ServerDirectory {
+    /// At most this many names beside a directory are examined.
+    private static let neighbourLimit = 10_000
+
+    /// Absolute, and without symbolic links if the directory exists.
+    package let path: String
+    package let remains: LogRemains
+
+    /// Reads all its data.
+    package init(_ path: String) {
+        self.path = FileSystem.resolve(path) ?? ShellCommand.absolute(path)
+        remains = Self.disk(path).map(LogRemains.init(on:)) ?? LogRemains()
+    }
+
+    package var id: NodeID? { remains.identity?.node }
+
+    /// The directories of the same cluster's other servers in the same parent, ordered by id.
+    ///
+    /// `NAME.suffix` beside `NAME` is a copy, or data that was set aside. It never counts.
+    package func neighbours() -> [ServerDirectory] {
+        guard let own = remains.identity else { return [] }
+        let parent = parentDirectory(of: path)
+        let names = Set(Self.names(in: parent).prefix(Self.neighbourLimit))
+        var found: [NodeID: ServerDirectory] = [:]
+        for name in names.sorted() {
+            let isCopy = name.indices.contains { name[$0] == "." && names.contains(String(name[..<$0])) }
+            guard !isCopy, let disk = Self.disk("\(parent)/\(name)"), let other = try? WriteAheadLog.identity(on: disk),
+                other.cluster == own.cluster, other.node != own.node
+            else { continue }
+            // Clusters without a chosen id or name all have the same id.
+            let directory = ServerDirectory(disk.location)
+            guard knows(other) || directory.knows(own) else { continue }
+            if directory.remains.last >= found[other.node]?.remains.last ?? .start { found[other.node] = directory }
+        }
+        return found.sorted { $0.key < $1.key }.map(\.value)
+    }
+
+    /// The members according to the directory with the newest log.
+    package static func members(in directories: [ServerDirectory]) -> Configuration? {
+        directories.filter { $0.remains.members != nil }.max { $0.remains.last < $1.remains.last }?.remains.members
+    }
+
+    /// The names of a server's data in `directory`, sorted.
+    package static func dataFiles(in directory: String) -> [String] {
+        names(in: directory).filter { WriteAheadLog.isDataFile($0) || $0.hasPrefix(RaftStorage.restoredPrefix) }
+    }
+
+    /// The shell command that moves a server's data into a new subdirectory. Nil if there is no data.
+    ///
+    /// The directory itself stays, because it may be a mount point or hold other files.
+    package static func commandToEmpty(_ directory: String) -> String? {
+        let patterns = Set(dataFiles(in: directory).map { $0.contains("-") ? "\($0.prefix { $0 != "-" })-*" : $0 })
+        guard !patterns.isEmpty else { return nil }
+        let taken = Set(names(in: directory))
+        var aside = "set-aside"
+        var number = 1
+        while taken.contains(aside) {
+            number += 1
+            aside = "set-aside-\(number)"
+        }
+        let folder = ShellCommand.absolute(directory).shellQuoted
+        return "(cd \(folder) && mkdir \(aside) && mv \(patterns.sorted().joined(separator: " ")) \(aside))"
+    }
+
+    private func knows(_ other: LogIdentity) -> Bool {
+        guard let members = remains.members, members.members.contains(other.node) else { return false }
+        return members.record(of: other.node)?.incarnation ?? other.incarnation == other.incarnation
+    }
+
+    private static func names(in directory: String) -> [String] {
+        ((try? FileManager.default.contentsOfDirectory(atPath: directory)) ?? []).sorted()
+    }
+
+    private static func disk(_ path: String) -> PosixDisk? {
+        try? PosixDisk(directory: path, createIfMissing: false, opensReadOnly: true)
+    }
+}
