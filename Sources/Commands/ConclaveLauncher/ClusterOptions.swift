@@ -14,6 +14,8 @@ package struct ClusterOptions: Equatable {
     package var dataDirectory = "./conclave-data"
     /// A backup with which to fill the empty data directory.
     package var restoreFile: String?
+    /// The servers to replace if they have lost their data.
+    package var replacedServers: [Int] = []
     package var leaseDriftPercent: Int?
     package var resources = ResourceOptions.defaults
     package var times = ServerTimes.defaults

@@ -18,6 +18,8 @@ struct ServerReplacement: Sendable {
     private static let pause = DispatchTimeInterval.seconds(3)
     private static let maximumAttempts = 8
 
+    static let smallestCluster = 3
+
     let server: ServerPlan
     let plan: ClusterPlan
 
@@ -50,12 +52,36 @@ struct ServerReplacement: Sendable {
         }
     }
 
-    /// Gives the stopped server an empty directory. The old one is kept until the server is replaced again.
+    /// The ids of `--replace`, in a cluster of `nodes` servers.
+    static func servers(in arguments: ScannedArguments, of nodes: Int) throws(UsageError) -> [Int] {
+        var ids: [Int] = []
+        for item in try arguments.list("--replace") ?? [] {
+            ids.append(try parseInteger(item, in: 1...nodes, what: "--replace", verb: .cluster))
+        }
+        guard ids.isEmpty || nodes >= smallestCluster else {
+            throw UsageError(message: "--replace needs at least \(smallestCluster) servers", verb: .cluster)
+        }
+        return ids
+    }
+
+    /// Gives the stopped server an empty directory. The old data is kept until the server is replaced again.
     func setDataAside() throws(CommandFailure) {
         let old = "\(server.directory).replaced"
         try? FileManager.default.removeItem(atPath: old)
-        try attempt("rename \(server.directory)", FileSystem.rename(server.directory, to: old))
+        do { try FileSystem.rename(server.directory, to: old) } catch { return try moveDataDown() }
         try makeDataDirectory(server.directory)
         try synchronizeDirectory("\(server.directory)/..")
+    }
+
+    /// For a directory that cannot be renamed, such as a mount point.
+    private func moveDataDown() throws(CommandFailure) {
+        let old = "\(server.directory)/replaced"
+        try? FileManager.default.removeItem(atPath: old)
+        try makeDataDirectory(old)
+        for name in ServerDirectory.dataFiles(in: server.directory) {
+            let file = "\(server.directory)/\(name)"
+            try attempt("rename \(file)", FileSystem.rename(file, to: "\(old)/\(name)"))
+        }
+        try synchronizeDirectory(server.directory)
     }
 }

@@ -67,7 +67,9 @@ package enum StoreCommand {
         case .client(let options):
             return try await runClient(options)
         case .recover(let options):
-            return try await recoverCluster(options, ask: askPerson) { StandardStreams.writeOutput($0) }
+            return try await recoverCluster(options, command: CommandLine.arguments, ask: askPerson) {
+                StandardStreams.writeOutput($0)
+            }
         case .admin(let options):
             return try runAdmin(options) { StandardStreams.writeOutput($0) }
         case .tool(let arguments):

@@ -58,9 +58,9 @@ private struct Note: DurableBehavior {
 
     private func names() throws -> [String] { try FileManager.default.contentsOfDirectory(atPath: directory) }
 
-    private func recover() async throws -> String {
+    private func recover(isForced: Bool = false) async throws -> String {
         var text = ""
-        let options = RecoverOptions(dataDirectory: directory, isConfirmed: true)
+        let options = RecoverOptions(dataDirectory: directory, isConfirmed: true, isForced: isForced)
         _ = try await recoverCluster(options, ask: { _ in false }, write: { text += $0 })
         return text
     }
@@ -103,7 +103,8 @@ private struct Note: DurableBehavior {
                 try await first.add(NodeID(2), at: second.address, timeout: patience)
             }
         }
-        let words = try await recover().split(whereSeparator: \.isWhitespace)
+        // The other server's directory lies beside this one, intact.
+        let words = try await recover(isForced: true).split(whereSeparator: \.isWhitespace)
         var options = ActorClusterOptions(directory: directory, isNewCluster: false)
         await #expect(throws: RaftNodeError.self) { try await self.run(options) { _ in } }
         options.name = String(try #require(words.first { $0.hasPrefix("recovered-") }))

@@ -54,6 +54,9 @@ enum HelpText {
         and log in DIR/node-<id>/. Ctrl-C stops all servers; a second Ctrl-C kills them. Run the same command again to
         resume with the same data.
 
+        If a server has lost its data, the launcher prints the commands that bring it back. With --replace 3, it does
+        that itself: it removes server 3, sets its data aside, and adds it again. It never replaces an intact server.
+
         A live page shows the servers, their logs and their elections, usually at http://127.0.0.1:7080/. With --faults
         it has buttons and guided stories that break the cluster. Do not use --faults for data that you need.
 
@@ -108,6 +111,8 @@ enum HelpText {
           {"event":"role","id":1,"role":"leader","term":3,"leader":1}       on each change
           {"event":"quarantined","id":1,"firstEntry":12,"lastEntry":40}     these entries of its log are damaged
           {"event":"repaired","id":1}                                       the log is complete again
+          {"event":"data-lost","id":1,"message":"…"}                        it exits: its data is lost or damaged
+          {"event":"error","id":1,"message":"…"}                            another problem that needs an operator
         The human-readable log goes to standard error. Exit codes: 0 stopped by SIGTERM or SIGINT, 64 wrong arguments,
         65 data that is corrupt or from another cluster, 69 a port is in use, 74 a file cannot be read or written.
 
@@ -115,8 +120,8 @@ enum HelpText {
         could with an intact log, and gets the damaged entries from the leader. INFO shows raft_quarantined:1 until it
         has them. If no other server can repair it, it exits with code 65 and says what to do. If the disk has silently
         lost the last writes, or the directory is an older copy, the leader notices and repairs the server in the same
-        way. Only a leader that has not failed since then can notice: never start a server from a copy while there is no
-        leader. An incomplete batch at the end of the log, left by a crash, was never acknowledged and is discarded.
+        way. Only a leader that has not failed since then can notice: never start a server from a copy of its
+        directory. An incomplete batch at the end of the log, left by a crash, was never acknowledged and is discarded.
 
         A leader that finds its snapshot damaged when it sends it to another server logs this and takes a new one.
 
@@ -197,15 +202,18 @@ enum HelpText {
         Data that only the lost servers had is lost, even if clients were told that it was written. Writes whose outcome
         was unknown may have been applied. The old data is kept, and the command says where.
 
-        The new cluster has another id and refuses servers of the old one. Wipe these servers and add them again; the
+        The command looks at the directories beside DIR, and asks the servers that still run. Without --force, it
+        refuses if a majority is intact, or if another server has a newer log.
+
+        The new cluster has another id and refuses servers of the old one. Empty these servers and add them again; the
         command prints how. Never start them with their old data: a majority of them would continue the old cluster.
 
         It also keeps what is left of the damaged log of a cluster's only server. DIR may belong to the store, to an
         ActorCluster or to a RaftNode. A program's cluster gets a new name only if the remaining data shows other
         servers. Otherwise it keeps its id and refuses no old server, so first wipe any that the lost writes had added.
 
-        Exit codes: 0 done, 64 not confirmed, 65 the data cannot be used, 69 the server is running, 74 a file cannot be
-        read or written.
+        Exit codes: 0 done, 64 not confirmed or not forced, 65 the data cannot be used, 69 the server is running, 74 a
+        file cannot be read or written.
         """
 
     private static let changeNotes = """

@@ -61,7 +61,7 @@ package enum Verb: String, CaseIterable {
         case .change: "conclave change (add ID HOST:PORT [learner] | promote ID | demote ID | remove ID)… [options]"
         case .remove, .promote, .demote: "conclave \(rawValue) ID [options]"
         case .transfer: "conclave transfer [ID] [options]"
-        case .recover: "conclave recover --data DIR [--yes]"
+        case .recover: "conclave recover --data DIR [--yes] [options]"
         case .inspect: "conclave inspect [WHAT] [options]"
         case .snapshot: "conclave snapshot [save FILE] [options]"
         case .status, .members, .health, .hash: "conclave \(rawValue) [options]"
@@ -134,6 +134,7 @@ package enum Verb: String, CaseIterable {
             placeholder: "FILE",
             help: "start a new cluster from a backup; DIR must be empty"
         ),
+        OptionSpec(name: "--replace", placeholder: "LIST", help: "replace these servers if they have lost their data"),
         leaseReads,
         heartbeat,
         electionTimeout,
@@ -195,6 +196,8 @@ package enum Verb: String, CaseIterable {
         OptionSpec(name: "--data", short: "-d", placeholder: "DIR", help: "directory of the server whose data is kept"),
         OptionSpec(name: "--kind", placeholder: "KIND", help: "store or program, if the data does not show it"),
         OptionSpec(name: "--yes", help: "do not ask for confirmation"),
+        OptionSpec(name: "--force", help: "recover even if a majority is intact, or another server has more data"),
+        AccessOptions.passwordSpecification,
     ]
 
     private static let adminOptions = [

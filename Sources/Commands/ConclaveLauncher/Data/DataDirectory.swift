@@ -1,5 +1,6 @@
 package import ConclaveProgram
 package import ConclaveRaftLog
+import ConclaveStoreNode
 import ConclaveSystem
 
 #if canImport(FoundationEssentials)
@@ -49,13 +50,7 @@ package final class DataDirectory {
             isNewCluster = manifest.isFounded == false && (empty.count == nodes || nodes == 1)
             serversWithoutData = manifest.isFounded == true ? empty : []
             if manifest.isFounded == true, empty.count == nodes {
-                throw CommandFailure(
-                    code: .dataError,
-                    message: """
-                        \(path) held the data of a cluster made \(manifest.created), and that of all its servers is gone; put a \
-                        copy back, or choose another --data DIR for an empty cluster
-                        """
-                )
+                throw CommandFailure(code: .dataError, message: Self.totalLoss(at: path))
             }
         } catch {
             lock.close()
@@ -79,8 +74,15 @@ package final class DataDirectory {
         try Self.write(manifest, path)
     }
 
+    /// The message for a cluster of which no server has data.
+    static func totalLoss(at path: String) -> String {
+        "\(path) held the data of a cluster, and that of all its servers is gone. If the files were only moved, put "
+            + "them back. For an empty cluster, choose another --data DIR.\nOtherwise "
+            + RepairAdvice.restore(with: .current, beside: path)
+    }
+
     /// Whether this directory was ever used in the cluster. A server waiting to be added has an empty log.
-    private static func hasData(_ directory: String) -> Bool {
+    static func hasData(_ directory: String) -> Bool {
         guard FileManager.default.fileExists(atPath: directory) else { return false }
         do {
             return try !WriteAheadLog.isUnused(on: PosixDisk(directory: directory, createIfMissing: false))

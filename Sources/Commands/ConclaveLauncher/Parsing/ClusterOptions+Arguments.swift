@@ -10,6 +10,7 @@ extension ClusterOptions {
         basePort = try arguments.integer("--port", in: 1...highestBase) ?? basePort
         dataDirectory = arguments.values["--data"] ?? dataDirectory
         restoreFile = arguments.values["--restore"]
+        replacedServers = try ServerReplacement.servers(in: arguments, of: nodes)
         leaseDriftPercent = try arguments.percent("--lease-reads", in: leaseDriftRange)
         resources = try ResourceOptions(arguments)
         times = try ServerTimes(arguments)

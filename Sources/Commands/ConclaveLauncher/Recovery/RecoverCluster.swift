@@ -4,6 +4,7 @@ import ConclaveNet
 package import ConclaveProgram
 import ConclaveRaft
 import ConclaveRaftLog
+import ConclaveStoreNode
 import ConclaveSystem
 import RaftCore
 import Synchronization
@@ -21,8 +22,13 @@ package struct RecoverOptions: Equatable {
     var isConfirmed: Bool
     /// Nil if the data has to show it.
     var kind: DataKind?
+    /// Recover even if other servers have more of the data.
+    var isForced: Bool
+    /// For asking the other servers, and for the commands in the advice.
+    var passwordFile: SecretFile?
 
-    package init(dataDirectory: String, isConfirmed: Bool = false, kind: DataKind? = nil) {
+    package init(dataDirectory: String, isConfirmed: Bool = false, kind: DataKind? = nil, isForced: Bool = false) {
+        self.isForced = isForced
         self.dataDirectory = dataDirectory
         self.isConfirmed = isConfirmed
         self.kind = kind
@@ -34,12 +40,14 @@ package struct RecoverOptions: Equatable {
 /// The new data replaces the old data, which is kept. If an earlier attempt was interrupted, this one completes it or
 /// starts again.
 /// - Parameters:
+/// - command: how the operator has started this program, for the commands in the advice.
 /// - ask: shows a question and returns whether the answer was yes.
 /// - write: receives the text for standard output.
 /// - onStep: see `RecoveredData`.
 /// - Throws: `CommandFailure`. The old data is then still in its directory or where `RecoveredData` keeps it.
 package func recoverCluster(
     _ options: RecoverOptions,
+    command: [String] = ["conclave"],
     ask: (String) -> Bool,
     write: (String) -> Void,
     onStep: @escaping () throws -> Void = {}
@@ -60,6 +68,11 @@ package func recoverCluster(
     defer { if let ownership { data.handBack(to: ownership) } }
     let survivor = try SurvivingServer(path, kind: options.kind)
     defer { survivor.close() }
+    var others = OtherServers(of: path)
+    if !options.isForced {
+        if survivor.kind == .store { others.askRunningServers(password: options.passwordFile?.secret) }
+        try others.refuseNeedlessLoss()
+    }
     guard options.isConfirmed || ask(survivor.question) else {
         throw CommandFailure(code: .usage, message: "nothing was changed; answer 'yes' or pass --yes")
     }
@@ -73,7 +86,11 @@ package func recoverCluster(
         oldCluster: "\(survivor.identity.cluster)",
         newCluster: "\(identity.cluster)",
         oldSuffix: oldSuffix,
-        advice: survivor.advice(path: path, old: path + oldSuffix, identity.cluster, launcher)
+        advice: survivor.advice(
+            path: path,
+            old: path + oldSuffix,
+            RestartCommands(ShellCommand(command), identity, launcher, others.neighbours)
+        )
     )
     try data.replace(launcher, note)
     write(note.advice)
@@ -117,7 +134,7 @@ struct LaunchedCluster {
 private struct SurvivingServer {
     private let data: Survivor
     private let configuration: Configuration
-    private let kind: DataKind
+    let kind: DataKind
     /// Nil for a server of the store.
     private let program: SurvivingProgram?
 
@@ -155,8 +172,6 @@ private struct SurvivingServer {
     var identity: LogIdentity { data.identity }
 
     private var last: LogIndex { data.last }
-
-    private var others: [NodeID] { configuration.members.filter { $0 != identity.node } }
 
     private var losses: String {
         let missing = data.missing.map {
@@ -233,51 +248,17 @@ private struct SurvivingServer {
 
     // MARK: What to do next
 
-    func advice(path: String, old: String, _ cluster: ClusterID, _ launcher: LaunchedCluster?) -> String {
+    func advice(path: String, old: String, _ commands: RestartCommands) -> String {
         let outcome = "\(losses)\nThe old data is in \(old); delete it when you are sure that you do not need it."
         if let program { return "\(outcome)\n\n\(program.nextSteps)\n" }
-        let own = AdvisedServer(configuration.record(of: identity.node))
-        let id = identity.node.rawValue
-        var steps: [String] = []
-        if let launcher {
-            let directories = others.map { "\(launcher.path)/node-\($0.rawValue)" }.joined(separator: " ")
-            let base = UInt64(own.clientPort).map { " --port \($0 - (id - 1))" } ?? ""
-            if !others.isEmpty { steps.append("rm -r \(directories)") }
-            steps.append(
-                "conclave cluster --data \(launcher.path) --nodes \(launcher.nodes)\(base)\(own.serverOptions)"
-            )
-        } else {
-            if !others.isEmpty { steps.append("rm -r the data directories of servers \(list(others))") }
-            steps.append(
-                "conclave node --id \(id) --peers \(id)=\(own.peerAddress) --client-port \(own.clientPort) "
-                    + "--data \(path)\(own.serverOptions)"
-            )
-        }
-        for other in others {
-            let server = AdvisedServer(configuration.record(of: other))
-            if launcher == nil {
-                steps.append(
-                    "conclave node --id \(other.rawValue) --join \(own.clientAddress) --client-port "
-                        + "\(server.clientPort) --peer-port \(server.peerPort) --data EMPTY-DIR\(server.serverOptions)"
-                )
-            }
-            steps.append(
-                "conclave add \(other.rawValue) \(server.peerAddress) --port \(own.clientPort)\(own.adminOptions)"
-            )
-        }
         return """
-            Server \(id) is the only member of the new cluster \(cluster).
+            Server \(identity.node.rawValue) is the only member of the new cluster \(commands.identity.cluster).
             \(outcome)
 
-            The other servers belong to the old cluster and are refused by the new one. Never start them with their old data: a majority
-            of them would continue the old cluster. Wipe them and add them again, one at a time:
-
-            \(steps.map { "  " + $0 }.joined(separator: "\n"))
+            \(commands.text(survivor: path, configuration))
 
             """
     }
-
-    private func list(_ ids: [NodeID]) -> String { ids.map { "\($0.rawValue)" }.joined(separator: ", ") }
 }
 
 private final class FailureNote: Sendable {

@@ -1,0 +1,90 @@
+import ConclaveAdmin
+import ConclaveKeyValue
+import ConclaveNet
+import ConclaveProgram
+import ConclaveRaft
+import ConclaveRaftLog
+import ConclaveStoreNode
+import RaftCore
+
+/// What `conclave recover` can see of a cluster: the directories beside the given one, and the servers that answer.
+struct OtherServers {
+    private static let patienceSeconds = 2
+
+    let neighbours: [ServerDirectory]
+    private let own: ServerDirectory
+    private let members: Configuration
+    /// For each server with intact data, where it was seen.
+    private var intact: [NodeID: String] = [:]
+    /// Where a log was seen that is newer than `own`.
+    private var newer: String?
+
+    init(of path: String) {
+        let own = ServerDirectory(path)
+        self.own = own
+        neighbours = own.neighbours()
+        members = ServerDirectory.members(in: [own] + neighbours) ?? .unknown
+        for directory in [own] + neighbours where directory.remains.isIntact {
+            if let id = directory.id { intact[id] = "in \(directory.path)" }
+        }
+        if let newest = neighbours.max(by: { $0.remains.last < $1.remains.last }),
+            newest.remains.last > own.remains.last
+        {
+            newer = "\(newest.path) has entries up to \(newest.remains.last.index.rawValue)"
+        }
+    }
+
+    /// Asks the members at their client addresses. Only for the store: a program has another protocol there.
+    mutating func askRunningServers(password: Secret?) {
+        for record in members.records where record.id != own.id && intact[record.id] == nil {
+            guard let address = try? HostAddress(record.clientAddress) else { continue }
+            var options = ClientOptions(host: address.host, port: address.port, resp3: true, password: password)
+            options.patienceSeconds = Self.patienceSeconds
+            do throws(CommandFailure) {
+                var connection = try RESPClient.open(options)
+                note(try connection.ask(["RAFT.INFO"]), of: record)
+            } catch {
+                // A server that refuses to answer is running, and may well have its data.
+                if error.code == .errorReply { intact[record.id] = "perhaps at \(address) (\(error.message))" }
+            }
+        }
+    }
+
+    private mutating func note(_ info: RESPReply, of record: MemberRecord) {
+        guard info.field("cluster_id")?.plainText == own.remains.identity?.cluster.description,
+            info.field("node_id")?.plainText == "\(record.id.rawValue)", info.field("last_index")?.number ?? 0 > 0
+        else { return }
+        let errors = info.field("errors")?.elements.compactMap(\.plainText) ?? []
+        let isDamaged = [true, false].contains { errors.contains("\(RaftHealth.Problem.quarantined(hasLeader: $0))") }
+        if !isDamaged { intact[record.id] = "at \(record.clientAddress)" }
+        if let commit = info.field("commit_index")?.number, commit > own.remains.last.index.rawValue {
+            newer = newer ?? "the server at \(record.clientAddress) has entries up to \(commit)"
+        }
+    }
+
+    /// Throws if a recovery of this directory would lose writes that other servers still have.
+    func refuseNeedlessLoss() throws(CommandFailure) {
+        let force = "Nothing was changed. To recover this directory anyway, and lose those writes, pass --force"
+        if members.isQuorum(Set(intact.keys)), intact.keys.contains(where: { $0 != own.id }) {
+            let places = intact.sorted { $0.key < $1.key }.map { "server \($0.key.rawValue) \($0.value)" }
+            throw CommandFailure(
+                code: .usage,
+                message: """
+                    a majority of the cluster is intact, and has all acknowledged writes: \
+                    \(places.joined(separator: ", ")).
+                    Start all servers. One that has lost data then prints the commands that replace it.
+                    \(force)
+                    """
+            )
+        }
+        guard let newer else { return }
+        throw CommandFailure(
+            code: .usage,
+            message: """
+                \(own.path) has entries up to \(own.remains.last.index.rawValue), but another log is newer: \(newer). \
+                Recover that one instead.
+                \(force)
+                """
+        )
+    }
+}

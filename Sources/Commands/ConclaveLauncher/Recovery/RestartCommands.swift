@@ -1,0 +1,96 @@
+import ConclaveNet
+import ConclaveRaftLog
+import ConclaveStoreNode
+import RaftCore
+
+/// The commands that start a recovered store, and add the other servers again. They delete no data.
+struct RestartCommands {
+    /// Of the only member of the new cluster.
+    let identity: LogIdentity
+    private let command: ShellCommand
+    private let launcher: LaunchedCluster?
+    private let neighbours: [ServerDirectory]
+
+    init(
+        _ command: ShellCommand,
+        _ identity: LogIdentity,
+        _ launcher: LaunchedCluster?,
+        _ neighbours: [ServerDirectory]
+    ) {
+        self.command = command
+        self.identity = identity
+        self.launcher = launcher
+        self.neighbours = neighbours
+    }
+
+    /// - Parameter members: those of the old cluster.
+    func text(survivor path: String, _ members: Configuration) -> String {
+        let own = server(identity.node, members)
+        let others = members.members.filter { $0 != identity.node }.map { server($0, members) }
+        var steps = others.map { $0.directory.flatMap(ServerDirectory.commandToEmpty) }
+        steps.append(start(own, in: path))
+        for other in others {
+            let add = command.verb("add", "\(other.id)", other.peerAddress, "--port", own.clientPort)
+            steps.append("\(add)\(own.adminOptions)")
+            guard launcher == nil else { continue }
+            let node = command.verb("node", "--id", "\(other.id)", "--join", own.clientAddress)
+                .with("--client-port", other.clientPort).with("--peer-port", other.peerPort)
+                .with("--cluster-id", "\(identity.cluster)").with("--data", other.directory ?? "/EMPTY-DIR")
+            steps.append("\(node)\(other.serverOptions)")
+        }
+        let warning = """
+            The other servers belong to the old cluster and are refused by the new one. Stop them. Never start them with
+            their old data: a majority of them would continue the old cluster. Empty them and add them again.
+
+            """
+        return (others.isEmpty ? "" : warning)
+            + "Start each server with the other options that it had, such as those for secrets and encryption:\n"
+            + RepairAdvice.lines(steps)
+    }
+
+    private func start(_ own: AdvisedServer, in path: String) -> String {
+        guard let launcher else {
+            let node = command.verb("node", "--id", "\(own.id)", "--peers", "\(own.id)=\(own.peerAddress)")
+            return "\(node.with("--client-port", own.clientPort).with("--data", path))\(own.serverOptions)"
+        }
+        let base = Int(own.clientPort).map { "\($0 - (own.id - 1))" }
+        let cluster = command.verb("cluster", "--data", launcher.path, "--nodes", "\(launcher.nodes)")
+        return "\(cluster.with("--port", base))\(own.serverOptions)"
+    }
+
+    private func server(_ id: NodeID, _ members: Configuration) -> AdvisedServer {
+        let number = Int(clamping: id.rawValue)
+        let record = members.record(of: id)
+        let launched = launcher.map { "\($0.path)/\(ServerSurvey.directoryName(of: number))" }
+        return AdvisedServer(
+            id: number,
+            directory: launched ?? neighbours.first { $0.id == id }?.path,
+            client: record.flatMap { try? HostAddress($0.clientAddress) },
+            peer: record.flatMap { try? HostAddress($0.peerAddress) },
+            passwordFile: command.value(of: "--password-file")
+        )
+    }
+}
+
+/// The arguments for one server. What is unknown is a placeholder.
+private struct AdvisedServer {
+    let id: Int
+    let directory: String?
+    let client: HostAddress?
+    let peer: HostAddress?
+    let passwordFile: String?
+
+    var clientPort: String { client.map { "\($0.port)" } ?? "CLIENT-PORT" }
+    var peerPort: String { peer.map { "\($0.port)" } ?? "PEER-PORT" }
+    var clientAddress: String { client?.description ?? "HOST:CLIENT-PORT" }
+    var peerAddress: String { peer?.description ?? "HOST:PEER-PORT" }
+
+    /// Empty, or begins with a space.
+    var adminOptions: String {
+        let password = passwordFile?.shellQuoted ?? (peer?.isLoopback == false ? "FILE" : nil)
+        let host = peer.flatMap { $0 == .loopback(port: $0.port) ? nil : " --host \($0.host.shellQuoted)" }
+        return (host ?? "") + (password.map { " --password-file \($0)" } ?? "")
+    }
+
+    var serverOptions: String { adminOptions + (peer?.isLoopback == false ? " --cluster-secret-file FILE" : "") }
+}
