@@ -25,6 +25,7 @@ struct ClusterShell {
     private let directory: DataDirectory
     private var launcher: ClusterLauncher
     private var display: ClusterDisplay
+    private var dataWatch: DataWatch
     private let output: LauncherOutput
     private let page: LauncherPage?
     private let program = ProgramFile()
@@ -46,6 +47,7 @@ struct ClusterShell {
         let (occurrences, source) = AsyncStream.makeStream(of: Occurrence.self)
         self.occurrences = occurrences
         self.source = source
+        dataWatch = DataWatch(options, directory) { source.yield(.event($0)) }
         // The first event comes before any request of the page.
         source.yield(.event(.begin))
         page = try LauncherPage(plan, options) { source.yield(.page($0)) }
@@ -91,10 +93,11 @@ struct ClusterShell {
         var queue = [event]
         while !queue.isEmpty {
             let next = queue.removeFirst()
+            for news in dataWatch.note(next, plan) { display.announce(news) }
             for action in launcher.handle(next, at: ContinuousClock.now - startedAt) {
                 if case .exit(let code) = action {
                     display.show(ClusterTable(rows: launcher.rows))
-                    return code
+                    return dataWatch.exitCode ?? code
                 }
                 if let answer = perform(action) { queue.append(answer) }
             }
@@ -107,7 +110,8 @@ struct ClusterShell {
     private mutating func perform(_ action: LauncherAction) -> LauncherEvent? {
         switch action {
         case .spawn(let id):
-            return spawn(server(id))
+            for news in dataWatch.prepare(server(id), &plan) { display.announce(news) }
+            return dataWatch.exitCode == nil ? spawn(server(id)) : .spawnFailed(id, reason: "its data is gone")
         case .writeProcessID(let id, let pid):
             writeProcessID(pid, of: server(id))
         case .removeProcessID(let id):

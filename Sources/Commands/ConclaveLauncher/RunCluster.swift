@@ -24,20 +24,7 @@ package func runCluster(_ options: ClusterOptions) async throws -> ExitCode {
         }
         plan.isNewCluster = directory.isNewCluster
         let present = plan.servers.first { !directory.serversWithoutData.contains(Int($0.id.rawValue)) }
-        for id in directory.serversWithoutData {
-            let server = plan.servers[id - 1]
-            plan.servers[id - 1].joins = present?.clientPort
-            let target = plan.adminOptions(port: present?.clientPort ?? server.clientPort)
-            StandardStreams.writeError(
-                """
-                server \(id) has no data in \(server.directory) and waits to be added again. Skip the first command if \
-                it is no longer a member:
-                  \(ProgramFile.typed) remove \(id)\(target)
-                  \(ProgramFile.typed) add \(id) \(plan.peerAddress(of: server))\(target)
-
-                """
-            )
-        }
+        for id in directory.serversWithoutData { plan.servers[id - 1].joins = present?.clientPort }
         try PortCheck.requireFree(plan)
         for server in plan.servers { try makeDataDirectory(server.directory) }
         if let notice = unoptimizedBuildNotice { StandardStreams.writeError("conclave: \(notice)\n") }
