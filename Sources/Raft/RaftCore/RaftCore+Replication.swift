@@ -93,8 +93,15 @@ extension RaftCore {
     }
 
     mutating func appendAccepted(byPeerAt place: Int, match: LogIndex, round: ReadRound) {
-        // A match beyond the last entry cannot refer to this log.
-        guard match <= log.lastIndex else { return }
+        // A match beyond the last entry cannot refer to this log. It is the peer's commit index (rule P34).
+        guard match <= log.lastIndex else {
+            let text =
+                "ACKNOWLEDGED WRITES ARE LOST. Server \(leading.peers[place].id.rawValue) has committed entries up to "
+                + "\(match.rawValue), which this leader lacks. Copy that server's directory before it restarts"
+            if lostCommitTerm < term { output.events.append(.error(text)) }
+            lostCommitTerm = term
+            return
+        }
         let grew = leading.peers[place].accepted(match)
         resendChunkIfOverdue(toPeerAt: place)
         if leading.peers[place].next <= log.lastIndex { replicationDue = true }
