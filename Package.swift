@@ -74,7 +74,8 @@ let package = Package(
         .target(
             name: "ConclaveRaft",
             dependencies: [
-                "Conclave", "ConclaveBytes", "ConclaveNet", "ConclaveRaftLog", "ConclaveSystem", "RaftCore",
+                "Conclave", "ConclaveBytes", "ConclaveFaultSites", "ConclaveNet", "ConclaveRaftLog", "ConclaveSystem",
+                "RaftCore",
             ],
             path: "Sources/Raft/ConclaveRaft"
         ),

@@ -58,6 +58,8 @@ public struct ClusterStatus: Hashable, Sendable {
     public let catchUp: CatchUpProgress?
     /// Raft's leader, if this server knows one.
     public let leader: NodeID?
+    /// Why this server's last snapshot failed. Nil once a snapshot has succeeded. Until then, its log grows.
+    public let snapshotFailure: String?
     /// The members, sorted by id. Empty on a server that has not been added yet.
     public let members: [Member]
     /// This server's setting. ``Member/isEncrypted`` shows its effect on each link.
@@ -83,6 +85,7 @@ extension ClusterStatus: CustomStringConvertible {
     public var description: String {
         let majority = hasMajority ? "has a majority" : "has NO majority"
         var lines = ["cluster: \(id) \(majority), leader \(leader?.description ?? "unknown"), names: \(nameCount)"]
+        if let snapshotFailure { lines.append("  the last snapshot has failed: \(snapshotFailure)") }
         if let catchUp { lines[0] += ", catching up: \(catchUp)" }
         for member in members {
             var facts = [member.isVoter ? "voter" : "learner", member.isActive ? "active" : "not active"]
@@ -159,6 +162,7 @@ extension ClusterParts {
             hasMajority: hasMajority,
             catchUp: server.status.current.catchUp,
             leader: server.status.current.leader,
+            snapshotFailure: server.status.current.snapshotFailure,
             members: members,
             encryption: server.status.current.encryption,
             refusals: refusals?.recent.map { ClusterStatus.Refusal($0.entry, age: $0.age) } ?? [],

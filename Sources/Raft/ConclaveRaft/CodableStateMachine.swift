@@ -1,3 +1,5 @@
+public import RaftCore
+
 #if canImport(FoundationEssentials)
     import FoundationEssentials
 #else
@@ -6,9 +8,11 @@
 
 /// A state machine whose state, commands, queries and responses are `Codable`. The library encodes them as JSON.
 ///
-/// Implement `apply` and `answer`. The rules of `StateMachine` apply. Logs and snapshots outlive a build, so later
-/// builds must decode what earlier ones encoded: add cases and optional properties, and rename or remove nothing. A
-/// command or snapshot with a key that this build does not know is unreadable. See <doc:UpgradingYourStateMachine>.
+/// Implement `answer`, and one form of `apply`. The rules of `StateMachine` apply.
+///
+/// Logs and snapshots outlive a build, so later builds must decode what earlier ones encoded: add cases and optional
+/// properties, and rename or remove nothing. A command or snapshot with a key that this build does not know is
+/// unreadable. See <doc:UpgradingYourStateMachine>.
 ///
 /// A snapshot is encoded in memory as a whole. For a large state, implement `writeSnapshot` and `restoreSnapshot`.
 /// Implement `memoryBytes` to apply the memory limit. Simulations compare replicas even without a `contentHash`.
@@ -19,14 +23,33 @@ public protocol CodableStateMachine: StateMachine, Codable where Response: Codab
     /// Applies a committed command. Called once per command, in log order. Report a rejection in the response.
     mutating func apply(_ command: Command) -> Response
 
+    /// Applies a committed command, given the index of its entry. By default, calls the form without an index.
+    ///
+    /// The index is the same on all nodes, and grows with each command. It has gaps, because the log has other entries.
+    mutating func apply(_ command: Command, at index: LogIndex) -> Response
+
     /// The first `machineVersion` that applies this command as this build does; 0 by default.
     static func requiredVersion(of command: Command) -> Int
 }
 
 extension CodableStateMachine {
+    /// Stops the program. Implement this method, or the form with an index.
+    public mutating func apply(_ command: Command) -> Response {
+        preconditionFailure("\(Self.self) cannot apply a command. Implement apply(_:) or apply(_:at:)")
+    }
+
+    /// Calls the form without an index.
+    public mutating func apply(_ command: Command, at index: LogIndex) -> Response { apply(command) }
+
+    /// Calls `apply(_:wantsResponse:)`, whose default passes the index on.
+    public mutating func apply(_ command: ArraySlice<UInt8>, at index: LogIndex, wantsResponse: Bool) throws -> Response
+    {
+        try indexOfCommand.withValue(index) { try apply(command, wantsResponse: wantsResponse) }
+    }
+
     /// Decodes the command and applies it.
     public mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> Response {
-        apply(try MachineJSON.decodeMarked(Command.self, Data(command)))
+        apply(try MachineJSON.decodeMarked(Command.self, Data(command)), at: indexOfCommand.get())
     }
 
     /// Every version can apply every command.
@@ -62,14 +85,19 @@ extension CodableStateMachine {
     }
 
     /// Encodes the query as JSON.
-    public static func encode(query: Query) -> [UInt8]? { try? Array(MachineJSON.encodeMarked(query).data) }
+    public static func encode(query: Query) -> [UInt8]? { try? Array(MachineJSON.encodeMarked(query)) }
 
     /// Decodes the query from JSON.
     public static func decode(query: [UInt8]) throws -> Query { try MachineJSON.decodeMarked(Query.self, Data(query)) }
 
     /// Writes this value as JSON.
+    /// - Throws: if the JSON cannot be decoded again, as with a `Decimal` that is not a number.
     public func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws {
-        try MachineJSON.encodeMarked(self).data.withUnsafeBytes(write)
+        let data: Data
+        do { data = try MachineJSON.encodeMarked(self) } catch let error as DecodingError {
+            throw UnreadableState(type: "\(Self.self)", cause: error)
+        }
+        try data.withUnsafeBytes(write)
     }
 
     /// Replaces this value with the decoded one.
@@ -81,9 +109,22 @@ extension CodableStateMachine {
 
     /// Encodes a command and checks that it decodes, because an unreadable command in the log would stop every server.
     package static func encode(command: Command) throws -> [UInt8] {
-        let (data, isMarked) = try MachineJSON.encodeMarked(command)
-        if !isMarked { _ = try MachineJSON.decode(Command.self, data) }
-        return Array(data)
+        Array(try MachineJSON.encodeMarked(command))
+    }
+}
+
+/// The entry that is being applied. It is no argument, because a machine may have its own `apply(_:wantsResponse:)`.
+private let indexOfCommand = TaskLocal(wrappedValue: LogIndex.zero)
+
+private struct UnreadableState: Error, CustomStringConvertible {
+    let type: String
+    let cause: DecodingError
+
+    var description: String {
+        """
+        \(type) cannot decode the JSON that it encodes. Look for a Decimal that is not a number, or a custom coder \
+        (\(cause))
+        """
     }
 }
 

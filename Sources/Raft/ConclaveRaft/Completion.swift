@@ -10,6 +10,12 @@ package class Completion: @unchecked Sendable {
 
     /// Reports that there is no response. Must return quickly and never block.
     package func fail(_ error: RaftError) { fatalError("Completion.fail is abstract") }
+
+    /// Whether this is a query that must no longer run.
+    var isAbandoned: Bool { false }
+
+    /// Returns whether to forward this query to the leader of `term`. If not, it has ended without a result.
+    func beginForwarding(in term: Term) -> Bool { true }
 }
 
 /// Awaits an entry's result. Reports `serverStopped` if released unfinished, because the entry may be in the log.
@@ -48,9 +54,13 @@ package final class ReadBarrier: Completion, @unchecked Sendable {
 }
 
 /// Awaits a query's result. Reports `noLeader` if released unfinished, because retrying a query is always safe.
+///
+/// An attempt that does not get its claim reports nothing: another attempt answers, or the caller has given up.
 package final class QueryCompletion<Machine: StateMachine>: Completion, @unchecked Sendable {
     // SAFETY: see `Completion`.
     let query: Machine.Query
+    private var claim: QueryClaim?
+    private var forwardedTerm: Term?
     private let finish: @Sendable (Result<Machine.Response, RaftError>) -> Void
     private var isFinished = false
 
@@ -59,11 +69,32 @@ package final class QueryCompletion<Machine: StateMachine>: Completion, @uncheck
         self.finish = finish
     }
 
-    deinit { if !isFinished { finish(.failure(.noLeader)) } }
+    convenience init(
+        _ query: Machine.Query,
+        claim: QueryClaim,
+        _ finish: @escaping @Sendable (Result<Machine.Response, RaftError>) -> Void
+    ) {
+        self.init(query, finish)
+        self.claim = claim
+    }
 
-    package override func fail(_ error: RaftError) { end(.failure(error)) }
+    deinit { if !isFinished { fail(.noLeader) } }
 
-    func answer(from machine: Machine) { succeed(machine.answer(query)) }
+    package override func fail(_ error: RaftError) {
+        if let forwardedTerm { claim?.forwardingFailed(in: forwardedTerm) }
+        end(.failure(error))
+    }
+
+    override var isAbandoned: Bool { claim?.isOpen == false }
+
+    override func beginForwarding(in term: Term) -> Bool {
+        if claim?.forward(in: term) == false { isFinished = true } else { forwardedTerm = term }
+        return !isFinished
+    }
+
+    func answer(from machine: Machine) {
+        if claim?.take() == false { isFinished = true } else { succeed(machine.answer(query)) }
+    }
 
     func succeed(_ response: Machine.Response) { end(.success(response)) }
 

@@ -1,8 +1,13 @@
+public import RaftCore
+
 /// A deterministic state machine that all servers of a cluster replicate.
 ///
 /// The same commands in the same order must give the same state and the same responses on every server. So `apply` must
-/// not read a clock, use random numbers, perform I/O, or depend on the iteration order of a dictionary or set. The
-/// state is kept in memory. After a restart, the last snapshot is restored and later commands are applied again.
+/// not read a clock, use random numbers, or depend on other programs or on the iteration order of a dictionary or set.
+/// A node starts with an empty state. It restores the last snapshot, and applies the later commands again.
+///
+/// Implement one of the two forms of `apply`. If the state is behind a reference, as in a database, see
+/// `prepareSnapshot`.
 ///
 /// All commands that were committed together are applied one by one. Then `batchEnded` is called. If work is cheaper
 /// once per batch, such as a transaction or an index, start it in the first `apply` and finish it in `batchEnded`.
@@ -25,6 +30,11 @@ public protocol StateMachine: Sendable {
     /// - Throws: only if this build cannot read the command. The server then stops, so that its state does not diverge.
     mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> Response
 
+    /// Applies a committed command, given the index of its entry. By default, calls the form without an index.
+    ///
+    /// The index is the same on all nodes, and grows with each command. It has gaps, because the log has other entries.
+    mutating func apply(_ command: ArraySlice<UInt8>, at index: LogIndex, wantsResponse: Bool) throws -> Response
+
     /// Called after each batch, before a query, snapshot or hash uses the state; does nothing by default.
     ///
     /// - Throws: if the state machine cannot continue. The server stops; a restart resumes from the last snapshot.
@@ -34,7 +44,7 @@ public protocol StateMachine: Sendable {
     static func encode(_ response: Response) -> [UInt8]
 
     /// Decodes the bytes from `encode`.
-    /// - Throws: only if this build cannot read them. The server then stops, so that its state does not diverge.
+    /// - Throws: if this build cannot read them. The retried command then fails with `AnswerLost`.
     static func decode(response: [UInt8]) throws -> Response
 
     /// Encodes a query, so that a node with a full disk can forward it to the leader. By default nil: such a node can
@@ -45,13 +55,29 @@ public protocol StateMachine: Sendable {
     /// - Throws: if this build cannot read them. The query then fails.
     static func decode(query: [UInt8]) throws -> Query
 
+    /// Returns a copy of the state that later commands do not change, for `writeSnapshot` and `contentHash`.
+    ///
+    /// Called between two batches. Commands and queries wait meanwhile, so it must be fast. By default it returns
+    /// `self`. That is a copy if the machine is a value. If a class returns itself, commands wait until the snapshot is
+    /// written. A struct that keeps its state behind a reference must implement this method, or be a class.
+    ///
+    /// - Throws: if there is no copy now. The snapshot fails, and the node tries again later.
+    func prepareSnapshot() throws -> Self
+
     /// Writes the whole state in chunks of any size.
     ///
-    /// Called on a copy, on another thread, while the original keeps running. Copying must therefore be cheap.
+    /// Called on the result of `prepareSnapshot`, on another thread, while the original answers queries. A node that
+    /// stops does not wait for this method: `write` then throws.
+    ///
+    /// - Throws: errors of `write`, or your own. The node keeps its log, reports the error, and tries again later.
     func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws
 
-    /// Restores the state that `writeSnapshot` wrote. The state machine has not applied any command. `read` passes the
-    /// bytes in order, in chunks of any size that are valid only during the call.
+    /// Restores the state that `writeSnapshot` wrote. `read` passes the bytes in order, in chunks of any size that are
+    /// valid only during the call.
+    ///
+    /// Called on the machine that the node was started with. If that is a value, it has applied no command. State
+    /// behind a reference may have, so replace all of it.
+    ///
     /// - Throws: if this build cannot read the bytes. The server then does not start.
     mutating func restoreSnapshot(_ read: ((UnsafeRawBufferPointer) throws -> Void) throws -> Void) throws
 
@@ -84,7 +110,7 @@ public protocol StateMachine: Sendable {
 
     /// A hash of the whole state; nil by default.
     ///
-    /// Equal states must hash equally, whatever their order in memory. Called on a copy, on another thread.
+    /// Equal states must hash equally, whatever their order in memory. Called like `writeSnapshot`.
     var contentHash: UInt64? { get }
 
     /// Answers a query from the current state.
@@ -92,6 +118,21 @@ public protocol StateMachine: Sendable {
 }
 
 extension StateMachine {
+    /// Always throws. Implement this method, or the form with an index.
+    public mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> Response {
+        throw MissingApply(machine: "\(Self.self)")
+    }
+
+    /// Calls the form without an index.
+    @inlinable
+    public mutating func apply(_ command: ArraySlice<UInt8>, at index: LogIndex, wantsResponse: Bool) throws -> Response
+    {
+        try apply(command, wantsResponse: wantsResponse)
+    }
+
+    /// Returns the machine itself.
+    public func prepareSnapshot() throws -> Self { self }
+
     /// The memory limit does not apply to the state.
     public var memoryBytes: Int { 0 }
 
@@ -121,3 +162,11 @@ extension StateMachine {
 }
 
 private struct UnreadableQuery: Error {}
+
+private struct MissingApply: Error, CustomStringConvertible {
+    let machine: String
+
+    var description: String {
+        "\(machine) cannot apply a command. Implement apply(_:wantsResponse:) or apply(_:at:wantsResponse:)"
+    }
+}

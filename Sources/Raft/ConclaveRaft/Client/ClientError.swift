@@ -39,7 +39,7 @@ public struct OutcomeUnknown: Error, Hashable, Sendable {
     package init() {}
 }
 
-/// The command was applied once, but its response is lost because it was too large to cache for a retry.
+/// The command was applied once, but its response is lost: it was too large to cache for a retry, or cannot be decoded.
 public struct AnswerLost: Error, Hashable, Sendable {}
 
 extension NotDone: CustomStringConvertible {
@@ -65,7 +65,9 @@ extension OutcomeUnknown: CustomStringConvertible {
 
 extension AnswerLost: CustomStringConvertible {
     /// A human-readable description.
-    public var description: String { "the command was applied, but its response was too large to be stored" }
+    public var description: String {
+        "the command was applied, but its response was too large to be stored, or is unreadable"
+    }
 }
 
 /// A membership change or leadership transfer was refused and had no effect.

@@ -54,11 +54,15 @@ public final class RaftClient<Machine: StateMachine>: Sendable {
 
     /// Runs a linearizable query, which sees every command that completed before the query started.
     ///
+    /// The state machine answers it at most once, and does not begin to after this method has thrown.
+    ///
     /// - Throws: `NotDone` if there was no response in time or the task was cancelled.
     public func query(_ query: Machine.Query, timeout: Duration = .seconds(5)) async throws -> Machine.Response {
+        let claim = QueryClaim()
+        defer { claim.close() }
         do {
             return try await call(.query, timeout) { attempt, client in
-                QueryCompletion<Machine>(query) { client.send(.answered(attempt, $0.map { $0 })) }
+                QueryCompletion<Machine>(query, claim: claim) { client.send(.answered(attempt, $0.map { $0 })) }
             }
         } catch is OutcomeUnknown {
             // Queries are read-only, so retrying is always safe.

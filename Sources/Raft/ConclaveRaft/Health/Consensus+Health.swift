@@ -1,9 +1,11 @@
 import Conclave
+import RaftCore
 
 enum HealthMessage: Sendable {
     case asked(EntryCompletion<RaftHealth>)
     /// The log writer's answer. See `WriteAheadLog.missingData`.
     case filesChecked(missing: String?)
+    case machineAnswered
     case timerFired
 }
 
@@ -17,6 +19,7 @@ extension Consensus {
             let hasBegun = health.begin(for: completion, &core, at: context.now.nanoseconds)
             if !hasBegun { completion.succeed(RaftHealth([.overloaded])) }
         case .filesChecked(let missing): health.filesChecked(missing: missing)
+        case .machineAnswered: health.machineAnswered()
         case .timerFired: health.isTimerSet = false
         }
     }
@@ -24,6 +27,11 @@ extension Consensus {
     mutating func advanceHealthChecks(_ context: borrowing Context<ConsensusMessage>) {
         for ended in health.takeEnded(core, at: context.now.nanoseconds) { ended.client.succeed(ended.health) }
         if health.asksForFiles() { writer.send(.checkFiles(consensus: context.myself)) }
+        if health.asksMachine() {
+            let myself = context.myself
+            let barrier = ReadBarrier { if case .success = $0 { myself.send(.health(.machineAnswered)) } }
+            applier.send(.read([barrier], at: .zero, deadline: .max))
+        }
         guard !health.isEmpty, !health.isTimerSet else { return }
         health.isTimerSet = true
         context.after(Self.healthInterval, send: .health(.timerFired))

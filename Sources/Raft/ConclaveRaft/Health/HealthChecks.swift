@@ -3,9 +3,10 @@ import RaftCore
 /// The health checks in progress on one server. A pure value.
 ///
 /// A check passes when the leader and a majority have confirmed a read, this server has synced and applied the log up
-/// to that read's index, and the log writer has found its files. A leader must also commit the entries that it had.
+/// to that read's index, the log writer has found its files, and the applier has handled a read. A leader must also
+/// commit the entries that it had.
 struct HealthChecks<Client> {
-    private enum Files { case unasked, asked, found }
+    private enum Question { case unasked, asked, answered }
 
     private struct Check {
         let id: ReadID
@@ -16,7 +17,8 @@ struct HealthChecks<Client> {
         let ownLast: LogIndex
         var readIndex: LogIndex?
         var hasReadFailed = false
-        var files = Files.unasked
+        var files = Question.unasked
+        var machine = Question.unasked
         var missing: String?
     }
 
@@ -30,6 +32,7 @@ struct HealthChecks<Client> {
     private var lastID: UInt64 = 1 << 63
     /// At most one question is open, so that checks cannot crowd out the log writer's work.
     private var isAskingForFiles = false
+    private var isAskingMachine = false
     var isTimerSet = false
 
     var isEmpty: Bool { checks.isEmpty }
@@ -65,9 +68,24 @@ struct HealthChecks<Client> {
     mutating func filesChecked(missing: String?) {
         isAskingForFiles = false
         for place in checks.indices where checks[place].files == .asked {
-            checks[place].files = .found
+            checks[place].files = .answered
             checks[place].missing = missing
         }
+    }
+
+    /// Whether the caller must send the applier a read now.
+    mutating func asksMachine() -> Bool {
+        guard !isAskingMachine else { return false }
+        for place in checks.indices where checks[place].machine == .unasked {
+            checks[place].machine = .asked
+            isAskingMachine = true
+        }
+        return isAskingMachine
+    }
+
+    mutating func machineAnswered() {
+        isAskingMachine = false
+        for place in checks.indices where checks[place].machine == .asked { checks[place].machine = .answered }
     }
 
     /// Removes and returns the checks that have passed, failed or timed out.
@@ -90,11 +108,12 @@ struct HealthChecks<Client> {
         guard let readIndex = check.readIndex else {
             return core.role == .leader ? .noMajority : core.leader == nil ? .noLeader : .leaderUnreachable
         }
-        guard check.files == .found else { return .diskStalled }
+        guard check.files == .answered else { return .diskStalled }
         // A later leader may have truncated the log.
         let wanted = max(readIndex, min(check.ownLast, core.lastIndex))
         if core.role == .leader, core.commitIndex < wanted { return .noMajority }
         let reached = min(core.appliedIndex, core.persistedIndex)
-        return reached < wanted ? .catchingUp(reached: reached, wanted: wanted) : nil
+        if reached < wanted { return .catchingUp(reached: reached, wanted: wanted) }
+        return check.machine == .answered ? nil : .machineBusy
     }
 }

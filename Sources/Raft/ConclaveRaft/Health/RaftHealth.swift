@@ -22,6 +22,10 @@ public struct RaftHealth: Hashable, Sendable {
         case diskFull
         case diskStalled
         case memoryFull
+        /// The log cannot be compacted. The text is the cause.
+        case snapshotsFail(String)
+        /// The state machine is up to date, but has not got to a query in time.
+        case machineBusy
         case quarantined(hasLeader: Bool)
         /// Too many checks are in progress.
         case overloaded
@@ -37,7 +41,8 @@ public struct RaftHealth: Hashable, Sendable {
 
     /// The problems that a server knows of without a check.
     package init(_ status: RaftStatus, space: DiskGauge.Space = .ample, isNearMemoryLimit: Bool = false) {
-        problems = []
+        problems = status.hasStopped ? [.stopped] : []
+        guard !status.hasStopped else { return }
         switch status.standing {
         case .removed: problems.append(.removed)
         case .waiting: problems.append(status.catchUp.map { .joining($0) } ?? .waitsToBeAdded)
@@ -51,7 +56,20 @@ public struct RaftHealth: Hashable, Sendable {
         case .none: problems.append(.diskFull)
         }
         if isNearMemoryLimit { problems.append(.memoryFull) }
+        if let failure = status.lastSnapshotFailure, !failure.lacksSpace {
+            problems.append(.snapshotsFail(failure.cause))
+        }
         if status.isQuarantined { problems.append(.quarantined(hasLeader: status.leader != nil)) }
+    }
+}
+
+extension RaftHealth.Problem {
+    /// False if the server still answers reads and stores deletions.
+    var preventsServing: Bool {
+        switch self {
+        case .memoryFull, .diskNearlyFull, .snapshotsFail: false
+        default: true
+        }
     }
 }
 
@@ -77,6 +95,8 @@ extension RaftHealth.Problem: CustomStringConvertible {
         case .diskFull: "the disk is full: the server stores nothing and falls behind"
         case .diskStalled: "the disk does not respond"
         case .memoryFull: "the memory limit is reached: only reads and deletions are accepted"
+        case .snapshotsFail(let cause): "snapshots fail, so the log grows: \(cause)"
+        case .machineBusy: "the state machine does not answer: it is busy with slow commands or queries"
         case .quarantined(hasLeader: true): "the log is damaged and being repaired"
         case .quarantined(hasLeader: false): "the log has lost acknowledged entries; waiting for a server that has them"
         case .overloaded: "too many health checks are in progress"

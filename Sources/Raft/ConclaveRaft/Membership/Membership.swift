@@ -60,6 +60,7 @@ struct Membership {
     private let patience: UInt64
     /// When to try the other addresses, in ticks.
     private var nextSwitchAt: UInt64
+    private let asksAboutRemoval: Bool
     private let outbox: Outbox
     private let incarnations: KnownIncarnations
     private var administration: Administration<AdminCompletion>
@@ -81,8 +82,10 @@ struct Membership {
         patience: UInt64,
         outbox: Outbox,
         incarnations: KnownIncarnations,
-        memberLimit: Int = .max
+        memberLimit: Int = .max,
+        asksAboutRemoval: Bool = false
     ) {
+        self.asksAboutRemoval = asksAboutRemoval
         administration = Administration(process: process, memberLimit: memberLimit)
         self.own = own
         self.operatorRecords = operatorRecords
@@ -117,7 +120,9 @@ struct Membership {
         case .reportedRemoved(let index, let peer):
             // This server requests votes only from members, so only a member can legitimately report this.
             guard core.openConfigurations.contains(where: { $0.members.contains(peer) }) else { return }
-            core.removalReported(of: index)
+            // This server may have stored its removal, and missed only the commit. That holds for the next entry, too.
+            let confirmsOwnEntry = index == core.configurationIndex && !core.configuration.members.contains(core.id)
+            core.removalReported(of: asksAboutRemoval && confirmsOwnEntry ? index.next : index)
         case .asked(let command, let completion):
             perform(administration.request(command, by: .client(completion), &core, deadline: deadline))
         case .planned(let step, let configuration, let completion):
@@ -187,6 +192,18 @@ struct Membership {
         outbox.send(.notMember(core.configurationIndex), to: message.from)
     }
 
+    /// A server that does not campaign gets no answer from `answerStranger`, so it sends a pre-vote request by itself.
+    /// The request names an empty log: no server grants it, and servers of all releases answer it.
+    private func askAboutRemoval(_ core: RaftCore) {
+        let standing = core.standing
+        guard core.leader == nil, standing == .learner || standing == .voter && core.isQuarantined else { return }
+        for member in core.configuration.members where member != core.id {
+            // The member may have discarded this server's address, and needs it for the answer.
+            if let own { outbox.send(.introduction(introduction(own, for: member)), to: member) }
+            outbox.send(RaftMessage(from: core.id, to: member, term: core.term, kind: .preVoteRequest(last: .start)))
+        }
+    }
+
     // MARK: Progress
 
     mutating func proceed(_ core: inout RaftCore) { perform(administration.proceed(&core)) }
@@ -205,6 +222,7 @@ struct Membership {
             nextSwitchAt = now + patience
             switchAddresses()
             repeatIntroduction(core)
+            if asksAboutRemoval { askAboutRemoval(core) }
         }
         follow(core)
     }

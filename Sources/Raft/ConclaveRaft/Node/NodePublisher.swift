@@ -33,6 +33,13 @@ final class NodePublisher: NodeObserver {
 
     func failed(_ reason: ExitReason) { log(.error, "the node has stopped and must be restarted: \(reason)") }
 
+    /// Ends the work that subscribers do on the leader. `status` is the last one before the stop.
+    func stopped(as status: RaftStatus) {
+        guard status.role == .leader else { return }
+        events.publish(.roleChanged(.follower, term: status.term))
+        events.publish(.leaderChanged(nil, term: status.term))
+    }
+
     func note(_ standing: MemberStanding) { publish(.standingChanged(standing)) }
 
     func note(_ event: RaftEvent) {

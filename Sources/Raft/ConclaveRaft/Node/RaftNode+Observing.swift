@@ -1,3 +1,4 @@
+import Conclave
 public import RaftCore
 
 extension RaftNode {
@@ -17,10 +18,11 @@ extension RaftNode {
     /// - Throws: `NotDone` after the timeout; `CancellationError`.
     public func agreedTime(timeout: Duration = .seconds(5)) async throws -> Duration {
         if let microseconds = clock.comparedNow { return .microseconds(microseconds) }
-        return try await withThrowingTaskGroup(of: Int64?.self) { [clock] group in
+        return try await withThrowingTaskGroup(of: Int64?.self) { [clock, timers] group in
             group.addTask { await clock.firstComparedNow() }
             group.addTask {
-                try await Task.sleep(for: timeout)
+                // A shutdown ends the sleep, too.
+                do { try await timers.sleep(for: timeout) } catch { try Task.checkCancellation() }
                 throw NotDone(.noLeader)
             }
             defer { group.cancelAll() }
@@ -32,6 +34,7 @@ extension RaftNode {
     /// For each other member, the last entry that it is known to have synced. Nil unless this node leads.
     ///
     /// A member lags by the difference to `RaftStatus.lastIndex`. A new leader reports zero until a member answers.
+    /// A member that is down does not lag in an idle cluster: see `RaftStatus.silentPeers`.
     public func followerProgress() async -> [NodeID: LogIndex]? {
         let inspection: ConsensusInspection? = await withCheckedContinuation { continuation in
             // A stopped node releases the completion, which then fails.

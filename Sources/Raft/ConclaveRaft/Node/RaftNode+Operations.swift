@@ -13,6 +13,7 @@ extension RaftNode {
     /// Checks whether this node can answer a query and keep a command. Takes at most 2 s, and writes nothing.
     ///
     /// A healthy node is a member that reaches its leader, has caught up, and has its files, disk space and memory.
+    /// Its state machine is not too busy to answer, and its snapshots do not fail.
     public func checkHealth() async -> RaftHealth {
         await withCheckedContinuation { continuation in server.checkHealth { continuation.resume(returning: $0) } }
     }
@@ -22,13 +23,13 @@ extension RaftNode {
     /// - Throws: `RaftNodeError` if the snapshot cannot be written; `NotDone` if the node has stopped.
     public func takeSnapshot() async throws {
         try await withCheckedThrowingContinuation { (continuation: CheckedContinuation<Void, any Error>) in
-            server.takeSnapshot(AdminCompletion { continuation.resume(with: $0.mapError(\.ofSnapshot)) })
+            server.takeSnapshot(AdminCompletion { [server] in continuation.resume(with: $0.mapError(server.explain)) })
         }
     }
 
     /// The machine's `contentHash` and the last entry that it has applied. Nodes at the same index have the same hash.
     ///
-    /// - Returns: nil if the machine has no hash, or the node has stopped.
+    /// - Returns: nil if the machine has no hash, its `prepareSnapshot` throws, or the node has stopped.
     public func contentHash() async -> (index: LogIndex, hash: UInt64)? {
         let state: StateHash? = await withCheckedContinuation { continuation in
             server.hashState(StateHashCompletion { continuation.resume(returning: $0) })
@@ -96,7 +97,7 @@ extension RaftServer {
                 exportSnapshot { continuation.resume(returning: $0) }
             }
             guard case .failure(.request(let error)) = result, error != .serverStopped, .now < deadline else {
-                return try result.mapError(\.ofSnapshot).get()
+                return try result.mapError(explain).get()
             }
             try await Task.sleep(for: .milliseconds(50))
         }
@@ -112,11 +113,12 @@ extension RaftServer {
     }
 }
 
-extension AdminError {
+extension RaftServer {
     /// The public error for a snapshot that was not taken.
-    fileprivate var ofSnapshot: any Error {
-        switch self {
-        case .refused(let refusal): RaftNodeError(.storage, refusal)
+    fileprivate func explain(_ error: AdminError) -> any Error {
+        switch error {
+        case .refused(let refusal):
+            RaftNodeError(.storage, Unusable("\(refusal)" + (status.current.snapshotFailure.map { ": \($0)" } ?? "")))
         case .request(.notDone(.overloaded)): NotDone(.overloaded)
         case .request: NotDone(.noLeader)
         }

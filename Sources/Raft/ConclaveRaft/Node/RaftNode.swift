@@ -119,7 +119,7 @@ public struct RaftNodeOptions: Sendable {
 
 /// An event that a node publishes.
 public enum RaftNodeEvent: Hashable, Sendable {
-    /// The node has this role in `term`.
+    /// The node has this role in `term`. A leader that stops or fails becomes a follower.
     case roleChanged(RaftRole, term: Term)
     /// The node follows this leader in `term`. Nil if it knows none.
     case leaderChanged(NodeID?, term: Term)
@@ -169,7 +169,13 @@ public struct RaftNodeError: Error, Sendable, CustomStringConvertible {
     /// The original error. For `machine`, the error of the state machine.
     public let cause: any Error
     /// A message that says what is wrong and what to do.
-    public var description: String { advice ?? "\(cause)" }
+    public var description: String {
+        guard case .nameTaken("node")? = cause as? SpawnError else { return advice ?? "\(cause)" }
+        return """
+            the actor system already has a Raft node, or another actor named "node". Start each node and each \
+            ActorCluster in an ActorSystem of its own
+            """
+    }
     /// Replaces the text of `cause`, if the way out depends on the members.
     var advice: String?
 
@@ -200,6 +206,8 @@ public struct RaftNodeError: Error, Sendable, CustomStringConvertible {
 public struct RaftNode<Machine: StateMachine>: Sendable {
     package let server: RaftServer<Machine>
     let clock: AgreedClock
+    /// The clock of the node's actor system.
+    let timers: ActorClock
     /// Problems found in the log at startup, such as a torn last batch or damaged entries; empty if it is intact.
     public let recoveryNotes: [String]
     /// The node's events. Subscriptions end when the node stops. To see startup events too, use `ActorSystem.onLog`.
@@ -239,36 +247,27 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
         if case .tcp(let settings) = transport.kind { try settings.check(options) }
         let disk: any Disk
         do { disk = try storage.completeDisk(createIfMissing: true) } catch { throw RaftNodeError(.storage, error) }
-        let publisher = NodePublisher(options.id, in: system)
-        let failure = NodeFailure()
-        let observer = options.internals.observer ?? publisher
         configuration.logOptions = storage.logOptions
         configuration.options.limits.reportsDiscardedEntries = disk is PosixDisk
         configuration.founders = transport.addingAddresses(to: configuration.founders)
         configuration.own = transport.record(of: options.id, clientAddress: options.internals.clientAddress)
-        configuration.onOpen = { observer.opened($0) }
-        configuration.onEvent = { observer.note($0) }
-        configuration.onStanding = { observer.note($0) }
-        let failService: @Sendable (RaftNodeError) -> Void = { [weak system, wrap = options.internals.serviceError] in
-            system?.serverFailed(wrap($0))
-        }
-        configuration.onFailure = { reason in
-            failure.note(reason)
-            observer.failed(reason)
-            // The exit reason of a supervisor that gives up does not tell the cause.
-            if case .failed(let error as NodeGaveUp) = reason { failService(RaftNodeError(.system, error)) }
-        }
-        configure(&configuration)
-        clock = (machine as? any CommandStamper)?.clock ?? options.internals.clock ?? AgreedClock()
+        let clock = (machine as? any CommandStamper)?.clock ?? options.internals.clock ?? AgreedClock()
         do {
-            server = try RaftServer(
+            try self.init(configuration, options.internals, clock: clock, executor: nil, in: system) {
                 configuration,
-                machine: machine,
-                disk: disk,
-                network: { try transport.open($0, configuration.options, options, in: system, observer, publisher) },
-                clock: clock,
-                in: system
-            )
+                observer,
+                publisher in
+                configure(&configuration)
+                let consensus = configuration.options
+                return try RaftServer(
+                    configuration,
+                    machine: machine,
+                    disk: disk,
+                    network: { try transport.open($0, consensus, options, in: system, observer, publisher) },
+                    clock: clock,
+                    in: system
+                )
+            }
         } catch {
             var failure = RaftNodeError(starting: error)
             // A server with its own observer gives its own advice.
@@ -277,17 +276,63 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
             }
             throw failure
         }
+    }
+
+    /// A node on a simulated machine. `start` passes its disk and its network to the server.
+    package init(
+        simulated configuration: RaftServerConfiguration,
+        clock: AgreedClock,
+        in system: ActorSystem,
+        start: (RaftServerConfiguration) throws -> RaftServer<Machine>
+    ) throws {
+        try self.init(configuration, NodeInternals(), clock: clock, executor: system.taskExecutor, in: system) {
+            configuration,
+            _,
+            _ in try start(configuration)
+        }
+    }
+
+    /// Starts a server, and connects it with the node's events, its status and its actor system.
+    private init(
+        _ base: RaftServerConfiguration,
+        _ internals: NodeInternals,
+        clock: AgreedClock,
+        executor: (any TaskExecutor)?,
+        in system: ActorSystem,
+        start: (inout RaftServerConfiguration, any NodeObserver, NodePublisher) throws -> RaftServer<Machine>
+    ) throws {
+        let publisher = NodePublisher(base.id, in: system)
+        let failure = NodeFailure()
+        let observer = internals.observer ?? publisher
+        var configuration = base.reporting(to: observer)
+        configuration.options.asksAboutRemoval = true
+        let failService: @Sendable (RaftNodeError) -> Void = { [weak system, wrap = internals.serviceError] in
+            system?.serverFailed(wrap($0))
+        }
+        configuration.onFailure = { [report = base.onFailure] reason in
+            failure.note(reason)
+            report(reason)
+            observer.failed(reason)
+            // The exit reason of a supervisor that gives up does not tell the cause.
+            if case .failed(let error as NodeGaveUp) = reason { failService(RaftNodeError(.system, error)) }
+        }
+        let server = try start(&configuration, observer, publisher)
         system.serverStarted()
+        let noteStop: @Sendable () -> Void = { [status = server.status] in publisher.stopped(as: status.stop()) }
+        server.watchConsensus(noteStop)
         ActorHandle(server.node).watch { reason in
             guard !reason.isNormal else { return }
             let cause: any Error = if case .failed(let error) = reason { error } else { AskError.stopped(reason) }
             failService(RaftNodeError(starting: cause))
         }
+        self.server = server
+        self.clock = clock
+        timers = system.clock
         recoveryNotes = server.recoveryNotes
         events = publisher.events
-        let server = server
-        end = Task {
+        end = Task(executorPreference: executor) {
             let reason = await server.terminated()
+            noteStop()
             publisher.events.finish()
             // The node may have stopped before this task could watch it, because of a failure or a shutdown.
             if let failure = failure.reason { return failure }
@@ -308,6 +353,26 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
         for await _ in events.events(limit: 1) {}
         if Task.isCancelled { throw CancellationError() }
         return await end.value
+    }
+}
+
+extension RaftServerConfiguration {
+    /// The same settings. Their functions also call `observer`.
+    fileprivate func reporting(to observer: any NodeObserver) -> RaftServerConfiguration {
+        var configuration = self
+        configuration.onOpen = { [onOpen] in
+            onOpen($0)
+            observer.opened($0)
+        }
+        configuration.onEvent = { [onEvent] in
+            onEvent($0)
+            observer.note($0)
+        }
+        configuration.onStanding = { [onStanding] in
+            onStanding($0)
+            observer.note($0)
+        }
+        return configuration
     }
 }
 

@@ -1,6 +1,7 @@
 import Conclave
+import ConclaveFaultSites
 import ConclaveRaftLog
-import RaftCore
+package import RaftCore
 
 enum ApplierMessage: Sendable {
     /// `completions` holds each entry's waiting local client. `reportsTo` is notified once all are applied.
@@ -9,13 +10,28 @@ enum ApplierMessage: Sendable {
     case read([Completion], at: LogIndex, deadline: UInt64)
     /// Fail the queries whose deadline has passed. `now` is in ticks of the server's clock.
     case expireReads(now: UInt64)
+    /// Release the waiting queries whose callers have given up.
+    case discardAbandonedReads
     case takeSnapshot(writer: ActorRef<LogWriterMessage>)
     case hashState(StateHashCompletion)
+    /// `snapshots` no longer reads the state machine that was lent to it.
+    case machineReturned
     /// A leader's snapshot will replace the state. Later messages wait for `restore`.
     case awaitRestore
     /// The announced snapshot is adopted. Restore the state from it.
     case restore(SnapshotInfo)
+
+    /// Whether the message can be handled while another thread reads the state machine.
+    fileprivate var onlyReads: Bool {
+        switch self {
+        case .read, .expireReads, .discardAbandonedReads: true
+        case .apply, .takeSnapshot, .hashState, .machineReturned, .awaitRestore, .restore: false
+        }
+    }
 }
+
+/// Receives a state machine, and the last entry that it should include. With `isSnapshot`, it is about to be written.
+package typealias StateObserver = @Sendable (any StateMachine, LogIndex, _ isSnapshot: Bool) -> Void
 
 /// The state at the start or after a leader's snapshot.
 struct AppliedState<Machine: StateMachine> {
@@ -28,7 +44,7 @@ struct AppliedState<Machine: StateMachine> {
 }
 
 extension AppliedState {
-    /// Restores a snapshot into a machine that has applied nothing.
+    /// Restores a snapshot into the machine that the server was started with.
     /// - Throws: `LogError` for a damaged file, and errors of the machine.
     init(_ fresh: Machine, snapshot info: SnapshotInfo, from files: SnapshotFiles) throws {
         let reader = try files.read(info)
@@ -58,12 +74,18 @@ struct Applier<Machine: StateMachine>: Behavior {
     private let files: SnapshotFiles
     private let snapshots: ActorRef<SnapshotMessage>
     private let status: StatusBoard
+    private let snapshotThread: SnapshotThread?
     private let onChange: (@Sendable () -> Void)?
+    private let onState: StateObserver?
     private var waiting: [WaitingReads] = []
     /// The number of `awaitRestore` messages whose `restore` has not arrived yet.
     private var restoresDue = 0
     /// Messages that wait for the last `restore`, in arrival order.
     private var postponed: [ApplierMessage] = []
+    /// Whether `snapshots` reads the state machine itself, because that is a class and has made no copy.
+    private var isLent = false
+    /// Messages that wait for `machineReturned`, in arrival order.
+    private var held: [ApplierMessage] = []
 
     /// - Parameters:
     ///   - fresh: a machine that has applied nothing, for restoring later snapshots.
@@ -74,14 +96,18 @@ struct Applier<Machine: StateMachine>: Behavior {
         files: SnapshotFiles,
         snapshots: ActorRef<SnapshotMessage>,
         status: StatusBoard,
-        onChange: (@Sendable () -> Void)? = nil
+        snapshotThread: SnapshotThread? = nil,
+        onChange: (@Sendable () -> Void)? = nil,
+        onState: StateObserver? = nil
     ) {
         self.state = state
         self.fresh = fresh
         self.files = files
         self.snapshots = snapshots
         self.status = status
+        self.snapshotThread = snapshotThread
         self.onChange = onChange
+        self.onState = onState
     }
 
     private var applied: LogIndex { state.last.index }
@@ -93,7 +119,25 @@ struct Applier<Machine: StateMachine>: Behavior {
     }
 
     mutating func receive(_ message: consuming ApplierMessage, _ context: borrowing Context<ApplierMessage>) throws {
-        if restoresDue > 0 { try receiveBeforeRestore(message, context) } else { try handle(message) }
+        if isLent {
+            try receiveWhileLent(message, context)
+        } else if restoresDue > 0 {
+            try receiveBeforeRestore(message, context)
+        } else {
+            try handle(message, context)
+        }
+    }
+
+    /// The log writer has stopped or is about to, so a snapshot in progress would be discarded.
+    func stopping(_ reason: ExitReason, _ context: borrowing Context<ApplierMessage>) { snapshotThread?.abandon() }
+
+    private mutating func receiveWhileLent(_ message: ApplierMessage, _ context: borrowing Context<ApplierMessage>)
+        throws
+    {
+        if message.onlyReads { return try handle(message, context) }
+        guard case .machineReturned = message else { return held.append(message) }
+        isLent = false
+        for message in exchange(&held, with: []) { try receive(message, context) }
     }
 
     private mutating func receiveBeforeRestore(
@@ -111,20 +155,21 @@ struct Applier<Machine: StateMachine>: Behavior {
             }
         case .restore(let info): try restore(info, context)
         // Queries must time out even if the disk never finishes installing the snapshot.
-        case .read(let completions, let index, let deadline):
-            try handle(.read(completions, at: index, deadline: deadline))
-        case .expireReads(let now): try handle(.expireReads(now: now))
+        case let read where read.onlyReads: try handle(read, context)
         case let other: postponed.append(other)
         }
     }
 
-    private mutating func handle(_ message: consuming ApplierMessage) throws {
+    private mutating func handle(_ message: consuming ApplierMessage, _ context: borrowing Context<ApplierMessage>)
+        throws
+    {
         switch consume message {
         case .apply(let entries, let completions, let consensus):
             for position in entries.indices { try apply(entries[position], completions[position]) }
             try state.machine.batchEnded()
             status.setApplied(applied, sizeBytes: state.memoryBytes)
             onChange?()
+            onState?(state.machine, applied, false)
             consensus?.send(.applied)
             if !waiting.isEmpty { answerWaiting() }
         case .read(let completions, let index, let deadline):
@@ -137,8 +182,10 @@ struct Applier<Machine: StateMachine>: Behavior {
             let expired = waiting.filter { $0.deadline <= now }
             waiting.removeAll { $0.deadline <= now }
             for reads in expired { for completion in reads.completions { completion.fail(.noLeader) } }
-        case .takeSnapshot(let writer): takeSnapshot(writer)
-        case .hashState(let completion): hashState(completion)
+        case .discardAbandonedReads: waiting.removeAll { $0.completions.allSatisfy(\.isAbandoned) }
+        case .takeSnapshot(let writer): takeSnapshot(writer, context.myself)
+        case .hashState(let completion): hashState(completion, context.myself)
+        case .machineReturned: preconditionFailure("a state machine was returned that was not lent")
         case .awaitRestore: restoresDue = 1
         case .restore(let info): preconditionFailure("a snapshot at \(info.position) that was not announced")
         }
@@ -146,21 +193,46 @@ struct Applier<Machine: StateMachine>: Behavior {
 
     // MARK: Snapshots
 
-    /// Copies the state, which is cheap. Another actor writes the copy.
-    private func takeSnapshot(_ writer: ActorRef<LogWriterMessage>) {
-        let machine = state.machine
-        let job = SnapshotJob(
-            metadata: SnapshotMetadata(last: state.last, configuration: state.configuration),
-            sessions: state.sessions.encoded(),
-            writeState: { file in try machine.writeSnapshot { try file.write($0) } }
-        )
-        snapshots.send(.take(job, writer: writer))
+    /// Returns the state for another thread, which calls `release` when it has read it.
+    private mutating func prepare(_ myself: ActorRef<ApplierMessage>) throws
+        -> (machine: Machine, release: @Sendable () -> Void)
+    {
+        if NodeBug.snapshotsLiveState.fires { return (state.machine, {}) }
+        let copy = try state.machine.prepareSnapshot()
+        guard Machine.self is AnyClass, copy as AnyObject === state.machine as AnyObject else { return (copy, {}) }
+        isLent = true
+        return (copy, { myself.send(.machineReturned) })
     }
 
-    private func hashState(_ completion: StateHashCompletion) {
-        let machine = state.machine
+    private mutating func takeSnapshot(_ writer: ActorRef<LogWriterMessage>, _ myself: ActorRef<ApplierMessage>) {
+        do {
+            let (machine, release) = try prepare(myself)
+            let job = SnapshotJob(
+                metadata: SnapshotMetadata(last: state.last, configuration: state.configuration),
+                sessions: state.sessions.encoded(),
+                writeState: { [onState, applied] write in
+                    onState?(machine, applied, true)
+                    try machine.writeSnapshot(write)
+                },
+                release: release
+            )
+            snapshots.send(.take(job, writer: writer))
+        } catch {
+            writer.send(.snapshotFailed(SnapshotFailure(error)))
+        }
+    }
+
+    private mutating func hashState(_ completion: StateHashCompletion, _ myself: ActorRef<ApplierMessage>) {
         let last = state.last
-        snapshots.send(.run { completion.end(StateHash(last: last, hash: machine.contentHash)) })
+        guard let (machine, release) = try? prepare(myself) else {
+            return completion.end(StateHash(last: last, hash: nil))
+        }
+        snapshots.send(
+            .run {
+                completion.end(StateHash(last: last, hash: machine.contentHash))
+                release()
+            }
+        )
     }
 
     /// Throws if the snapshot has become unreadable since it arrived. The server must then be restarted.
@@ -176,7 +248,7 @@ struct Applier<Machine: StateMachine>: Behavior {
         publish()
         let messages = postponed
         postponed = []
-        for message in messages { try handle(message) }
+        for message in messages { try receive(message, context) }
         if !waiting.isEmpty { answerWaiting() }
     }
 
@@ -185,6 +257,7 @@ struct Applier<Machine: StateMachine>: Behavior {
         status.setLogTime(state.sessions.time)
         status.setVersionInUse(state.sessions.versionInUse)
         onChange?()
+        if applied > .zero { onState?(state.machine, applied, false) }
     }
 
     // MARK: Entries
@@ -210,7 +283,7 @@ struct Applier<Machine: StateMachine>: Behavior {
         }
         let command = entry.payload[commandStart...]
         guard case .command = header.purpose else { return try applySession(header, command, entry.index, completion) }
-        let response = try state.machine.apply(command, wantsResponse: completion != nil)
+        let response = try state.machine.apply(command, at: entry.index, wantsResponse: completion != nil)
         if let completion { succeed(completion, response) }
     }
 
@@ -246,7 +319,7 @@ struct Applier<Machine: StateMachine>: Behavior {
             state.sessions.end(session)
             if let completion { unsafeDowncast(completion, to: SessionCompletion.self).succeed(session) }
         case .sessionCommand(let label):
-            let result = try applyOnce(label, command)
+            let result = try applyOnce(label, command, at: index)
             guard let completion else { return }
             switch result {
             case .success(let response): succeed(completion, response)
@@ -258,13 +331,16 @@ struct Applier<Machine: StateMachine>: Behavior {
     /// Applies a session's command, or returns the response of an earlier attempt.
     private mutating func applyOnce(
         _ label: SessionCommand,
-        _ command: ArraySlice<UInt8>
+        _ command: ArraySlice<UInt8>,
+        at index: LogIndex
     ) throws -> Result<Machine.Response, SessionRefusal> {
         switch state.sessions.admit(label) {
-        case .answered(let answer): return .success(try Machine.decode(response: answer))
+        case .answered(let answer):
+            // The state does not depend on this. An error would stop every server here, also after each restart.
+            return Result { try Machine.decode(response: answer) }.mapError { _ in .answerForgotten }
         case .refused(let refusal): return .failure(refusal)
         case .new:
-            let response = try state.machine.apply(command, wantsResponse: true)
+            let response = try state.machine.apply(command, at: index, wantsResponse: true)
             state.sessions.record(Machine.encode(response), of: label)
             return .success(response)
         }

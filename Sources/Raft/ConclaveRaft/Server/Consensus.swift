@@ -20,7 +20,7 @@ struct Consensus: Behavior {
     private let process: UInt64
     private let runsAlone: Bool
     let outbox: Outbox
-    private let applier: ActorRef<ApplierMessage>
+    let applier: ActorRef<ApplierMessage>
     let writer: ActorRef<LogWriterMessage>
     private let snapshots: ActorRef<SnapshotMessage>
     private let snapshotSender: ActorRef<SnapshotSender.Message>

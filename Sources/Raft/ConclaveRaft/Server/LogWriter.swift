@@ -19,7 +19,9 @@ enum LogWriterMessage: Sendable {
     case write(LogWrite)
     case adopt(SealedSnapshot, SnapshotMetadata)
     /// The snapshot could not be written. The next attempt is made later.
-    case snapshotFailed(lacksSpace: Bool)
+    case snapshotFailed(SnapshotFailure)
+    /// The pause after a failed snapshot is over.
+    case retrySnapshot
     /// There was no space for a chunk of a leader's snapshot.
     case snapshotLacksSpace
     /// Consensus accepts no more data until there is a snapshot, even if the policy does not require one yet.
@@ -55,6 +57,8 @@ struct LogWriter: Behavior {
         var keeper: ActorRef<SnapshotMessage>
         var sender: ActorRef<SnapshotSender.Message>
         var applier: ActorRef<ApplierMessage>
+        /// Logs a failure.
+        var warn: @Sendable (String) -> Void
     }
 
     private static let spaceInterval = Duration.milliseconds(250)
@@ -81,6 +85,7 @@ struct LogWriter: Behavior {
     /// Consensus waits for a snapshot. True until one is adopted.
     private var isSnapshotNeeded = false
     private var snapshotWaiters: [AdminCompletion] = []
+    private var failures = SnapshotFailures()
     /// The applied index at the last snapshot taken to free space. A second snapshot at that index would free nothing.
     private var sparingUpTo = LogIndex.zero
     /// When a snapshot that is short of space last failed or grew, in nanoseconds of the actor's clock. Nil once a
@@ -143,13 +148,17 @@ struct LogWriter: Behavior {
                 // The state may have shrunk while the snapshot was written.
                 reclaimSpaceLater(context)
             }
-        case .snapshotFailed(let lacksSpace):
-            snapshotEnded(.failure(.refused(.snapshotFailed)))
-            if lacksSpace, gauge.space != .ample, try log.freeSpace(forSnapshotBytes: status.stateBytes) {
+        case .snapshotFailed(let failure):
+            let isRepeated = failures.needsRetry
+            snapshotEnded(failure)
+            if failure.lacksSpace, gauge.space != .ample, try log.freeSpace(forSnapshotBytes: status.stateBytes) {
                 sparingUpTo = .zero
             }
-            if isSnapshotDue { trySnapshotLater(lacksSpace: lacksSpace, context) }
+            trySnapshotLater(after: failure, isRepeated: isRepeated, context)
             if reclamation.isUnderWay { retryReclamation(context) }
+        case .retrySnapshot:
+            failures.pauseEnded()
+            if failures.needsRetry { takeSnapshot(context) }
         case .snapshotLacksSpace: leaveSpaceToSnapshot(context)
         case .snapshotNeeded:
             isSnapshotNeeded = true
@@ -163,7 +172,7 @@ struct LogWriter: Behavior {
         case .lookForSpace:
             isLookingForSpace = false
             try provideSpace(context)
-            if snapshotLackedSpaceAt == nil, isSnapshotDue { takeSnapshot(context) }
+            if snapshotLackedSpaceAt == nil, isSnapshotDue || failures.needsRetry { takeSnapshot(context) }
             // There are no applied entries to compact yet.
             if isSnapshotNeeded, !isSnapshotDue { lookForSpaceLater(context) }
         }
@@ -242,6 +251,7 @@ struct LogWriter: Behavior {
         }
         guard fits else { return false }
         announce(snapshot.info)
+        note(nil)
         snapshots.applier.send(.restore(snapshot.info))
         try log.append(entries: write.entries)
         return true
@@ -285,13 +295,23 @@ struct LogWriter: Behavior {
     }
 
     /// Schedules a retry on a timer. There may be no next batch, because commands may be waiting for the snapshot.
-    private mutating func trySnapshotLater(lacksSpace: Bool, _ context: borrowing Context<LogWriterMessage>) {
-        if lacksSpace { return leaveSpaceToSnapshot(context) }
-        _ = context.after(Self.snapshotPatience, send: .lookForSpace)
+    private mutating func trySnapshotLater(
+        after failure: SnapshotFailure,
+        isRepeated: Bool,
+        _ context: borrowing Context<LogWriterMessage>
+    ) {
+        if failure.lacksSpace {
+            if isSnapshotDue { leaveSpaceToSnapshot(context) }
+        } else if isSnapshotDue, !isRepeated {
+            // One failure may be chance, so the next batch may try again at once.
+            _ = context.after(Self.snapshotPatience, send: .lookForSpace)
+        } else if let pause = failures.beginPause() {
+            _ = context.after(pause, send: .retrySnapshot)
+        }
     }
 
     private mutating func takeSnapshot(_ context: borrowing Context<LogWriterMessage>) {
-        guard !isSnapshotUnderWay else { return }
+        guard !isSnapshotUnderWay, !failures.isPausing || !snapshotWaiters.isEmpty else { return }
         isSnapshotUnderWay = true
         reclamation.peakStateBytes = status.stateBytes
         snapshots.applier.send(.takeSnapshot(writer: context.myself))
@@ -304,7 +324,7 @@ struct LogWriter: Behavior {
             sealed.info.position.index > .zero, postponed.isEmpty
         else {
             log.discard(sealed)
-            return snapshotEnded(.success(()))
+            return snapshotEnded(nil)
         }
         let fits = try unlessDiskIsFull { () throws(LogError) in
             if log.hasPending { try log.sync() }
@@ -312,22 +332,31 @@ struct LogWriter: Behavior {
         }
         guard fits else {
             log.discard(sealed)
-            return snapshotEnded(.failure(.refused(.snapshotFailed)))
+            return snapshotEnded(SnapshotFailure(cause: "the disk is full", lacksSpace: true))
         }
         announce(sealed.info)
         isSnapshotNeeded = false
         consensus?.send(.snapshotTaken(metadata))
         try log.removeOldSegments(keeping: gauge.space == .ample && !reclamation.isUnderWay ? snapshots.tail : .none)
         publish()
-        snapshotEnded(.success(()))
+        snapshotEnded(nil)
     }
 
-    private mutating func snapshotEnded(_ result: AdminResult) {
+    private mutating func snapshotEnded(_ failure: SnapshotFailure?) {
         isSnapshotUnderWay = false
-        if case .success = result, reclamation.isUnderWay { reclamation.end() }
+        note(failure)
+        if failure == nil, reclamation.isUnderWay { reclamation.end() }
+        let result: AdminResult = failure == nil ? .success(()) : .failure(.refused(.snapshotFailed))
         let waiters = snapshotWaiters
         snapshotWaiters = []
         for waiter in waiters { waiter.end(result) }
+    }
+
+    /// Nil means that a snapshot has succeeded.
+    private mutating func note(_ failure: SnapshotFailure?) {
+        status.update { $0.lastSnapshotFailure = failure }
+        guard let failure else { return failures.succeeded() }
+        if failures.add(failure) { snapshots.warn(failure.warning) }
     }
 
     private func publish() {

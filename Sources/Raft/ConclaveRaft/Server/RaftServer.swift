@@ -185,7 +185,7 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
 
     /// Reports the end of each main actor. The first report has the cause of a failure.
     ///
-    /// The log writer unlocks the storage when it ends. `node` may end much later, because it waits for a snapshot.
+    /// The log writer unlocks the storage when it ends. `node` may end later, because it waits for a snapshot's disk.
     package func monitorActors<Message>(
         from context: borrowing Context<Message>,
         _ ended: @escaping @Sendable (ExitReason) -> Message
@@ -195,6 +195,9 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
         context.monitor(applier) { ended($0) }
         context.monitor(snapshots) { ended($0) }
     }
+
+    /// Calls `ended` when the server has stopped taking part in its cluster. `node` may end later.
+    func watchConsensus(_ ended: @escaping @Sendable () -> Void) { _ = ActorHandle(consensus).watch { _ in ended() } }
 
     /// Whether commands that add data may be refused. If so, do not batch them with commands that free space.
     package var isShortOfSpace: Bool {
@@ -220,9 +223,9 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
     package func checkHealth(_ reply: @escaping @Sendable (RaftHealth) -> Void) { check(given: knownProblems, reply) }
 
     /// Like `checkHealth`, but a server that still stores deletions passes. All servers run short of space together,
-    /// and their clients must then reach them to delete data.
+    /// and their clients must then reach them to delete data. The same holds for snapshots that fail.
     package func checkReadiness(_ reply: @escaping @Sendable (Bool) -> Void) {
-        check(given: knownProblems.filter { $0 != .memoryFull && $0 != .diskNearlyFull }) { reply($0.isHealthy) }
+        check(given: knownProblems.filter(\.preventsServing)) { reply($0.isHealthy) }
     }
 
     private func check(given known: [RaftHealth.Problem], _ reply: @escaping @Sendable (RaftHealth) -> Void) {
@@ -301,10 +304,13 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
         applier.simulatedState(as: Applier<Machine>.self).map { ($0.state.machine, $0.state.last.index) }
     }
 
-    /// Answers from this server's state as it is, which may be out of date.
-    package func readLocally(_ completion: QueryCompletion<Machine>) {
-        applier.send(.read([completion], at: .zero, deadline: .max))
+    /// Answers from this server's own state, which may be out of date, once that includes the entry at `index`.
+    package func readLocally(_ completion: QueryCompletion<Machine>, from index: LogIndex = .zero) {
+        applier.send(.read([completion], at: index, deadline: .max))
     }
+
+    /// Call this after closing the claim of a local read, which could otherwise wait forever.
+    func discardAbandonedReads() { applier.send(.discardAbandonedReads) }
 
     package func read(_ barrier: ReadBarrier) { consensus.send(.read(barrier)) }
 }

@@ -30,6 +30,12 @@ package struct RaftServerConfiguration: Sendable {
     package var probe: (any ServerProbe)?
     /// Called when `RaftServer.simulatedReplica` may have changed. Only for simulations.
     package var onReplicaChange: (@Sendable () -> Void)?
+    /// Called after each batch and restore, and before a snapshot is written. Only for simulations.
+    package var onState: StateObserver?
+    /// Whether `writeSnapshot` gets no thread of its own. Only for simulations.
+    package var writesSnapshotsInline = false
+    /// Draws the time between preparing a snapshot and writing it. Only for simulations, where a handler takes no time.
+    package var snapshotDelay: (@Sendable () -> Duration)?
     /// Called once with the content of the log, before the server's actors start.
     package var onOpen: @Sendable (Recovered) -> Void = { _ in }
     /// Called for each event. Must return quickly and never block.

@@ -130,7 +130,7 @@ extension Consensus {
     /// Forwards a query to the leader if this server cannot answer it. Returns false if this server must handle it.
     mutating func passOn(query completion: Completion) -> Bool {
         guard let leader = leaderToAsk, let query = codec.encodeQuery(completion) else { return false }
-        passOn(.query(query), query.count, completion, to: leader)
+        if completion.beginForwarding(in: core.term) { passOn(.query(query), query.count, completion, to: leader) }
         return true
     }
 

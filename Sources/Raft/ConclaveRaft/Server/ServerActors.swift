@@ -34,17 +34,30 @@ struct ServerActors<Machine: StateMachine>: Sendable {
     /// server on the same files.
     private static var blocking: SpawnOptions { SpawnOptions(shutdown: .infinite, runsOn: .ownThread) }
 
+    private var warn: @Sendable (String) -> Void { { [onEvent = configuration.onEvent] in onEvent(.warning($0)) } }
+
     func start(under node: borrowing Context<Never>) throws -> References {
         let outbox = Outbox(transport: transport)
-        let keeper = try node.spawn("snapshots", options: Self.blocking) { [files, snapshot] in
-            SnapshotKeeper(files, current: snapshot)
+        let thread = SnapshotThread(runsInline: configuration.writesSnapshotsInline)
+        let keeper = try node.spawn("snapshots", options: Self.blocking) {
+            [files, snapshot, warn, delay = configuration.snapshotDelay] in
+            SnapshotKeeper(files, current: snapshot, thread: thread, delay: delay, warn: warn)
         }
         let sender = try node.spawn("snapshot-sender") { [files, snapshot] in
             SnapshotSender(files, current: snapshot, outbox: outbox)
         }
         let onChange = configuration.onReplicaChange
         let applier = try node.spawn("applier") { [self] in
-            Applier(state.take(), fresh: machine, files: files, snapshots: keeper, status: status, onChange: onChange)
+            Applier(
+                state.take(),
+                fresh: machine,
+                files: files,
+                snapshots: keeper,
+                status: status,
+                snapshotThread: thread,
+                onChange: onChange,
+                onState: configuration.onState
+            )
         }
         if let onChange { ActorHandle(applier).watch { _ in onChange() } }
         let writer = try startLogWriter(under: node, outbox, keeper, sender, applier)
@@ -80,7 +93,8 @@ struct ServerActors<Machine: StateMachine>: Sendable {
             tail: self.options.logTail,
             keeper: keeper,
             sender: sender,
-            applier: applier
+            applier: applier,
+            warn: warn
         )
         let log = log.take()
         let background = BackgroundSync(of: log, in: node.system)
@@ -114,7 +128,8 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                     patience: 2 * UInt64(options.timing.electionTicks.upperBound),
                     outbox: outbox,
                     incarnations: incarnations,
-                    memberLimit: options.memberLimit
+                    memberLimit: options.memberLimit,
+                    asksAboutRemoval: options.asksAboutRemoval
                 ),
                 outbox: outbox,
                 applier: applier,

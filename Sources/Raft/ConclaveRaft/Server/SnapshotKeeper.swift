@@ -4,6 +4,8 @@ import RaftCore
 
 enum SnapshotMessage: Sendable {
     case take(SnapshotJob, writer: ActorRef<LogWriterMessage>)
+    /// The delay of a `take` is over.
+    case write(SnapshotJob, writer: ActorRef<LogWriterMessage>)
     case store(ReceivedChunk, consensus: ActorRef<ConsensusMessage>)
     case discard(SealedSnapshot)
     /// Run a long task with a copy of the state.
@@ -19,7 +21,9 @@ struct SnapshotJob: Sendable {
     var metadata: SnapshotMetadata
     var sessions: [UInt8]
     /// Writes the state machine's part.
-    var writeState: @Sendable (SnapshotWriter) throws -> Void
+    var writeState: @Sendable (_ write: (UnsafeRawBufferPointer) throws -> Void) throws -> Void
+    /// Called when the state is no longer needed, unless the server stops.
+    var release: @Sendable () -> Void
 }
 
 /// Writes and receives snapshot files. Runs on its own thread so that file I/O does not block the log or consensus. I/O
@@ -28,18 +32,35 @@ struct SnapshotKeeper: Behavior {
     typealias Message = SnapshotMessage
 
     private let files: SnapshotFiles
+    private let thread: SnapshotThread
+    private let delay: (@Sendable () -> Duration)?
+    private let warn: @Sendable (String) -> Void
+    /// Whether a failure to store a leader's snapshot was logged since the last one was stored.
+    private var hasWarned = false
     private var current: SnapshotInfo?
     private var receiver: SnapshotReceiver?
     private var exports = SnapshotExports()
 
-    init(_ files: SnapshotFiles, current: SnapshotInfo?) {
+    /// For `delay`, see `RaftServerConfiguration.snapshotDelay`.
+    init(
+        _ files: SnapshotFiles,
+        current: SnapshotInfo?,
+        thread: SnapshotThread = SnapshotThread(),
+        delay: (@Sendable () -> Duration)? = nil,
+        warn: @escaping @Sendable (String) -> Void = { _ in }
+    ) {
+        self.thread = thread
+        self.delay = delay
+        self.warn = warn
         self.files = files
         self.current = current
     }
 
     mutating func receive(_ message: consuming SnapshotMessage, _ context: borrowing Context<SnapshotMessage>) {
         switch consume message {
-        case .take(let job, let writer): take(job, writer)
+        case .take(let job, let writer):
+            if let delay { context.after(delay(), send: .write(job, writer: writer)) } else { write(job, writer) }
+        case .write(let job, let writer): write(job, writer)
         case .store(let chunk, let consensus): store(chunk, consensus)
         case .discard(let sealed): files.discard(sealed)
         case .run(let body): body()
@@ -57,17 +78,30 @@ struct SnapshotKeeper: Behavior {
         }
     }
 
-    private func take(_ job: SnapshotJob, _ writer: ActorRef<LogWriterMessage>) {
+    private func write(_ job: SnapshotJob, _ writer: ActorRef<LogWriterMessage>) {
         do {
-            let file = try files.write(at: job.metadata.last)
-            try job.writeState(file)
+            let file = try writeState(of: job)
             let sealed = try file.finish(
                 configuration: job.metadata.configuration.encoded(),
                 sessions: job.sessions
             )
             writer.send(.adopt(sealed, job.metadata))
+        } catch is SnapshotThread.Abandoned {
+            // The server is stopping, and keeps its log.
         } catch {
-            writer.send(.snapshotFailed(lacksSpace: lacksSpace(error)))
+            writer.send(.snapshotFailed(SnapshotFailure(error)))
+        }
+    }
+
+    private func writeState(of job: SnapshotJob) throws -> SnapshotWriter {
+        do {
+            let file = try files.write(at: job.metadata.last)
+            try thread.write(job, to: file)
+            job.release()
+            return file
+        } catch {
+            if !(error is SnapshotThread.Abandoned) { job.release() }
+            throw error
         }
     }
 
@@ -76,10 +110,14 @@ struct SnapshotKeeper: Behavior {
     private mutating func store(_ received: ReceivedChunk, _ consensus: ActorRef<ConsensusMessage>) {
         do {
             let sealed = try store(received.chunk)
+            if sealed != nil { hasWarned = false }
             consensus.send(.chunkStored(received, sealed))
         } catch {
             receiver = nil
-            consensus.send(.chunkRefused(received, lacksSpace: lacksSpace(error)))
+            if error is LogError, !exchange(&hasWarned, with: true) {
+                warn("the leader's snapshot cannot be stored, so this server stays behind until it can: \(error)")
+            }
+            consensus.send(.chunkRefused(received, lacksSpace: error.isFullDisk))
         }
     }
 
@@ -103,10 +141,6 @@ struct SnapshotKeeper: Behavior {
         self.receiver = nil
         return try receiver.finish()
     }
-}
-
-private func lacksSpace(_ error: any Error) -> Bool {
-    if case LogError.diskFull = error { true } else { false }
 }
 
 /// The encoding of a snapshot on the wire: size (8) and checksum (4) of the file, little endian, then the file.

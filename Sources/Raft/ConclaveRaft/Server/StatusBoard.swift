@@ -14,6 +14,8 @@ public struct RaftStatus: Hashable, Sendable {
     public var voters: [NodeID] { configuration.voters }
     /// The learners in the current configuration. They get all data but have no vote.
     public var learners: [NodeID] { configuration.learners }
+    /// Whether the server has stopped or failed. It is then a follower without a leader, and its indexes stay.
+    public package(set) var hasStopped = false
     /// The server's current role.
     public package(set) var role = RaftRole.follower
     /// The latest term that the server has seen.
@@ -36,6 +38,10 @@ public struct RaftStatus: Hashable, Sendable {
     public package(set) var logSizeBytes = 0
     /// The last entry in the server's snapshot. Zero if it has none.
     public package(set) var snapshotIndex = LogIndex.zero
+    /// Why the server's last snapshot failed. Nil once a snapshot has succeeded. Until then, the log grows.
+    public var snapshotFailure: String? { lastSnapshotFailure?.cause }
+    /// On a leader, the other members that have not answered for two election timeouts. Empty on other servers.
+    public package(set) var silentPeers: [NodeID] = []
     /// The other members with which all traffic is encrypted. A member whose link is down is not listed.
     public package(set) var encryptedPeers: [NodeID] = []
     /// Nil unless the server knows that it is behind its leader.
@@ -50,6 +56,7 @@ public struct RaftStatus: Hashable, Sendable {
     }
     /// See `RaftCore.catchUpGoal`.
     var catchUpGoal = LogIndex.zero
+    var lastSnapshotFailure: SnapshotFailure?
     var incomingSnapshotBytes = 0
     var receivedSnapshotBytes = 0
     package var encryption = LinkEncryption.off
@@ -73,7 +80,17 @@ public struct RaftStatus: Hashable, Sendable {
         awaitsFounding = core.awaitsFounding
         catchUpGoal = core.catchUpGoal
         receivedSnapshotBytes = Int(clamping: core.receivedSnapshotBytes ?? 0)
+        silentPeers = core.peerStatus.filter { $0.silentTicks >= core.timing.electionTicks.upperBound }.map(\.id)
         self.standing = standing
+    }
+
+    fileprivate mutating func stop() {
+        hasStopped = true
+        role = .follower
+        leader = nil
+        silentPeers = []
+        encryptedPeers = []
+        catchUpGoal = .zero
     }
 }
 
@@ -102,8 +119,16 @@ package final class StatusBoard: Sendable {
         return status
     }
 
-    /// Only the consensus actor calls this.
-    func update(_ change: (inout RaftStatus) -> Void) { status.withLock { change(&$0) } }
+    /// Has no effect after `stop`.
+    func update(_ change: (inout RaftStatus) -> Void) { status.withLock { if !$0.hasStopped { change(&$0) } } }
+
+    /// Marks the server as stopped, and returns its status before that.
+    func stop() -> RaftStatus {
+        status.withLock { status in
+            defer { status.stop() }
+            return status
+        }
+    }
 
     /// See `RaftCore.latestPlausibleTerm`. From the last tick or change of role, which is precise enough.
     var latestPlausibleTerm: Term { Term(plausibleTerm.load(ordering: .relaxed)) }

@@ -23,9 +23,12 @@ package enum MachineJSON {
     private static var wholeMark: UInt8 { UInt8(ascii: "\n") }
 
     /// Encodes a value for other builds, and marks it if this build reads all of it.
-    static func encodeMarked<Value: Codable>(_ value: Value) throws -> (data: Data, isMarked: Bool) {
+    /// - Throws: also if this build cannot decode the result.
+    static func encodeMarked<Value: Codable>(_ value: Value) throws -> Data {
         let data = try encode(value)
-        return (try? decodeWhole(Value.self, data)) == nil ? (data, false) : (data + [wholeMark], true)
+        if case .success = Result(catching: { try decodeWhole(Value.self, data) }) { return data + [wholeMark] }
+        _ = try decode(Value.self, data)
+        return data
     }
 
     /// Decodes marked data whole. Other data may have keys that its type dropped when that was still allowed.

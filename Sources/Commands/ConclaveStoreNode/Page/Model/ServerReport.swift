@@ -30,6 +30,9 @@ package struct ServerReport: Codable, Sendable {
     var isQuarantined: Bool
     var isDiskStalled: Bool
     var isDiskFull: Bool
+    /// Nil in a report of release 0.5.0 or earlier, like `silentPeers`.
+    var hasSnapshotFailed: Bool?
+    var silentPeers: Int?
     var logBytes: Int
     var stateBytes: Int
     var keys: Int
@@ -54,6 +57,8 @@ package struct ServerReport: Codable, Sendable {
         isQuarantined = status.isQuarantined
         isDiskStalled = status.isDiskStalled
         isDiskFull = server.disk.space != .ample
+        hasSnapshotFailed = status.snapshotFailure != nil
+        silentPeers = status.silentPeers.count
         logBytes = status.logSizeBytes
         stateBytes = server.status.stateBytes
         clients = service.clientCount
