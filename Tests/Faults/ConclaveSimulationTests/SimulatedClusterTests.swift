@@ -19,19 +19,12 @@ import Testing
     @Test("a query that a node refuses fails with the node's reason")
     func refusedQuery() throws {
         let simulation = Simulation(seed: 1)
-        let cluster = try SimulatedCluster(simulation, nodes: 3, machine: { _ in Counter() }) { $0.pendingReads = 10 }
+        let cluster = try SimulatedCluster(simulation, nodes: 3, machine: { _ in Counter() }) { $0.pendingReads = 0 }
         let node = cluster.nodes[0]
         let reason = try simulation.run {
             _ = try await cluster.submit([1], to: node)
-            cluster.isolate(node)
-            // One more than may wait. The others are answered when the node is back.
-            return await withTaskGroup { group in
-                for _ in 0...10 { group.addTask { await Self.failure { try await cluster.query((), at: node) } } }
-                let first = await group.next()
-                cluster.heal()
-                await group.waitForAll()
-                return first ?? nil
-            }
+            // The client repeats the query until its timeout, and the node refuses each attempt.
+            return await Self.failure { try await cluster.query((), at: node) }
         }
         #expect(reason == .overloaded)
     }

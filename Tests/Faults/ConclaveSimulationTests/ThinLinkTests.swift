@@ -39,6 +39,8 @@ struct ThinLinkTests {
                 $0.memoryLimit = memoryLimit
             }
             _ = try simulation.run { try await cluster.submit([1], to: cluster.nodes[0]) }
+            // Until the leader has logged the members' records, and all followers have them.
+            try simulation.advance(by: .seconds(1))
             let leader = try #require(cluster.status(of: cluster.nodes[0])?.leader)
             self.cluster = cluster
             self.leader = leader
@@ -62,6 +64,8 @@ struct ThinLinkTests {
                 _ = try await cluster.submit([UInt8](repeating: 1, count: sizeBytes), to: leader)
                 for _ in 0..<20 { _ = try await cluster.submit([0], to: leader) }
                 await simulation.sleep(for: .seconds(1))
+                // The node's own snapshot may be older than the large command, because it was written late.
+                try await cluster.node(leader)?.takeSnapshot()
             }
         }
 

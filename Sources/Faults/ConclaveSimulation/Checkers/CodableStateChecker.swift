@@ -41,7 +41,7 @@ struct CodableStateChecker {
         localPaths.formUnion(ValueDifference.paths(between: one, and: other))
     }
 
-    /// `count` includes all commands since the cluster was created.
+    /// `count` is the last entry that the machine has applied.
     mutating func look<Machine: CodableStateMachine>(at machine: Machine, after count: Int, of server: NodeID)
         -> String?
     {
@@ -54,7 +54,7 @@ struct CodableStateChecker {
         guard first.json != sample.json, first.snapshotHash != sample.snapshotHash,
             let path = difference(Machine.self, first.json, sample.json)
         else { return nil }
-        return ReplicaStateChecker.complaint(after: count, server, differsFrom: first.server, in: path)
+        return ReplicaStateChecker.complaint(after: "\(count) entries", server, differsFrom: first.server, in: path)
     }
 
     /// Counts that are a power of two are due whatever the size.

@@ -3,28 +3,39 @@ internal import ConclaveRaft
 internal import RaftCore
 internal import Synchronization
 
-/// Compares the replicas of a user's state machine: by its `contentHash`, or else as a `CodableStateMachine`.
-final class ReplicaComparison<Machine: StateMachine>: Sendable {
-    private let hasHash: @Sendable (_ hash: UInt64, _ count: Int, NodeID) -> Void
+/// Compares the replicas and the snapshots of a user's state machine at the same entry: by its `contentHash`, or else
+/// as a `CodableStateMachine`.
+final class ReplicaComparison: Sendable {
     private let fail: @Sendable (String) -> Void
-    private let checker = Mutex(CodableStateChecker())
+    private let hashes = Mutex(ReplicaStateChecker(unit: "entries"))
+    private let values = Mutex(CodableStateChecker())
 
-    init(_ site: ClusterSite) {
-        hasHash = { [weak watch = site.watch] in watch?.has(stateHash: $0, after: $1, of: $2) }
-        fail = { [weak simulation = site.simulation] in simulation?.fail($0) }
+    init(_ simulation: Simulation) { fail = { [weak simulation] in simulation?.fail($0) } }
+
+    /// Takes the empty state machine of a server that starts.
+    func started(_ machine: some StateMachine) {
+        guard let machine = machine as? any CodableStateMachine, machine.contentHash == nil else { return }
+        values.withLock { $0.started(machine) }
     }
 
-    /// Wraps the empty state machine of a server that starts.
-    func watch(_ machine: Machine, of id: NodeID) -> ComparedMachine<Machine> {
-        if let machine = machine as? any CodableStateMachine, machine.contentHash == nil {
-            checker.withLock { $0.started(machine) }
+    func observer(of id: NodeID) -> StateObserver {
+        { [self] machine, index, isSnapshot in
+            guard let complaint = look(at: machine, after: Int(index.rawValue), of: id) else { return }
+            guard isSnapshot else { return fail(complaint) }
+            // The same server has reported its state at this entry before.
+            fail(
+                """
+                replicated state: the snapshot of server \(id) at entry \(index.rawValue) is written from another \
+                state: does the machine keep its state behind a reference? Then return a copy from `prepareSnapshot`
+                """
+            )
         }
-        return ComparedMachine(machine) { self.look(at: $0, after: $1, of: id) }
     }
 
-    private func look(at machine: Machine, after count: Int, of id: NodeID) {
-        if let hash = machine.contentHash { return hasHash(hash, count, id) }
-        guard let machine = machine as? any CodableStateMachine else { return }
-        if let complaint = checker.withLock({ $0.look(at: machine, after: count, of: id) }) { fail(complaint) }
+    private func look(at machine: any StateMachine, after count: Int, of id: NodeID) -> String? {
+        guard ReplicaStateChecker.compares(after: count) else { return nil }
+        if let hash = machine.contentHash { return hashes.withLock { $0.look(at: hash, after: count, of: id) } }
+        guard let machine = machine as? any CodableStateMachine else { return nil }
+        return values.withLock { $0.look(at: machine, after: count, of: id) }
     }
 }

@@ -1,4 +1,4 @@
-internal import Conclave
+public import Conclave
 internal import ConclaveActorSimulation
 internal import ConclaveNet
 public import ConclaveRaft
@@ -11,9 +11,12 @@ public import RaftCore
 ///     let cluster = try SimulatedCluster(simulation, nodes: 3) { _ in Tally() }
 ///     let sum = try simulation.run { try await cluster.submit([5], to: cluster.nodes[0]) }
 ///
+/// Each machine runs a `RaftNode` and a `RaftClient`. As in production, the client repeats requests that get no answer,
+/// and a node applies further commands for up to 0.3 s before it writes a snapshot.
+///
 /// Raft's invariants are checked after every step, as in `conclave sim`. A violation fails the simulation. If your
-/// state machine is a `CodableStateMachine` or has a `contentHash`, replicas are compared after the same commands, even
-/// across restarts and snapshots. This finds an `apply` that uses random numbers, for example. Check everything else
+/// state machine is a `CodableStateMachine` or has a `contentHash`, replicas and snapshots are compared after the same
+/// entries, even across restarts. This finds an `apply` that uses random numbers, for example. Check everything else
 /// with `Simulation.fail` or `LinearizabilityChecker`.
 public final class SimulatedCluster<Machine: StateMachine>: Sendable {
     /// All nodes, each of which is a voter.
@@ -21,7 +24,11 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
     let site: ClusterSite
     private let usesLeaseReads: Bool
     private let servers: [NodeID: SimulatedServer<Replica>]
-    typealias Replica = ComparedMachine<Machine>
+    /// Nil if the cluster has bare servers, whose every event a test prescribes.
+    private let programs: SimulatedNodes<Machine>?
+    /// For all attempts of a request.
+    private let timeout: Duration
+    typealias Replica = Machine
 
     /// Creates a cluster and starts its nodes.
     ///
@@ -38,12 +45,37 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
         options: (inout RaftNodeOptions) -> Void = { _ in },
         machine: @escaping @Sendable (NodeID) -> Machine
     ) throws {
+        try self.init(simulation, nodes: count, options: options, machine: machine, setUp: { _, _ in })
+    }
+
+    /// Creates a cluster whose machines also run your own actors, such as the work of the leader.
+    ///
+    /// - Parameters:
+    ///   - simulation: the simulation to run in.
+    ///   - count: the number of nodes, 1 to 9.
+    ///   - options: changes the options of all nodes, as in the initializer without `setUp`.
+    ///   - machine: creates an empty state machine each time a node starts.
+    ///   - setUp: spawns your actors in the node's system, each time a node has started. A crash ends them.
+    /// - Throws: any error from starting a node, or from `setUp`.
+    public convenience init(
+        _ simulation: Simulation,
+        nodes count: Int,
+        options: (inout RaftNodeOptions) -> Void = { _ in },
+        machine: @escaping @Sendable (NodeID) -> Machine,
+        setUp: @escaping @Sendable (RaftNode<Machine>, ActorSystem) throws -> Void
+    ) throws {
         var node = RaftNodeOptions(joining: "simulated", id: NodeID(1))
         node.snapshotAfterEntries = 100
         node.requestTimeout = .seconds(2)
         options(&node)
         let consensus = node.consensus
-        try self.init(simulation, nodes: count, machine: machine) { $0 = consensus }
+        try self.init(
+            simulation,
+            nodes: count,
+            machine: machine,
+            setUp: setUp,
+            configureServer: { $0.options = consensus }
+        )
     }
 
     package convenience init(
@@ -52,10 +84,18 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
         machine: @escaping @Sendable (NodeID) -> Machine,
         configure: @escaping @Sendable (inout ConsensusOptions) -> Void
     ) throws {
-        try self.init(simulation, nodes: count, machine: machine, configureServer: { configure(&$0.options) })
+        try self.init(
+            simulation,
+            nodes: count,
+            machine: machine,
+            setUp: { _, _ in },
+            configureServer: { configure(&$0.options) }
+        )
     }
 
-    /// - Parameter spares: servers that follow `nodes` in their ids, and wait to be added.
+    /// - Parameters:
+    ///   - spares: servers that follow `nodes` in their ids, and wait to be added.
+    ///   - setUp: nil starts bare servers, without nodes and clients.
     init(
         _ simulation: Simulation,
         nodes count: Int,
@@ -63,6 +103,7 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
         hasEqualDisks: Bool = false,
         wrapTransport: @escaping @Sendable (NodeID, any Transport) -> any Transport = { $1 },
         machine: @escaping @Sendable (NodeID) -> Machine,
+        setUp: SimulatedNodes<Machine>.SetUp? = nil,
         configureServer: @escaping @Sendable (inout RaftServerConfiguration) -> Void
     ) throws {
         precondition((1...9).contains(count), "a cluster has 1 to 9 nodes, not \(count)")
@@ -78,7 +119,12 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
             hasEqualDisks: hasEqualDisks,
             wrapTransport: wrapTransport
         )
-        let comparison = ReplicaComparison<Machine>(site)
+        timeout = .seconds(10) + sample.options.requestTimeout
+        let comparison = ReplicaComparison(simulation)
+        let programs = setUp.map { SimulatedNodes(simulation, setUp: $0) }
+        self.programs = programs
+        let owner = programs.map { programs -> SimulatedServer<Replica>.Owner in { try programs.start($0, in: $1, $2) }
+        }
         var servers: [NodeID: SimulatedServer<Replica>] = [:]
         for id in ids {
             servers[id] = try SimulatedServer(
@@ -87,8 +133,18 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
                 founders: nodes.contains(id) ? founders : .unknown,
                 at: site,
                 on: "node-\(id.rawValue)",
-                configure: configureServer,
-                makeMachine: { comparison.watch(machine(id), of: id) }
+                configure: { configuration in
+                    configureServer(&configuration)
+                    configuration.onState = comparison.observer(of: id)
+                },
+                makeMachine: {
+                    let empty = machine(id)
+                    comparison.started(empty)
+                    return empty
+                },
+                owner: owner,
+                onStart: { try programs?.started(id, in: $1) },
+                onEnd: { programs?.ended(id) }
             )
         }
         self.servers = servers
@@ -106,11 +162,14 @@ extension SimulatedCluster {
     /// The node's status; nil if it is down.
     public func status(of node: NodeID) -> RaftStatus? { member(node).running?.status.current }
 
-    /// Applies a command through one of the nodes. Call this in the body of `Simulation.run`.
+    /// The node since its last start, to read it locally or to watch a query; nil if it is down.
+    public func node(_ id: NodeID) -> RaftNode<Machine>? { member(id).isUp ? programs?[id]?.node : nil }
+
+    /// Applies a command through the client of one of the nodes. Call this in the body of `Simulation.run`.
     ///
-    /// Waits at most 10 s of virtual time for a leader. The command is then sent once, with the `requestTimeout`.
+    /// The client tries for 10 s of virtual time plus the `requestTimeout`, and applies the command at most once.
     ///
-    /// - Throws: `NotDone`, at once if the node is down; `OutcomeUnknown`.
+    /// - Throws: `NotDone`, at once if the node is down; the other errors of `RaftClient.submit`.
     public func submit(_ command: [UInt8], to node: NodeID) async throws -> Machine.Response {
         try await submit(command, to: node, shownAs: command)
     }
@@ -119,67 +178,28 @@ extension SimulatedCluster {
     private func submit(_ command: [UInt8], to node: NodeID, shownAs value: Any) async throws -> Machine.Response {
         guard Machine.canApply(command[...]) else { throw NotDone(.unreadable) }
         simulation.world.tellCall("submits", value, to: name(node))
-        return try await withLeader(node) { server in
-            await withCheckedContinuation { continuation in
-                simulation.world.untold {
-                    server.propose(command, CommandCompletion<Replica> { continuation.resume(returning: $0) })
-                }
-            }
-        }
+        return try await client(of: node).submit(command, timeout: timeout)
     }
 
     /// Sends a node a linearizable query: its answer includes every command that was answered before.
     ///
-    /// Waits for a leader as `submit` does.
+    /// The client tries as long as for `submit`.
     ///
     /// - Throws: `NotDone`, at once if the node is down.
     public func query(_ query: Machine.Query, at node: NodeID) async throws -> Machine.Response {
-        try await withLeader(node) { server in
-            await withCheckedContinuation { continuation in
-                server.read(QueryCompletion<Replica>(query) { continuation.resume(returning: $0) })
-            }
-        }
+        try await client(of: node).query(query, timeout: timeout)
     }
 
-    private func withLeader(
-        _ node: NodeID,
-        _ attempt: (RaftServer<Replica>) async -> Result<Machine.Response, RaftError>
-    ) async throws -> Machine.Response {
-        let end = site.simulation.time + .seconds(10)
-        while true {
-            guard let server = member(node).running else { throw NotDone(.noLeader) }
-            let result = await attempt(server)
-            let mayPass =
-                switch result {
-                case .failure(.notDone(.noLeader)): true
-                case .failure(.notAdmitted(let gap)): gap.found == nil
-                default: false
-                }
-            guard mayPass, site.simulation.time < end else { return try answer(result) }
-            await site.simulation.sleep(for: .milliseconds(50))
-        }
-    }
-
-    private func answer(_ result: Result<Machine.Response, RaftError>) throws -> Machine.Response {
-        switch result {
-        case .success(let response): return response
-        case .failure(.notDone(.noLeader)): throw NotDone(.noLeader)
-        case .failure(.notDone(.overloaded)): throw NotDone(.overloaded)
-        case .failure(.notDone(.tooLarge)): throw NotDone(.tooLarge)
-        case .failure(.notDone(.diskFull)): throw NotDone(.diskFull)
-        case .failure(.notDone(.outOfMemory)): throw NotDone(.outOfMemory)
-        case .failure(.notDone(.answerTooLarge)): throw NotDone(.answerTooLarge)
-        case .failure(.notAdmitted(let gap)): throw NotDone(gap)
-        case .failure(.unknown), .failure(.session): throw OutcomeUnknown()
-        }
+    private func client(of id: NodeID) throws -> RaftClient<Machine> {
+        guard member(id).isUp, let client = programs?[id]?.client else { throw NotDone(.noLeader) }
+        return client
     }
 }
 
 extension SimulatedCluster where Machine: CodableStateMachine {
     /// Encodes a command and applies it through one of the nodes.
     ///
-    /// - Throws: `NotDone` or `OutcomeUnknown`, like the overload that takes bytes; any error from encoding or decoding
-    ///   the command.
+    /// - Throws: the errors of the overload that takes bytes; any error from encoding or decoding the command.
     public func submit(_ command: Machine.Command, to node: NodeID) async throws -> Machine.Response {
         try await submit(Machine.encode(command: command), to: node, shownAs: command)
     }

@@ -9,6 +9,14 @@ internal import Synchronization
 
 /// A real Raft server with its machine and disk, and a launcher that restarts it.
 final class SimulatedServer<Machine: StateMachine>: Sendable {
+    /// Starts a server with `assemble`, and builds around it what a program has.
+    typealias Owner =
+        @Sendable (
+            RaftServerConfiguration,
+            ActorSystem,
+            _ assemble: (RaftServerConfiguration, AgreedClock?) throws -> RaftServer<Machine>
+        ) throws -> RaftServer<Machine>
+
     private struct State {
         var incarnation: UInt64
         var disk: MemoryDisk
@@ -33,6 +41,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
     private let firstIncarnation: UInt64
     private let configure: @Sendable (inout RaftServerConfiguration) -> Void
     private let makeMachine: @Sendable () -> Machine
+    private let owner: Owner?
     private let onStart: @Sendable (RaftServer<Machine>, ActorSystem) throws -> Void
     private let onEnd: @Sendable () -> any Sendable
     private let onRefusal: (@Sendable (any Error) -> Void)?
@@ -50,6 +59,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         clockPartsPerMillion: Int = 0,
         configure: @escaping @Sendable (inout RaftServerConfiguration) -> Void,
         makeMachine: @escaping @Sendable () -> Machine,
+        owner: Owner? = nil,
         onStart: @escaping @Sendable (RaftServer<Machine>, ActorSystem) throws -> Void = { _, _ in },
         onEnd: @escaping @Sendable () -> any Sendable = { true },
         onRefusal: (@Sendable (any Error) -> Void)? = nil
@@ -60,6 +70,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         self.site = site
         self.configure = configure
         self.makeMachine = makeMachine
+        self.owner = owner
         self.onStart = onStart
         self.onEnd = onEnd
         self.onRefusal = onRefusal
@@ -76,20 +87,23 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
             let server = try otherBoot(machine)
             return state.withLock { $0.otherServer = server }
         }
-        let server = try assemble(makeMachine(), on: machine)
+        let server =
+            try owner?(configuration(), machine.system) { try assemble(makeMachine(), $0, clock: $1, on: machine) }
+            ?? assemble(makeMachine(), configuration(), on: machine)
         state.withLock { $0.server = server }
         try onStart(server, machine.system)
     }
 
     private func assemble<Replica: StateMachine>(
         _ replica: @autoclosure () -> Replica,
+        _ configuration: RaftServerConfiguration,
+        clock: AgreedClock? = nil,
         on machine: SimulatedMachine
     ) throws -> RaftServer<Replica> {
         let now = site.simulation.world.now
         state.withLock { $0.startedAt = now }
         let disk = disk
         disk.setFaults(diskFaults.rule)
-        let configuration = configuration()
         let server = try RaftServer(
             configuration,
             machine: replica(),
@@ -98,7 +112,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
                 let transport = site.network.transport(of: id, incarnation: handshake.incarnation, on: machine)
                 return WatchedTransport(of: id, site.wrapTransport(id, transport), site.watch)
             },
-            clock: nil,
+            clock: clock,
             random: { site.draw { $0.next() } },
             in: machine.system
         )
@@ -115,6 +129,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         )
         configuration.newIncarnation = incarnation
         configuration.logOptions = Self.logOptions
+        configuration.writesSnapshotsInline = true
         // So that a cluster tests both background and blocking syncs.
         let syncsInBackground = !id.rawValue.isMultiple(of: 2) && !site.hasEqualDisks
         configuration.probe = site.watch.probe(of: id, syncsInBackground: syncsInBackground)
@@ -213,7 +228,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
     /// is nil, `runningOther` has the server, and the launcher does not restart it.
     func restart(as replica: some StateMachine) throws {
         kill()
-        state.withLock { $0.otherBoot = { [unowned self] in try assemble(replica, on: $0) } }
+        state.withLock { $0.otherBoot = { [unowned self] in try assemble(replica, configuration(), on: $0) } }
         try restart()
     }
 
