@@ -10,15 +10,6 @@ extension SimulatedWorld {
         locked { $0.addToStory(.event(of: $0.explored?.running ?? Participants.test), text) }
     }
 
-    /// Keeps what `body` sends out of the story. No other step runs between these sends.
-    package func untold(_ body: () -> Void) {
-        guard isExplored else { return body() }
-        let observer = SimulatedEffect.observer
-        SimulatedEffect.observer = nil
-        defer { SimulatedEffect.observer = observer }
-        body()
-    }
-
     /// Called before the handler of a durable actor. Returns whether the story needs its turn.
     package func noteTurn() -> Bool {
         locked { state in
