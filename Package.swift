@@ -13,6 +13,7 @@ let package = Package(
         .library(name: "ConclaveInspector", targets: ["ConclaveInspector"]),
         .library(name: "ConclaveActorSimulation", targets: ["ConclaveActorSimulation"]),
         .library(name: "ConclaveSimulation", targets: ["ConclaveSimulation"]),
+        .library(name: "ConclaveHarness", targets: ["ConclaveHarness", "ConclaveLinearizability"]),
         .executable(name: "conclave", targets: ["ConclaveMain"]),
         .executable(name: "conclave-store", targets: ["ConclaveStoreMain"]),
         .executable(name: "actor-bench", targets: ["ConclaveActorBench"]),
@@ -29,6 +30,7 @@ let package = Package(
         .executable(name: "demo-cluster", targets: ["ConclaveClusterDemo"]),
         .executable(name: "demo-durable-bank", targets: ["ConclaveDurableBankDemo"]),
         .executable(name: "demo-shop", targets: ["ConclaveShopDemo"]),
+        .executable(name: "demo-tortured-locks", targets: ["ConclaveTorturedLocksDemo"]),
         .executable(name: "tour", targets: ["ConclaveConcurrencyTour"]),
     ],
     dependencies: [],
@@ -144,12 +146,27 @@ let package = Package(
             dependencies: ["ConclaveNet", "ConclaveText"],
             path: "Sources/Faults/ConclaveLinearizability"
         ),
+        // The faults and their words, for simulations and for real processes.
+        .target(
+            name: "ConclaveFaultLanguage",
+            dependencies: ["ConclaveText", "RaftCore"],
+            path: "Sources/Faults/FaultLanguage"
+        ),
+        // `conclave-store` waits for all that this target depends on.
+        .target(
+            name: "ConclaveHarness",
+            dependencies: [
+                "Conclave", "ConclaveFaultLanguage", "ConclaveNet", "ConclaveRaft", "ConclaveSeededRandom",
+                "ConclaveSystem", "ConclaveText", "RaftCore",
+            ],
+            path: "Sources/Faults/ConclaveHarness"
+        ),
         .target(
             name: "ConclaveSimulation",
             dependencies: [
-                "Conclave", "ConclaveActorSimulation", "ConclaveBytes", "ConclaveCluster", "ConclaveLinearizability",
-                "ConclaveNet", "ConclavePlantedBugs", "ConclaveRaft", "ConclaveRaftLog", "ConclaveRemote",
-                "ConclaveText", "RaftCore",
+                "Conclave", "ConclaveActorSimulation", "ConclaveBytes", "ConclaveCluster", "ConclaveFaultLanguage",
+                "ConclaveLinearizability", "ConclaveNet", "ConclavePlantedBugs", "ConclaveRaft", "ConclaveRaftLog",
+                "ConclaveRemote", "ConclaveText", "RaftCore",
             ],
             path: "Sources/Faults/ConclaveSimulation"
         ),
@@ -194,23 +211,20 @@ let package = Package(
             path: "Sources/Commands/ConclaveAdmin"
         ),
         .target(
-            name: "ConclaveFaultProxy",
-            dependencies: ["Conclave", "ConclaveNet", "ConclaveProgram", "RaftCore"],
-            path: "Sources/Commands/ConclaveFaultProxy"
-        ),
-        .target(
             name: "ConclaveStoreNode",
             dependencies: [
-                "Conclave", "ConclaveAdmin", "ConclaveHTTP", "ConclaveKeyValue", "ConclaveNet", "ConclavePageAssets",
-                "ConclaveProgram", "ConclaveRaft", "ConclaveRaftLog", "ConclaveSystem", "ConclaveText", "RaftCore",
+                "Conclave", "ConclaveAdmin", "ConclaveFaultLanguage", "ConclaveHTTP", "ConclaveKeyValue", "ConclaveNet",
+                "ConclavePageAssets", "ConclaveProgram", "ConclaveRaft", "ConclaveRaftLog", "ConclaveSystem",
+                "ConclaveText", "RaftCore",
             ],
             path: "Sources/Commands/ConclaveStoreNode"
         ),
         .target(
             name: "ConclaveLauncher",
             dependencies: [
-                "Conclave", "ConclaveAdmin", "ConclaveFaultProxy", "ConclaveKeyValue", "ConclaveNet", "ConclaveProgram",
-                "ConclaveRaft", "ConclaveRaftLog", "ConclaveStoreNode", "ConclaveSystem", "ConclaveText", "RaftCore",
+                "Conclave", "ConclaveAdmin", "ConclaveFaultLanguage", "ConclaveHarness", "ConclaveKeyValue",
+                "ConclaveNet", "ConclaveProgram", "ConclaveRaft", "ConclaveRaftLog", "ConclaveStoreNode",
+                "ConclaveSystem", "ConclaveText", "RaftCore",
             ],
             path: "Sources/Commands/ConclaveLauncher"
         ),
@@ -226,9 +240,9 @@ let package = Package(
         .target(
             name: "ConclaveTorture",
             dependencies: [
-                "Conclave", "ConclaveAdmin", "ConclaveFaultProxy", "ConclaveKeyValue", "ConclaveLauncher",
-                "ConclaveLinearizability", "ConclaveNet", "ConclaveProgram", "ConclaveRaftLog", "ConclaveSeededRandom",
-                "ConclaveStoreNode", "ConclaveSystem", "ConclaveText", "RaftCore",
+                "Conclave", "ConclaveAdmin", "ConclaveFaultLanguage", "ConclaveHarness", "ConclaveKeyValue",
+                "ConclaveLauncher", "ConclaveLinearizability", "ConclaveNet", "ConclaveProgram", "ConclaveRaftLog",
+                "ConclaveSeededRandom", "ConclaveStoreNode", "ConclaveSystem", "ConclaveText", "RaftCore",
             ],
             path: "Sources/Commands/ConclaveTorture"
         ),
@@ -318,6 +332,11 @@ let package = Package(
             dependencies: ["ConclaveCluster", "ConclaveDemoSupport", "ConclaveInspector"],
             path: "Demos/ConclaveShopDemo"
         ),
+        .executableTarget(
+            name: "ConclaveTorturedLocksDemo",
+            dependencies: ["ConclaveHarness", "ConclaveLinearizability", "ConclaveRaft"],
+            path: "Demos/TorturedLocks"
+        ),
 
         .executableTarget(
             name: "ConclaveConcurrencyTour",
@@ -346,6 +365,11 @@ let package = Package(
             name: "InspectedBank",
             dependencies: ["ConclaveInspector"],
             path: "Tests/Programs/InspectedBank"
+        ),
+        .executableTarget(
+            name: "HarnessedServer",
+            dependencies: ["ConclaveCluster", "ConclaveHarness", "ConclaveRaft"],
+            path: "Tests/Programs/HarnessedServer"
         ),
         .executableTarget(name: "ReadmeBank", dependencies: ["ConclaveCluster"], path: "Tests/Programs/ReadmeBank"),
         .executableTarget(
@@ -428,6 +452,15 @@ let package = Package(
             path: "Tests/Faults/ScriptedRaftTests"
         ),
         .testTarget(
+            name: "ConclaveHarnessTests",
+            dependencies: [
+                "Conclave", "ConclaveFaultLanguage", "ConclaveHarness", "ConclaveNet", "ConclaveRaft",
+                "ConclaveSeededRandom", "ConclaveSimulation", "ConclaveSystem", "ConclaveTestSupport", "ConclaveText",
+                "HarnessedServer", "RaftCore",
+            ],
+            path: "Tests/Faults/ConclaveHarnessTests"
+        ),
+        .testTarget(
             name: "ConclaveSimulationTests",
             dependencies: [
                 "ClockTestSupport", "Conclave", "ConclaveActorSimulation", "ConclaveFaultSites", "ConclaveKeyValue",
@@ -455,16 +488,16 @@ let package = Package(
             name: "CommandTests",
             dependencies: [
                 "ClockTestSupport", "Conclave", "ConclaveAdmin", "ConclaveCluster", "ConclaveCommand",
-                "ConclaveFaultProxy", "ConclaveInspector", "ConclaveKeyValue", "ConclaveLauncher", "ConclaveNet",
-                "ConclavePlantedBugs", "ConclaveProgram", "ConclaveRaft", "ConclaveRaftLog", "ConclaveSimulation",
-                "ConclaveSimulator", "ConclaveStoreNode", "ConclaveSystem", "ConclaveTestSupport", "ConclaveText",
-                "ConclaveTorture", "RaftCore", "RaftTestSupport", "SocketTestSupport",
+                "ConclaveFaultLanguage", "ConclaveHarness", "ConclaveInspector", "ConclaveKeyValue", "ConclaveLauncher",
+                "ConclaveNet", "ConclavePlantedBugs", "ConclaveProgram", "ConclaveRaft", "ConclaveRaftLog",
+                "ConclaveSimulation", "ConclaveSimulator", "ConclaveStoreNode", "ConclaveSystem", "ConclaveTestSupport",
+                "ConclaveText", "ConclaveTorture", "RaftCore", "RaftTestSupport", "SocketTestSupport",
             ],
             path: "Tests/Commands/CommandTests"
         ),
         .testTarget(
             name: "ClusterPageTests",
-            dependencies: ["ConclaveHTTP", "ConclaveStoreNode", "ConclaveTestSupport"],
+            dependencies: ["ConclaveFaultLanguage", "ConclaveHTTP", "ConclaveStoreNode", "ConclaveTestSupport"],
             path: "Tests/Commands/ClusterPageTests"
         ),
         .testTarget(

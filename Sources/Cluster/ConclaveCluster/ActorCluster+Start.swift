@@ -49,6 +49,12 @@ extension ActorCluster {
             opened.node.server.node.stop()
             throw error
         }
+        for server in Set(options.routes.keys).symmetricDifference(options.actorRoutes.keys).sorted() where server != id
+        {
+            let text =
+                "only one of the two ports of \(server) has a route, so this server connects to the other directly"
+            parts.log(.warning, text + ". Set both `routes` and `actorRoutes`")
+        }
         guard options.runsAlone, opened.node.server.beganEmpty else { return }
         // The disk may be lost or not mounted.
         let text = "\(options.storage.location) had no data, so a new cluster begins there"
@@ -89,6 +95,7 @@ private struct OpenedServer: Sendable {
         in system: ActorSystem
     ) throws -> (RaftNode<ClusterMachine>, address: String, any Transport) {
         var raft = try options.raftOptions()
+        let actorRoutes = try options.checked(options.actorRoutes)
         var addresses = try options.peers.mapValues(HostAddress.init(ofServer:))
         guard let own = addresses[options.id] else { preconditionFailure("the options were not checked") }
         let port = try options.port ?? RaftPort(on: own)
@@ -119,6 +126,7 @@ private struct OpenedServer: Sendable {
         handshake.timing.electionNanoseconds = options.remote.patience.nanoseconds / 2  // see `linkPatience`
         var links = TCPTransport.Configuration(handshake: handshake, peers: [:])
         links.acceptsStrangers = true
+        links.routes = actorRoutes
         // A server of release 0.2.0 states no timing, and expects an answer within 3 s.
         links.patience = options.remote.patience
         links.patienceOfUntimedPeers = .seconds(3)

@@ -63,6 +63,13 @@ public struct ActorClusterOptions: Sendable {
     ///
     /// Set it in a container whose ports are published under other numbers. The host is that of this server's address.
     public var publishedActorPort: UInt16?
+    /// For some or all other servers, the address through which this one connects to their first port; empty by default.
+    ///
+    /// Use it for a proxy, a sidecar or a tunnel that forwards TCP, together with ``actorRoutes``. Without a route,
+    /// this server uses the address that the other one announces, and the log warns if ``peers`` has another one.
+    public var routes: [NodeID: String] = [:]
+    /// Like ``routes``, for the second port. The log warns if a server has a route to only one of its ports.
+    public var actorRoutes: [NodeID: String] = [:]
     /// How long this server keeps its names and singletons without a majority: 0.5 to 120 s, and 2 s by default.
     ///
     /// A server that runs alone keeps them without a limit.
@@ -138,6 +145,7 @@ public struct ActorClusterOptions: Sendable {
     var refusals: RefusalLog?
     private var isFounder = true
     private var mayRunAlone = false
+    private var reportsToHarness = false
 
     /// Settings for a cluster of one server that runs alone: it has the id 1, opens no port, and needs no flag.
     ///
@@ -171,6 +179,18 @@ public struct ActorClusterOptions: Sendable {
     public init(joiningAs id: NodeID, address: String = "127.0.0.1:0", secret: Secret? = nil, directory: String) {
         self.init(id: id, peers: [id: address], secret: secret, directory: directory)
         isFounder = false
+    }
+
+    /// Settings for a server that a `ProcessCluster` has started: its id, directory, ports and routes.
+    ///
+    /// The server also reports its role to the harness, on standard error.
+    public init(_ harness: HarnessEnvironment) {
+        self.init(id: harness.id, peers: harness.peers.mapValues(\.description), directory: harness.directory)
+        isNewCluster = harness.isFirstStart
+        actorPort = harness.actorPort
+        routes = harness.routes.mapValues(\.description)
+        actorRoutes = harness.actorRoutes.mapValues(\.description)
+        reportsToHarness = true
     }
 
     /// Lets errors of this type keep their type on the way between servers, in place of a `RemoteError`.
@@ -229,6 +249,8 @@ public struct ActorClusterOptions: Sendable {
         )
         var raft = RaftNodeOptions(joining: name, id: id)
         raft.encryption = encryption
+        raft.routes = try checked(routes)
+        raft.internals.reportsToHarness = reportsToHarness
         raft.memoryLimitBytes = memoryLimitBytes
         if isFounder { raft.members = Set(peers.keys).union([id]) }
         raft.isNewCluster = (isNewCluster && isFounder) || runsAlone
@@ -253,6 +275,25 @@ public struct ActorClusterOptions: Sendable {
         // Each renewal of the lease is a query, so an idle server would check deadlines at each tick.
         raft.internals.expiresOnlyWaitingReads = true
         return raft
+    }
+
+    /// Parses `routes` or `actorRoutes`.
+    func checked(_ routes: [NodeID: String]) throws(ClusterError) -> [NodeID: HostAddress] {
+        var addresses: [NodeID: HostAddress] = [:]
+        for (server, text) in routes.sorted(by: { $0.key < $1.key }) {
+            let address = try HostAddress(ofServer: text)
+            guard !address.isWildcard, address.port != 0 else {
+                throw ClusterError(
+                    .invalid,
+                    "no server can connect to \(text). Give the route to \(server) a host and a port"
+                )
+            }
+            guard secret != nil || address.isLoopback else {
+                throw ClusterError(.invalid, "the route \(text) leads to another machine. Pass a secret")
+            }
+            addresses[server] = address
+        }
+        return addresses
     }
 }
 

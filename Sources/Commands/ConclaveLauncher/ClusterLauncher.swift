@@ -72,7 +72,9 @@ struct ClusterLauncher {
     private var phase = Phase.serving
     /// Invariant: the highest term in which a server reported that it leads.
     private var leaderTerm = Term.zero
-    private var isReplacing = false
+    private(set) var isReplacing = false
+    /// Why the last replacement has failed.
+    private(set) var replacementFailure: String?
     private var announcedReady = false
     private var exitCode = ExitCode.success
 
@@ -237,14 +239,22 @@ struct ClusterLauncher {
 
     // MARK: Faults from the page
 
-    private mutating func inject(_ fault: PageFault.Process, _ index: Int) -> [LauncherAction] {
+    private mutating func inject(_ fault: ProcessFault, _ index: Int) -> [LauncherAction] {
         let isKilled = servers[index].state == .killed || servers[index].sequel != nil
         return switch fault {
         case .kill: kill(index, then: .stayDown)
         case .restart: kill(index, then: .restart)
         case .pause: setPaused(true, index)
         case .resume: isKilled ? kill(index, then: .restart) : setPaused(false, index)
+        case .start: isKilled || servers[index].state.pid == nil ? kill(index, then: .restart) : []
+        case .stop: stop(index)
         }
+    }
+
+    private mutating func stop(_ index: Int) -> [LauncherAction] {
+        guard let pid = servers[index].state.pid else { return kill(index, then: .stayDown) }
+        if servers[index].sequel != .restartEmpty { servers[index].sequel = .stayDown }
+        return [.terminate(pid: pid)] + setPaused(false, index)
     }
 
     private mutating func setPaused(_ isPaused: Bool, _ index: Int) -> [LauncherAction] {
@@ -284,6 +294,7 @@ struct ClusterLauncher {
         failure: String?
     ) -> [LauncherAction] {
         isReplacing = step == .remove && failure == nil
+        replacementFailure = failure
         if let failure {
             return [.announce(.error("cannot \(step) server \(id.rawValue): \(failure). Replace it again"))]
         }

@@ -1,4 +1,4 @@
-import ConclaveFaultProxy
+import ConclaveFaultLanguage
 import ConclaveProgram
 import ConclaveStoreNode
 import ConclaveSystem
@@ -19,6 +19,9 @@ struct ClusterShell {
         /// The child has exited but has not been reaped yet.
         case childEnded(NodeID)
         case page(PageServer.Request)
+        /// Time to look whether the page's faults are in effect.
+        case faultsDue
+        case pauseOver(NodeID, number: Int)
     }
 
     private var plan: ClusterPlan
@@ -34,6 +37,10 @@ struct ClusterShell {
     /// The last upgraded executable that rejected its arguments or the data. The launcher does not run it again.
     private var rejecting: ProgramFile.Version?
     private var children: [NodeID: ChildProcess] = [:]
+    private var faults = FaultQueue()
+    private var isLookAtFaultsDue = false
+    /// Counts the page's faults for each process, so that the end of a pause does not undo a later fault.
+    private var faultCounts: [NodeID: Int] = [:]
     private let occurrences: AsyncStream<Occurrence>
     private let source: AsyncStream<Occurrence>.Continuation
     private let startedAt = ContinuousClock.now
@@ -70,20 +77,26 @@ struct ClusterShell {
                 case .event(let event): [event]
                 case .childEnded(let id): [reap(id)]
                 case .page(let request): answer(request)
+                case .faultsDue: lookedAtFaults()
+                case .pauseOver(let id, let number): faultCounts[id] == number ? [.fault(.resume, id)] : []
                 }
             for event in events { if let code = handle(event) { return code } }
+            if let code = injectFaults() { return code }
         }
         preconditionFailure("the event stream ended before the launcher did")
     }
 
-    private func answer(_ request: PageServer.Request) -> [LauncherEvent] {
+    private mutating func answer(_ request: PageServer.Request) -> [LauncherEvent] {
         switch request {
-        case .faults(let faults): return faults.flatMap { page?.inject($0) ?? [] }
+        case .faults(let request, let answer):
+            let isAdded = faults.add(request, at: ContinuousClock.now - startedAt, answer: answer)
+            if !isAdded { answer("Too many faults are waiting. Try again later.") }
+            return []
         case .readiness:
             page?.server.answerProbes(isReady: launcher.hasLeader)
             return []
         case .reports(let isTracing):
-            for child in children.values { child.send(isTracing ? .tracing : .plain) }
+            for child in children.values { child.write((isTracing ? ReportRequest.tracing : .plain).rawValue) }
             return []
         }
     }
@@ -131,10 +144,7 @@ struct ClusterShell {
         case .setDataAside(let id):
             setDataAside(id)
         case .schedule(let timer, let delay):
-            let source = source
-            DispatchQueue.global().asyncAfter(deadline: .now() + delay.dispatchInterval) {
-                source.yield(.event(.timerFired(timer)))
-            }
+            schedule(.event(.timerFired(timer)), after: delay)
         case .announce(let announcement):
             if case .leader = announcement, !directory.isFounded { noteFounding() }
             display.announce(announcement)
@@ -169,6 +179,62 @@ struct ClusterShell {
         return server
     }
 
+    private func schedule(_ occurrence: Occurrence, after delay: Duration) {
+        DispatchQueue.global().asyncAfter(deadline: .now() + delay.dispatchInterval) { [source] in
+            source.yield(occurrence)
+        }
+    }
+
+    // MARK: Faults from the page
+
+    /// Injects the faults that are due, and answers the requests whose faults are in effect.
+    private mutating func injectFaults() -> ExitCode? {
+        while !faults.isEmpty, let step = faults.next(facts, at: ContinuousClock.now - startedAt) {
+            switch step {
+            case .answer(let answer, let failure): answer(failure)
+            case .inject(let fault, let servers):
+                for event in inject(fault, servers: servers) { if let code = handle(event) { return code } }
+            }
+        }
+        // No event announces that a process has paused.
+        if !faults.isEmpty, !exchange(&isLookAtFaultsDue, with: true) { schedule(.faultsDue, after: .milliseconds(5)) }
+        return nil
+    }
+
+    private mutating func lookedAtFaults() -> [LauncherEvent] {
+        isLookAtFaultsDue = false
+        return []
+    }
+
+    private var facts: FaultQueue.Facts {
+        FaultQueue.Facts(
+            servers: launcher.servers,
+            leader: page?.leader(among: launcher.servers),
+            stopped: Set(children.filter(\.value.isPaused).keys),
+            isDisconnecting: page?.proxy?.isDisconnecting == true,
+            isReplacing: launcher.isReplacing,
+            replacementFailure: launcher.replacementFailure
+        )
+    }
+
+    private mutating func inject(_ fault: PageFault, servers: [NodeID]) -> [LauncherEvent] {
+        if case .fault(.replace) = fault { return [.replacementRequested(servers[0])] }
+        var events: [LauncherEvent] = []
+        for effect in page?.inject(fault, servers: servers) ?? [] {
+            switch effect {
+            case .process(let fault, let id):
+                if fault != .start { faultCounts[id, default: 0] += 1 }
+                events.append(.fault(fault, id))
+            case .timedPause(let id, let duration) where children[id] != nil:
+                faultCounts[id, default: 0] += 1
+                schedule(.pauseOver(id, number: faultCounts[id, default: 0]), after: duration)
+                events.append(.fault(.pause, id))
+            case .timedPause, .links, .disconnect: break
+            }
+        }
+        return events
+    }
+
     // MARK: Children
 
     private mutating func spawn(_ server: ServerPlan) -> LauncherEvent {
@@ -192,7 +258,7 @@ struct ClusterShell {
                 file,
                 arguments: plan.arguments(for: server),
                 logFile: server.logFile,
-                ignoresHangup: ignoresHangup
+                ending: .byItself(ignoresHangup: ignoresHangup)
             )
         }
         let file = program.current
@@ -241,15 +307,11 @@ struct ClusterShell {
         let source = source
         let page = page?.server
         DispatchQueue(label: "conclave.child-\(id.rawValue)").async {
-            var lines = LineBuffer(longestLineBytes: Self.longestLineBytes)
-            var buffer = [UInt8](repeating: 0, count: Self.longestLineBytes)
-            while let count = try? child.output.read(into: &buffer), count > 0 {
-                for line in lines.append(buffer[..<count]) {
-                    if let report = ServerReport(jsonLine: line) {
-                        page?.add(report)
-                    } else {
-                        source.yield(.event(.wrote(id, line: line)))
-                    }
+            child.readLines(longestLineBytes: Self.longestLineBytes) { line in
+                if let report = ServerReport(jsonLine: line) {
+                    page?.add(report)
+                } else {
+                    source.yield(.event(.wrote(id, line: line)))
                 }
             }
             CurrentProcess.awaitEnd(ofChild: child.pid)

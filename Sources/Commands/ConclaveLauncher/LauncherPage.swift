@@ -1,5 +1,5 @@
 import Conclave
-import ConclaveFaultProxy
+import ConclaveFaultLanguage
 import ConclaveNet
 import ConclaveProgram
 import ConclaveStoreNode
@@ -8,16 +8,13 @@ import RaftCore
 
 /// The launcher's side of the live page. `ClusterShell` owns it.
 struct LauncherPage {
-    /// The one-way delay of a slow link. A round trip stays shorter than the default election timeout.
-    private static let slowDelay = Duration.milliseconds(100)
-
     let url: String
     let server: PageServer
     /// Nil without `--faults`.
     let proxy: FaultProxy?
     private let system: ActorSystem
     private let load: ActorRef<PageLoad.Message>
-    private let ids: [UInt64]
+    private let ids: [NodeID]
 
     /// Returns nil if the page is off.
     init?(
@@ -33,8 +30,8 @@ struct LauncherPage {
         )
         guard let socket else { return nil }
         let system = ActorSystem("launcher", workers: 1)
-        let ids = plan.servers.map(\.id.rawValue)
-        let targets: Set<UInt64> = options.hasFaults ? Set(ids) : []
+        let ids = plan.servers.map(\.id)
+        let targets = options.hasFaults ? ids.count : 0
         let addresses = plan.servers.map { ($0.id.rawValue, access.localAddress(port: $0.clientPort)) }
         do {
             let server = try PageServer.start(on: socket, in: system, password: access.password, faultTargets: targets)
@@ -68,43 +65,70 @@ struct LauncherPage {
         }
     }
 
-    /// Changes links and starts writes. Returns the events for the launcher, which owns the processes.
-    func inject(_ fault: PageFault) -> [LauncherEvent] {
-        switch fault {
-        case .process(let fault, let id): return [.fault(fault, NodeID(id))]
-        case .replace(let id): return [.replacementRequested(NodeID(id))]
-        case .link(let state, let a, let b):
-            set(state, between: [a], and: [b])
-            let effect =
-                state == .slow ? "slow: \(Self.slowDelay.secondsText) s each way" : state == .cut ? "cut" : "healed"
-            server.show(.note("the link between servers \(a) and \(b) is \(effect)", isFault: state != .heal))
-        case .split(let side):
-            let sides = [side.sorted(), ids.filter { !side.contains($0) }]
-            set(.cut, between: sides[0], and: sides[1])
-            let names = sides.map { $0.map(\.description).joined(separator: ", ") }
-            server.show(.note("the network is split: \(names[0]) on one side, \(names[1]) on the other", isFault: true))
-        case .repair:
-            if proxy?.links.values.contains(where: { $0.condition != .healthy }) == true {
-                set(.heal, between: ids, and: ids)
-                server.show(.note("all links are healed", isFault: false))
-            }
-            return ids.map { .fault(.resume, NodeID($0)) }
+    /// See `RoleReport.leader`.
+    func leader(among servers: [ClusterLauncher.Server]) -> NodeID? {
+        var reports: [NodeID: RoleReport] = [:]
+        for server in servers where !server.isPaused && server.sequel == nil && server.role != .candidate {
+            reports[server.plan.id] = server.term.map { RoleReport(leads: server.role == .leader, term: $0) }
+        }
+        return RoleReport.leader(among: reports, of: servers.count) { proxy?.condition(of: $0) == .cut }
+    }
+
+    /// Changes links and starts writes. Returns what is left for the launcher, which owns the processes.
+    /// - Parameter servers: those in the fault's places.
+    func inject(_ request: PageFault, servers: [NodeID]) -> [FaultEffect] {
+        switch request {
         case .write(let id, let clients, let each): load.send(.write(through: id, clients: clients, each: each))
         case .steadyWrites(let isOn): load.send(.steady(isOn))
+        case .fault(let fault):
+            if let note = note(on: fault, servers) { server.show(.note(note.text, isFault: note.isFault)) }
+            let effects = fault.effects(on: servers, among: ids)
+            for effect in effects {
+                if case .links(let links, let condition) = effect { set(condition, on: links) }
+                if case .disconnect(let links) = effect { proxy?.disconnect(links) }
+            }
+            return effects
         }
         return []
     }
 
-    private func set(_ state: PageFault.Link, between side: [UInt64], and others: [UInt64]) {
-        let condition: LinkCondition =
-            switch state {
-            case .cut: .cut
-            case .slow: .slow(Self.slowDelay)
-            case .heal: .healthy
-            }
-        for link in Link.between(side.map { NodeID($0) }, and: others.map { NodeID($0) }) where link.from != link.to {
-            proxy?.set(condition, on: link)
-            server.show(.link(state, link.from.rawValue, link.to.rawValue))
+    /// The launcher announces what happens to processes.
+    private func note(on fault: Fault, _ servers: [NodeID]) -> (text: String, isFault: Bool)? {
+        func names(_ servers: [NodeID]) -> String { Set(servers).sorted().map(\.word).joined(separator: ", ") }
+        let link = "the link between servers " + servers.map(\.word).joined(separator: " and ")
+        switch fault {
+        case .cutBothWays: return ("\(link) is cut", true)
+        case .slowBothWays(_, _, let delay): return ("\(link) is slow: \(delay.secondsText) s each way", true)
+        case .healLinks: return ("\(link) is healed", false)
+        case .split, .isolate:
+            let others = names(ids.filter { !servers.contains($0) })
+            return ("the network is split: \(names(servers)) on one side, \(others) on the other", true)
+        case .heal, .repair: return proxy?.isHealthy == false ? ("all links are healed", false) : nil
+        case .cut, .deafen, .shape, .slowLink, .thinLinks, .disconnect:
+            return ("fault: \(fault.text(on: servers))", true)
+        default: return nil
+        }
+    }
+
+    private func set(_ condition: LinkCondition, on links: [Link]) {
+        guard let proxy else { return }
+        for link in links { proxy.set(condition, on: link) }
+        for link in links {
+            let both = [link, Link(from: link.to, to: link.from)].map(proxy.condition)
+            server.show(.link(PageFault.Link(both), link.from.rawValue, link.to.rawValue))
+        }
+    }
+}
+
+extension PageFault.Link {
+    /// The worse one of the conditions of both directions.
+    fileprivate init(_ conditions: [LinkCondition]) {
+        if conditions.contains(.cut) {
+            self = conditions.allSatisfy { $0 == .cut } ? .cut : .oneWay
+        } else if conditions.contains(where: { if case .thin = $0 { true } else { false } }) {
+            self = .thin
+        } else {
+            self = conditions.allSatisfy { $0 == .healthy } ? .heal : .slow
         }
     }
 }

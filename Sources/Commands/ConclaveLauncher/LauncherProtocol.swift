@@ -14,7 +14,7 @@ enum LauncherEvent: Equatable, Sendable {
     case timerFired(LauncherTimer)
     case stopRequested
     case outputClosed
-    case fault(PageFault.Process, NodeID)
+    case fault(ProcessFault, NodeID)
     case replacementRequested(NodeID)
     /// - Parameter failure: nil if the change is committed.
     case membershipChanged(ServerReplacement.Step, NodeID, failure: String?)

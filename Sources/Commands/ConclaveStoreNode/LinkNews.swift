@@ -39,6 +39,8 @@ struct LinkNews {
         case .linked(let peer, let hasConflictingTiming): return linked(peer, hasConflictingTiming, now)
         case .linkFailed(let peer, let failure, _): return failed(peer, failure, now)
         case .peerConnectionEnded(let peer, let failure): return ended(peer, failure, now)
+        case .addressOverridden(let change):
+            return "warning: \(own) \(change) from --peers. To reach it through a proxy, pass --routes"
         case .framesDropped, .listener: return nil
         }
     }

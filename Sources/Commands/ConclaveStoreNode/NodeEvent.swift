@@ -11,7 +11,7 @@ package import RaftCore
 /// An event that a server reports to its launcher: with `--json`, one JSON object per line on standard output.
 ///
 /// This format is a contract with all programs that run `conclave node`. Readers must ignore unknown events.
-package enum NodeEvent: Equatable {
+package enum NodeEvent: Equatable, Sendable {
     /// Printed once, when both ports listen:
     /// `{"event":"ready","id":1,"clientPort":7001,"peerPort":7101}`
     case ready(id: NodeID, clientPort: UInt16, peerPort: UInt16)
@@ -87,7 +87,7 @@ package enum NodeEvent: Equatable {
     }
 }
 
-package enum ServerRole: String, Equatable {
+package enum ServerRole: String, Equatable, Sendable {
     case leader
     case follower
     /// Includes a server that is in a pre-vote.

@@ -25,7 +25,7 @@ struct NodePage: Sendable {
             switch request {
             case .reports(let isTracing): report(isTracing: isTracing) { page.add($0) }
             case .readiness: server.checkReadiness { page.answerProbes(isReady: $0) }
-            case .faults: break
+            case .faults(_, let answer): answer("A single server injects no faults.")
             }
         }
         page.show(.processes([Int(options.id.rawValue): .running]))

@@ -1,5 +1,6 @@
 import Conclave
-import ConclaveFaultProxy
+import ConclaveFaultLanguage
+import ConclaveHarness
 import ConclaveLauncher
 import ConclaveLinearizability
 package import ConclaveProgram
@@ -36,11 +37,12 @@ private func torture(_ options: TortureOptions, _ proxy: FaultProxy, _ interrupt
     -> ExitCode
 {
     let seed = options.seed ?? .random(in: 0..<1_000_000)
+    let written = try options.planFile.map { try readPlan($0, servers: options.nodes) }
     let directory = try makeRunDirectory(in: options.outputDirectory, seed: seed)
     let command = options.command(seed: seed)
     StandardStreams.writeOutput("\(command)\n\n")
     let run = try TortureRun(options, directory: directory, proxy: proxy, interrupts: interrupts)
-    run.run(seed: seed)
+    run.run(seed: seed, written: written)
 
     let availability = run.availability
     let judgement = run.archive.judgement
@@ -69,6 +71,13 @@ private func torture(_ options: TortureOptions, _ proxy: FaultProxy, _ interrupt
         """
     )
     return isWritten && run.archive.failure == nil ? verdict.exitCode : .ioError
+}
+
+private func readPlan(_ file: String, servers: Int) throws(CommandFailure) -> [PlanLine] {
+    let input = InputFile(file)
+    let plan = try input.parse(.faults) { (lines) throws(TextError) in try PlanLine.plan(lines, forProcesses: servers) }
+    if plan.isEmpty { StandardStreams.warn("\(input.name) has no faults, so none will happen") }
+    return plan
 }
 
 /// Always creates a new directory, so that a run never uses or deletes other files.

@@ -1,3 +1,4 @@
+import ConclaveLauncher
 package import ConclaveNet
 
 package struct TortureOptions: Equatable {
@@ -7,6 +8,8 @@ package struct TortureOptions: Equatable {
     /// Nil means a random seed.
     package var seed: UInt64?
     package var faults = TortureKind.allCases
+    /// A file with the faults to inject, in place of those of the seed.
+    package var planFile: String?
     /// How long the cluster may go without acknowledging a write while no fault is active.
     package var allowedGap = Duration.seconds(3)
     /// Unless it is off, the run makes a cluster secret.
@@ -21,6 +24,7 @@ package struct TortureOptions: Equatable {
         let kinds = faults.isEmpty ? "none" : faults.map(\.rawValue).joined(separator: ",")
         return "conclave torture --seconds \(seconds) --nodes \(nodes) --clients \(clients) --seed \(seed)"
             + (faults == TortureKind.allCases ? "" : " --faults \(kinds)")
+            + (planFile.map { " --plan \(shellWord($0))" } ?? "")
             + (encryption == .off ? "" : " --encryption \(encryption.rawValue)")
     }
 }

@@ -1,5 +1,5 @@
 import ConclaveAdmin
-import ConclaveFaultProxy
+import ConclaveHarness
 import ConclaveKeyValue
 import ConclaveLauncher
 import ConclaveNet
@@ -28,8 +28,8 @@ extension TortureRun {
             try restart(victims)
         case .pause:
             announce("pause \(victims.names)")
-            for server in victims { server.pause() }
-            defer { for server in victims { server.resume() } }
+            defer { for server in victims { server.process.resume() } }
+            try pause(victims)
             try hold()
             note("resume \(victims.names)")
         case .partition(let hasBridge):
@@ -66,8 +66,13 @@ extension TortureRun {
         }
     }
 
+    func pause(_ servers: [TortureServer], for duration: Duration? = nil) throws {
+        for server in servers { server.process.pause(for: duration) }
+        try require("\(servers.names) to pause") { !servers.contains(where: \.process.isPausing) }
+    }
+
     /// The fault lasts until the servers have read their logs, which takes longer on a slow machine.
-    private func restart(_ servers: [TortureServer]) throws {
+    func restart(_ servers: [TortureServer]) throws {
         note("restart \(servers.names)")
         for server in servers { try server.start(in: cluster) }
         try require("\(servers.names) to restart") { servers.allSatisfy { $0.ask(["PING"]) != nil } }

@@ -1,5 +1,6 @@
 import ConclaveAdmin
-import ConclaveFaultProxy
+import ConclaveFaultLanguage
+import ConclaveHarness
 import ConclaveKeyValue
 import ConclaveLauncher
 import ConclaveLinearizability
@@ -28,7 +29,7 @@ final class TortureRun {
     private(set) var findings: [Finding] = []
 
     private let options: TortureOptions
-    private let interrupts: Interrupts
+    let interrupts: Interrupts
     /// Nil until the cluster works.
     private var clients: TortureClients?
     private var leader: (id: NodeID, term: Term)?
@@ -79,7 +80,8 @@ final class TortureRun {
     }
 
     /// Fills `findings`. No server is running afterwards.
-    func run(seed: UInt64) {
+    /// - Parameter written: replaces the seed's plan.
+    func run(seed: UInt64, written: [PlanLine]?) {
         defer { crash(members) }
         guard attempt({ try awaitHealth() }) else { return }
         let clients = TortureClients(
@@ -90,7 +92,15 @@ final class TortureRun {
         )
         self.clients = clients
         note("\(members.names) are running; \(ranking[0].name) leads")
-        let isHealthy = attempt { try follow(TorturePlan(options, seed: seed), clients) }
+        let isHealthy = attempt {
+            if let written {
+                try follow(written, clients)
+            } else {
+                try follow(TorturePlan(options, seed: seed), clients)
+            }
+            try wait(until: end, clients)
+            note(interrupts.first.isUp ? "interrupted; final checks" : "final checks")
+        }
         clients.finish()
         if isHealthy {
             attempt { findings.append(try readAllKeys(at: clients.microseconds + 1)) }
@@ -119,26 +129,31 @@ final class TortureRun {
     /// Ends the run. The archive has the details.
     private struct ViolationFound: Error {}
 
+    /// Just before a new second begins, which would be nearly empty in the plot.
+    var end: Duration { .seconds(options.seconds) - .milliseconds(100) }
+
+    func wait(until time: Duration, _ clients: TortureClients) throws {
+        while clients.now < time, !interrupts.first.isUp { try poll() }
+    }
+
     private func follow(_ plan: TorturePlan, _ clients: TortureClients) throws {
-        func wait(until time: Duration) throws {
-            while clients.now < time, !interrupts.first.isUp { try poll() }
-        }
         for fault in plan.faults {
-            try wait(until: fault.start)
+            try wait(until: fault.start, clients)
             if interrupts.first.isUp { break }
             clients.faultBegan(fault.kind)
-            try inject(fault) { try wait(until: clients.now + fault.duration) }
+            try inject(fault) { try wait(until: clients.now + fault.duration, clients) }
             clients.use(members.map(\.address))
             clients.faultEnded()
             // The next fault must not hide an outage, or damage a second copy of an entry.
-            try awaitHealth()
-            let healthy = clients.now
-            try require("a client's write to succeed") { availability.lastWrite > healthy }
-            clients.recovered()
+            try awaitRecovery(clients)
         }
-        // Stops just before a new second begins, which would be nearly empty in the plot.
-        try wait(until: .seconds(options.seconds) - .milliseconds(100))
-        note(interrupts.first.isUp ? "interrupted; final checks" : "final checks")
+    }
+
+    func awaitRecovery(_ clients: TortureClients) throws {
+        try awaitHealth()
+        let healthy = clients.now
+        try require("a client's write to succeed") { availability.lastWrite > healthy }
+        clients.recovered()
     }
 
     /// Starts the servers that are down. Waits until each answers a write and a read, and reports no error.
@@ -169,7 +184,8 @@ final class TortureRun {
 
     func crash(_ servers: [TortureServer]) {
         for server in servers {
-            if let exit = server.crash() { report(exit, of: server) }
+            server.process.kill()
+            if let exit = server.process.takeExit() { report(exit, of: server) }
         }
     }
 
@@ -181,7 +197,7 @@ final class TortureRun {
         StandardStreams.writeOutput(line)
     }
 
-    private func poll() throws {
+    func poll() throws {
         Thread.sleep(forTimeInterval: Self.pollSeconds)
         try watch()
     }
@@ -193,7 +209,7 @@ final class TortureRun {
         if archive.judgement.violation != nil { throw ViolationFound() }
         for server in members {
             for event in server.takeEvents() { handle(event, of: server) }
-            guard let exit = server.takeExit() else { continue }
+            guard let exit = server.process.takeExit() else { continue }
             report(exit, of: server)
             guard exits <= Self.maximumExits, !exit.isPermanent else {
                 throw Finding(.undecided, "the run ended early because \(server.name) keeps exiting")

@@ -1,14 +1,16 @@
+import ConclaveFaultLanguage
 import ConclaveHTTP
 import ConclaveNet
 import ConclaveTestSupport
+import RaftCore
 import Testing
 
 @testable import ConclaveStoreNode
 
 @Suite("The page's HTTP")
 struct HTTPTests {
-    private let open = Router(faultTargets: [1, 2, 3])
-    private let locked = Router(password: Secret("se:cret".utf8), faultTargets: [1, 2, 3])
+    private let open = Router(faultTargets: 3)
+    private let locked = Router(password: Secret("se:cret".utf8), faultTargets: 3)
 
     private func get(_ path: String, host: String = "127.0.0.1:7080", _ headers: String...) -> String {
         "GET \(path) HTTP/1.1\r\nHost: \(host)\r\n\(headers.map { "\($0)\r\n" }.joined())\r\n"
@@ -110,7 +112,11 @@ struct HTTPTests {
         for host in ["evil.test", "localhost.evil.test", "127.0.0.1:1@evil.test", ""] {
             check(open, .failure(.notLocal), get("/", host: host))
         }
-        check(open, .success(.faults([.repair])), post("repair", "Origin: http://localhost"))
+        check(
+            open,
+            .success(.faults(FaultRequest(faults: [.fault(.repair)]))),
+            post("repair", "Origin: http://localhost")
+        )
     }
 
     @Test("another machine needs the password, and can never inject faults")
@@ -144,11 +150,33 @@ struct HTTPTests {
 
     @Test("faults must be enabled, and must name the launcher's servers")
     func faults() {
-        let faults: [PageFault] = [.process(.kill, 1), .link(.slow, 2, 3), .split([1, 3])]
-        check(open, .success(.faults(faults)), post("kill 1\nslow 2 3\nsplit 1 3\n"))
+        let ids = (1...3).map { NodeID($0) }
+        let faults: [Fault] = [
+            .kill(ids[0]), .slowBothWays(ids[1], ids[2], .milliseconds(100)), .split([ids[0], ids[2]]),
+            .cutBothWays(ids[0], ids[1]), .killAndStart(ids[0]), .kill(.leader), .isolate(ids[0]), .heal,
+            .replace(ids[2]),
+        ]
+        let body = "kill 1\nslow 2 3\nsplit 1 3\ncut 1 2\nrestart 1\nkill leader\nisolate 1\nheal\nreplace 3\n"
+        check(open, .success(.faults(FaultRequest(faults: faults.map { .fault($0) }))), post(body))
         check(Router(), .failure(.faultsAreOff), post("repair"))
-        for body in ["", " ", "kill", "kill 4", "kill x", "cut 1 1", "split 1 2 3", "repair\nkill 1 2"] {
-            check(open, .failure(.unknownFault), post(body))
+        let invalid = [
+            ("", "is empty"), (" ", "is empty"), ("kill", "is not a fault"), ("kill 4", "no server 4"),
+            ("kill x", "is not a fault"), ("cut 1 1", "twice"), ("split 1 2 3", "other side"),
+            ("repair\nkill 1 2", "is not a fault"), ("rot 1", "only a simulation"), ("write 4", "is not a fault"),
+            ("replace 4", "no server 4"), ("replace holder", "only a simulation"),
+        ]
+        for (body, cause) in invalid {
+            let refusal = #expect(throws: HTTPRefusal.self) { try outcome([Array(post(body).utf8)], open)?.get() }
+            let text = String(decoding: refusal?.response.bytes ?? [], as: UTF8.self)
+            #expect(text.contains("400 Bad Request") && text.contains(cause), "\(body)")
+        }
+    }
+
+    @Test("a request for a fault can ask to wait")
+    func waits() {
+        for (query, waits) in [("wait", true), ("a=b&wait=true", true), ("wait=false", false), ("waiter", false)] {
+            let request = post("heal").replacing("/faults", with: "/faults?\(query)")
+            check(open, .success(.faults(FaultRequest(faults: [.fault(.heal)], waits: waits))), request)
         }
     }
 

@@ -86,7 +86,11 @@ private struct PretendedMachine {
         case 13..<19:
             guard !timers.isEmpty else { return nil }
             return .timerFired(timers.remove(at: Int.random(in: 0..<timers.count, using: &generator)))
-        case 19..<24: return .fault(PageFault.Process.allCases[generator.below(4)], ids[generator.below(ids.count)])
+        case 19..<24:
+            return .fault(
+                ProcessFault.allCases[generator.below(ProcessFault.allCases.count)],
+                ids[generator.below(ids.count)]
+            )
         case 24..<26: return .replacementRequested(ids[generator.below(ids.count)])
         case 26..<29:
             guard let (step, id) = change.take() else { return nil }

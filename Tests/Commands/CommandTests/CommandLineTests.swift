@@ -130,6 +130,8 @@ struct CommandLineTests {
             ("node --id 1 --peers 1=10.0.0.1:1", "with the address 10.0.0.1"),
             ("node --id 1 --peers 1=127.0.0.1:0", "use one from 1 to 65535"),
             ("node --id 1 --peers 0=127.0.0.1:1", "the id in '0=127.0.0.1:1'"),
+            ("node --id 1 --peers 1=127.0.0.1:1 --routes 2=[::1]:2,2=[::1]:3", "--routes lists server 2 twice"),
+            ("node --id 1 --peers 1=127.0.0.1:1 --routes 2", "--routes: '2' is not of the form"),
             ("node --id 1 --peers 1=127.0.0.1:1,1=127.0.0.1:2", "lists server 1 twice"),
             ("node --id 1 --peers 1=127.0.0.1:1,2=127.0.0.1:1", "gives port 1 to two servers"),
             ("client -p 0", "use one from 1 to 65535"),

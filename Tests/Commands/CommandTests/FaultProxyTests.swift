@@ -6,7 +6,7 @@ import SocketTestSupport
 import Testing
 
 @testable import ConclaveCommand
-@testable import ConclaveFaultProxy
+@testable import ConclaveHarness
 
 @Suite("The fault proxy", .timeLimit(.minutes(2)))
 struct FaultProxyTests {

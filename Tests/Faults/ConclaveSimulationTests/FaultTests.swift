@@ -244,7 +244,7 @@ import Testing
         }
     }
 
-    @Test("the article on faults lists every kind of fault")
+    @Test("the table of faults lists every kind of fault")
     func knobsAreDocumented() throws {
         var random = SimulationRandom(seed: 1)
         var kinds: Set<String> = []
@@ -258,7 +258,7 @@ import Testing
         // Each shape has a name of its own. Busy workers are drawn apart from the other kinds.
         #expect(kinds.subtracting(["busy-workers"]).count == FaultKind.ofRaft.count - 1 + LinkShape.allCases.count)
         #expect(kinds.contains("busy-workers"))
-        let article = try Documentation.article("Faults")
+        let article = try Documentation.article("../Reference/TableOfFaults")
         for kind in kinds { #expect(article.contains("`\(kind)"), "\(kind)") }
     }
 }

@@ -21,6 +21,10 @@ extension TortureOptions {
         }
         encryption = try LinkEncryption(arguments)
         outputDirectory = arguments.values["--output"] ?? outputDirectory
+        planFile = arguments.values["--plan"]
+        guard planFile == nil || !arguments.has("--faults") else {
+            throw UsageError(message: "--plan and --faults both choose the faults; pass only one", verb: .torture)
+        }
         guard let list = try arguments.list("--faults")?.map(\.folded), list != ["all"] else { return }
         let names = list == ["none"] ? [] : list
         if let unknown = names.first(where: { TortureKind(rawValue: $0) == nil }) {

@@ -61,6 +61,11 @@ enum ToolVerbs {
         OptionSpec(name: "--seed", placeholder: "S", help: "selects the fault plan (default: a random one)"),
         OptionSpec(name: "--faults", placeholder: "LIST", help: "comma-separated faults, or 'none' (default: all)"),
         OptionSpec(
+            name: "--plan",
+            placeholder: "FILE",
+            help: "inject these faults, in lines such as '2 s kill leader'"
+        ),
+        OptionSpec(
             name: "--allowed-gap",
             placeholder: "N",
             help: "seconds that writes may fail while no fault is active (default 3)"

@@ -149,6 +149,11 @@ package enum Verb: String, CaseIterable {
             help: "found a cluster of these servers, this one included: 1=127.0.0.1:7101,2=…"
         ),
         OptionSpec(
+            name: "--routes",
+            placeholder: "LIST",
+            help: "connect to these servers through a proxy or a tunnel: 2=127.0.0.1:9102,3=…"
+        ),
+        OptionSpec(
             name: "--join",
             placeholder: "HOST:PORT",
             help: "join the cluster of the server at this client address, and wait for 'conclave add'"

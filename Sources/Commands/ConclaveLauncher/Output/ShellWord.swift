@@ -1,4 +1,4 @@
 import ConclaveRaftLog
 
 /// The text as one word of a shell command. Adds quotes only if they are needed.
-func shellWord(_ text: String) -> String { text.shellQuoted }
+package func shellWord(_ text: String) -> String { text.shellQuoted }

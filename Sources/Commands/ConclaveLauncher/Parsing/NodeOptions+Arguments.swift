@@ -11,7 +11,9 @@ extension NodeOptions {
         let id = NodeID(UInt64(number))
         let (peers, join) = try Self.parseCluster(arguments, id)
         let ownAddress = peers.first { $0.id == id }?.address
-        let access = try AccessOptions(arguments, own: ownAddress, contacts: join.map { [$0] } ?? peers.map(\.address))
+        let routes = try Self.parseRoutes(try arguments.list("--routes") ?? [])
+        let contacts = (join.map { [$0] } ?? peers.map(\.address)) + routes.map(\.address)
+        let access = try AccessOptions(arguments, own: ownAddress, contacts: contacts)
         _ = try arguments.required("--client-port")
         let clientPort = UInt16(try arguments.integer("--client-port", in: portRange)!)
         if join != nil { _ = try arguments.required("--peer-port") }
@@ -38,6 +40,7 @@ extension NodeOptions {
         )
         self.join = join
         self.access = access
+        for route in routes { self.routes[route.id] = route.address }
         clockShiftFile = arguments.values["--clock-shift-file"]
         if let text = arguments.values["--peer-proxy"] {
             peerProxy = try parseAddress(text, what: "--peer-proxy", verb: .node).numeric
@@ -96,7 +99,7 @@ extension NodeOptions {
     private static func parsePeers(_ items: [String]) throws(UsageError) -> [NodePeer] {
         var peers: [NodePeer] = []
         for item in items {
-            let peer = try parsePeer(item)
+            let peer = try parsePeer(item, of: "--peers")
             if peers.contains(where: { $0.id == peer.id }) {
                 throw UsageError(message: "--peers lists server \(peer.id.rawValue) twice", verb: .node)
             }
@@ -118,17 +121,29 @@ extension NodeOptions {
         return peers.sorted { $0.id < $1.id }
     }
 
-    private static func parsePeer(_ item: String) throws(UsageError) -> NodePeer {
+    private static func parseRoutes(_ items: [String]) throws(UsageError) -> [NodePeer] {
+        var routes: [NodePeer] = []
+        for item in items {
+            let route = try parsePeer(item, of: "--routes")
+            if routes.contains(where: { $0.id == route.id }) {
+                throw UsageError(message: "--routes lists server \(route.id.rawValue) twice", verb: .node)
+            }
+            routes.append(route)
+        }
+        return routes
+    }
+
+    private static func parsePeer(_ item: String, of option: String) throws(UsageError) -> NodePeer {
         let sides = item.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
         guard sides.count == 2, let colon = sides[1].lastIndex(of: ":") else {
             throw UsageError(
-                message: "--peers: '\(item)' is not of the form ID=HOST:PORT, as in 1=127.0.0.1:7101",
+                message: "\(option): '\(item)' is not of the form ID=HOST:PORT, as in 1=127.0.0.1:7101",
                 verb: .node
             )
         }
-        let id = try parseInteger(sides[0], in: 1...Int(Int32.max), what: "--peers, the id in '\(item)'", verb: .node)
+        let id = try parseInteger(sides[0], in: 1...Int(Int32.max), what: "\(option), the id in '\(item)'", verb: .node)
         let portText = sides[1][sides[1].index(after: colon)...]
-        _ = try parseInteger(portText, in: portRange, what: "--peers, the port in '\(item)'", verb: .node)
-        return NodePeer(id: NodeID(UInt64(id)), address: try parseAddress(sides[1], what: "--peers", verb: .node))
+        _ = try parseInteger(portText, in: portRange, what: "\(option), the port in '\(item)'", verb: .node)
+        return NodePeer(id: NodeID(UInt64(id)), address: try parseAddress(sides[1], what: option, verb: .node))
     }
 }

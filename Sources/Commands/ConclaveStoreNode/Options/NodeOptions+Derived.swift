@@ -44,6 +44,7 @@ extension NodeOptions {
         options.snapshotAfterEntries = resources.snapshotEntries
         options.adoptedTerm = adoptedTerm
         options.encryption = access.encryption
+        options.routes = routes
         options.internals.clusterID = cluster
         options.internals.waitsForLeader = true
         options.internals.maximumConnections = OpenFiles.peerConnections

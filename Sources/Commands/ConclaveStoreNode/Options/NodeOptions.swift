@@ -30,6 +30,8 @@ package struct NodeOptions: Equatable, Sendable {
     package var access = AccessOptions()
     /// Raises the term on disk to at least this. Always safe: any message with a later term does the same.
     package var adoptedTerm: Term?
+    /// See `RaftNodeOptions.routes`.
+    package var routes: [NodeID: HostAddress] = [:]
     /// A `FaultProxy` through which this server connects to its peers.
     package var peerProxy: SocketAddress?
     /// See `ClockShiftFile`.

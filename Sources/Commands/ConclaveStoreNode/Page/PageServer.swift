@@ -6,13 +6,13 @@ package import ConclaveNet
 ///
 /// The owner is a launcher or a single server. It answers each `Request`, and reports changes of its processes.
 package struct PageServer: Sendable {
-    package enum Request: Equatable, Sendable {
+    package enum Request: Sendable {
         /// Ask each server for a `ServerReport`, and pass it to `add`. See `RaftServer.inspect`.
         case reports(isTracing: Bool)
         /// Check whether clients can be served, and call `answerProbes` once.
         case readiness
-        /// Inject these faults in order.
-        case faults([PageFault])
+        /// Inject these faults, and call `answer` once: with nil when they are in effect, or else with the reason.
+        case faults(FaultRequest, answer: @Sendable (_ failure: String?) -> Void)
     }
 
     /// The limit for viewers, and for scrapes.
@@ -26,13 +26,13 @@ package struct PageServer: Sendable {
     /// Starts the actors below the root of `system`.
     /// - Parameters:
     ///   - password: required in every request except probes. Without one, such requests must come over loopback.
-    ///   - faultTargets: the servers that faults may name. If empty, all faults are refused.
+    ///   - faultTargets: faults may name the servers from 1 to this number. If 0, all faults are refused.
     ///   - request: called on an actor. Must not block.
     package static func start(
         on socket: Socket,
         in system: ActorSystem,
         password: Secret?,
-        faultTargets: Set<UInt64> = [],
+        faultTargets: Int = 0,
         request: @escaping @Sendable (Request, PageServer) -> Void
     ) throws -> PageServer {
         let router = Router(password: password, faultTargets: faultTargets)
@@ -65,9 +65,13 @@ private struct PageService: HTTPService {
         case .events(let mayInjectFaults):
             hub.send(.view(client, mayInjectFaults: mayInjectFaults))
             return .stream
-        case .faults(let faults):
-            hub.send(.inject(faults))
-            return .now(HTTPResponse(status: "202 Accepted", body: ""))
+        case .faults(let request):
+            let done = HTTPResponse(status: request.waits ? "200 OK" : "202 Accepted", body: "")
+            hub.send(
+                .inject(request) { client.send(.respond($0.map { HTTPRefusal.unavailable($0).response } ?? done)) }
+            )
+            // A wait has a limit of its own, which is longer than that of a connection.
+            if request.waits { return .stream }
         }
         return .later
     }

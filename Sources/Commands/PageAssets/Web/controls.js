@@ -1,4 +1,4 @@
-// The fault buttons. PageFault.swift reads the lines that they send.
+// The fault buttons. The manual's "Table of faults" lists the lines that they send.
 
 import { button, element } from "./dom.js";
 import { linkName } from "./model.js";
@@ -42,8 +42,8 @@ export function controlsView(cluster, selection, select) {
   const { id, process } = cluster.server(ids.includes(selection.server) ? selection.server : ids[0]);
   const links = cluster.pairs.filter(([a, b]) => a.process && b.process).map(([a, b]) => linkName(a.id, b.id));
   const link = links.includes(selection.link) ? selection.link : links[0];
-  const linkFault = (label, verb) =>
-    fault(label, (cluster.frame.links[link] ?? "heal") !== verb && `${verb} ${link.replace("-", " ")}`);
+  const linkFault = (label, state, verb = state) =>
+    fault(label, (cluster.frame.links[link] ?? "heal") !== state && `${verb} ${link.replace("-", " ")}`);
   const side = minority([...new Set([leader ?? id, ...ids])]);
   const { isWriting } = cluster.frame;
   return [
@@ -55,10 +55,10 @@ export function controlsView(cluster, selection, select) {
       menu("Server", id, ids, value => ({ server: Number(value) })),
       fault("Kill", process !== "down" && `kill ${id}`),
       process === "paused" ? fault("Resume", `resume ${id}`) : fault("Pause", process !== "down" && `pause ${id}`),
-      fault("Restart", `restart ${id}`)),
+      fault("Restart", `kill-and-start ${id}`)),
     link && row(`Link ${link}`,
       menu("Link", link, links, value => ({ link: value })),
-      linkFault("Cut", "cut"), linkFault("Slow", "slow"), linkFault("Heal", "heal")),
+      linkFault("Cut", "cut", "cut-both-ways"), linkFault("Slow", "slow"), linkFault("Heal", "heal")),
     row("Writes",
       fault("Steady writes", isWriting ? "stop-writes" : "start-writes", { "aria-pressed": isWriting }),
       fault("Burst of 2,000 writes", `burst ${leader ?? id}`)),

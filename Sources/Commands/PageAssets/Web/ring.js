@@ -60,7 +60,7 @@ function link(cluster, [a, b], places, select) {
   const isBroken = cluster.isBroken(a.id, b.id);
   const entries = isBroken ? 0 : there.entries + back.entries;
   const beats = !isBroken && there.messages > 0 && back.messages > 0 && [a.id, b.id].includes(cluster.leaderID);
-  const tone = { cut: "bad", slow: "gold" }[fault] ?? (entries || beats ? "blue" : "");
+  const tone = { cut: "bad", "one-way": "bad", slow: "gold", thin: "gold" }[fault] ?? (entries || beats ? "blue" : "");
   // With more servers, the labels would cover each other.
   const hasRoom = cluster.servers.length <= 4;
   const traffic = entries ? `${rounded(entries)}${hasRoom ? " entries" : ""}/s` : beats && hasRoom && "heartbeats";

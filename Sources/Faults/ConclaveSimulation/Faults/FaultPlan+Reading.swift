@@ -1,5 +1,4 @@
 package import ConclaveText
-internal import RaftCore
 
 extension FaultPlan {
     /// Parses the format of `description`, for a run with any options.
@@ -26,55 +25,22 @@ extension FaultPlan {
         for options: RaftRunOptions?,
         _ workload: WorkloadKind
     ) throws(TextError) {
-        let words = words.flatMap(Self.separatingUnit)
-        let timeWords = words.prefix(words.count > 1 && Quantity.isUnit(words[1]) ? 2 : 1)
-        let timeText = timeWords.joined(separator: " ")
-        guard let milliseconds = Quantity(timeText)?.milliseconds(defaultUnit: "ms"), milliseconds <= 86_400_000 else {
-            throw TextError(line: line, "'\(timeText.excerpt)' is not a time from 0 ms to a day, such as '1250 ms'")
-        }
-        let faultWords = Array(words[timeWords.endIndex...])
-        guard !faultWords.isEmpty, let fault = Fault(words: faultWords) ?? Fault(words: Self.inMilliseconds(faultWords))
-        else {
-            let text = faultWords.joined(separator: " ").excerpt
-            throw TextError(
-                line: line,
-                "'\(text)' is not a fault with valid arguments; the article 'Faults' lists them"
-            )
-        }
-        let time = Duration.milliseconds(milliseconds)
-        guard time >= steps.last?.time ?? .zero else {
-            throw TextError(line: line, "\(timeText) is earlier than the fault above it; sort the faults by time")
-        }
+        let parsed = try PlanLine(words, line: line, after: steps.last?.time ?? .zero)
+        let fault = parsed.fault
         if let options {
             guard fault.isPossible(in: workload) else {
                 throw TextError(line: line, "the workload \(workload.rawValue) has no fault '\(fault)'; remove it")
             }
             let count = workload.placeCount(founders: options.nodes)
-            if let place = fault.places.first(where: { !$0.isAim && ($0.rawValue == 0 || $0.rawValue > count) }) {
-                throw TextError(line: line, "there is no server \(place.rawValue); the servers are 1 to \(count)")
-            }
             // The seed of a single server has no other one to choose.
-            guard options.nodes == 1 || Set(fault.places).count == fault.places.count else {
-                throw TextError(line: line, "'\(fault)' names one server twice, so it would have no effect")
+            if let mistake = fault.mistake(amongPlaces: count, mayRepeat: options.nodes == 1) {
+                throw TextError(line: line, mistake)
             }
-            guard time <= options.faultPhase + RaftRunOptions.overtime else {
-                throw TextError(line: line, "the run ends before \(timeText); make it longer")
+            guard parsed.time <= options.faultPhase + RaftRunOptions.overtime else {
+                throw TextError(line: line, "the run ends before \(parsed.timeText); make it longer")
             }
         }
-        steps.append(Step(time: time, fault: fault))
-    }
-
-    /// `150ms` is `150 ms`.
-    private static func separatingUnit(_ word: String) -> [String] {
-        let number = word.utf8.prefix { $0.isDigit || $0 == UInt8(ascii: "-") || $0 == UInt8(ascii: ".") }
-        guard number.last?.isDigit == true, number.endIndex < word.endIndex else { return [word] }
-        return [number, word.utf8[number.endIndex...]].map { String(decoding: $0, as: UTF8.self) }
-    }
-
-    /// `pause 1 2 s` is `pause 1 2000 ms`.
-    private static func inMilliseconds(_ words: [String]) -> [String] {
-        let time = Quantity(words.suffix(2).joined(separator: " "))?.milliseconds(defaultUnit: "")
-        return time.map { words.dropLast(2) + ["\($0)", "ms"] } ?? words
+        steps.append(Step(time: parsed.time, fault: fault))
     }
 }
 
@@ -95,28 +61,9 @@ extension Fault {
             !workload.isActorCluster || length <= .seconds(30)
         case .stop, .remove, .switchBuild, .rollback, .check: workload.isActorCluster
         case .clockJump, .failSync, .failWrite, .failRead, .rotSnapshot, .misdirectWrite, .loseWrites, .oldCopy, .wipe,
-            .replace, .swap, .demote, .transfer:
+            .replace, .swap, .demote, .transfer, .suspend:
             !workload.isActorCluster
         default: true
-        }
-    }
-
-    /// The servers that the fault names.
-    var places: [NodeID] {
-        switch self {
-        case .network, .heal, .blackout, .join, .rollback, .repair, .check: []
-        case .cut(let one, let other), .slowLink(let one, let other, _), .disconnect(let one, let other),
-            .swap(let one, let other):
-            [one, other]
-        case .isolate(let place), .shape(_, let place), .thinLinks(let place, _), .pause(let place, _),
-            .kill(let place), .powerCut(let place), .restart(let place), .clockRate(let place, _),
-            .clockJump(let place, _), .wrongClock(let place, _), .failSync(let place), .failWrite(let place),
-            .failRead(let place), .slowDisk(let place, _), .hangDisk(let place, _), .fillDisk(let place),
-            .freeDisk(let place), .rot(let place), .rotIdentity(let place), .rotSnapshot(let place),
-            .misdirectWrite(let place), .loseWrites(let place), .oldCopy(let place), .wipe(let place),
-            .replace(let place), .demote(let place), .transfer(let place), .busyWorkers(let place, _),
-            .deafen(let place), .reboot(let place), .stop(let place), .remove(let place), .switchBuild(let place):
-            [place]
         }
     }
 }

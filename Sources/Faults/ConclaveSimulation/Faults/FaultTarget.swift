@@ -16,6 +16,8 @@ protocol FaultTarget: Sendable {
     var ids: [NodeID] { get }
     /// The running servers that hold a role by a lease, such as a singleton.
     var leaseHolders: [NodeID] { get }
+    /// The length of a pause that names none. Clients wait for a paused server, so the run could not end otherwise.
+    var timeLeftForFaults: Duration { get }
 
     func host(_ id: NodeID) -> SimulatedServer<Replica>?
     /// Restarts a server that is down, as soon as its disk allows it.
@@ -46,6 +48,7 @@ struct FaultRecord {
 extension FaultTarget {
     var simulation: Simulation { site.simulation }
     var leaseHolders: [NodeID] { [] }
+    var timeLeftForFaults: Duration { preconditionFailure("this cluster has no pause without a length") }
 
     func launch(_ id: NodeID) { if places.contains(id) { host(id)?.launch() } }
     func beginGracefulStop(of id: NodeID) -> Bool { false }
@@ -82,13 +85,9 @@ extension FaultTarget {
     @discardableResult
     func inject(_ fault: Fault) -> String? {
         guard fault == .repair || fault == .check else {
-            var servers = fault.places.compactMap(id)
+            let servers = fault.places.compactMap(id)
             guard servers.count == fault.places.count else { return nil }
-            // Two places can mean one server. An aim then keeps it, and the other place gets another server.
-            if Set(servers).count < Set(fault.places).count, let other = places.first(where: { $0 != servers[0] }) {
-                servers[fault.places[1].isAim ? 0 : 1] = other
-            }
-            return apply(fault, to: servers)
+            return apply(fault, to: fault.separating(servers, among: places))
         }
         for id in ids { host(id)?.diskFaults.forgetFailures() }
         let repairs = site.withRecord { exchange(&$0.repairs, with: []) }
@@ -129,7 +128,8 @@ extension FaultTarget {
     /// - Parameter servers: the servers in the fault's places.
     private func apply(_ fault: Fault, to servers: [NodeID], isRepair: Bool = false) -> String? {
         switch fault {
-        case .network(let faults):
+        case .frames(let frames):
+            let faults = NetworkFaults(frames)
             undo(.network(site.network.faults))
             for network in networks { network.setFaults(faults) }
             if faults == NetworkFaults() { return "the network is fast and reliable" }
@@ -143,7 +143,15 @@ extension FaultTarget {
             return texts.isEmpty ? nil : "all servers lose power"
         case .cut, .isolate, .deafen, .shape, .slowLink, .thinLinks, .disconnect:
             return harmLinks(of: servers[0], to: servers[servers.count - 1], fault)
+        case .cutBothWays, .slowBothWays, .healLinks, .split: return changeBothWays(of: servers, fault)
         case .kill, .powerCut, .reboot, .stop, .restart: return changeProcess(of: servers[0], fault)
+        case .killAndStart:
+            crash(servers[0], losesPower: false)
+            return changeProcess(of: servers[0], .restart(servers[0])).map { _ in
+                "\(name(servers[0])) is killed and restarts"
+            }
+        case .suspend: return suspend(servers[0])
+        case .resume: return resume(servers[0]) ?? changeProcess(of: servers[0], .restart(servers[0]))
         case .pause, .busyWorkers, .clockRate, .clockJump, .slowDisk, .hangDisk:
             return isRepair || host(servers[0])?.isUp == true ? disturbMachine(of: servers[0], fault) : nil
         case .failSync, .failWrite, .failRead, .fillDisk, .freeDisk, .rot, .rotIdentity:

@@ -41,3 +41,27 @@ public struct NetworkFaults: Hashable, Sendable {
         return faults
     }
 }
+
+extension NetworkFaults {
+    init(_ faults: FrameFaults) {
+        delay = faults.delay
+        dropsPerMille = faults.drops
+        duplicatesPerMille = faults.duplicates
+        reordersPerMille = faults.reorders
+        stragglersPerMille = faults.stragglers
+    }
+}
+
+extension Fault {
+    package static func network(_ faults: NetworkFaults) -> Fault {
+        .frames(
+            FrameFaults(
+                delay: faults.delay,
+                drops: faults.dropsPerMille,
+                duplicates: faults.duplicatesPerMille,
+                reorders: faults.reordersPerMille,
+                stragglers: faults.stragglersPerMille
+            )
+        )
+    }
+}

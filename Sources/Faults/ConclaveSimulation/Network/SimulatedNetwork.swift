@@ -166,10 +166,14 @@ package final class SimulatedNetwork: Sendable {
         end(link.back)
     }
 
-    package func healLinks() {
+    package func healLinks() { heal { _ in true } }
+
+    func heal(from: NodeID, to: NodeID) { heal { $0.from == from && $0.to == to } }
+
+    private func heal(where isChosen: (Link) -> Bool) {
         let now = world.now
         state.withLock { state in
-            for link in state.allLinks {
+            for link in state.allLinks where isChosen(link) {
                 state[link].isCut = false
                 state[link].slowBy = 0
                 state[link].bitsPerSecond = nil

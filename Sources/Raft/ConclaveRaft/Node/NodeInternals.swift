@@ -37,6 +37,8 @@ package struct NodeInternals: Sendable {
     package var refusals: RefusalLog?
     /// A fault proxy for all links.
     package var proxy: SocketAddress?
+    /// See `HarnessReporter`.
+    package var reportsToHarness = false
     /// Replaces the system's clock, for tests.
     package var clock: AgreedClock?
     /// Only for tests.

@@ -71,6 +71,8 @@ final class NodePublisher: NodeObserver {
             log(isNews ? level : .debug, "the link to \(peer) failed: \(failure)")
         case .peerConnectionEnded(_, let failure): log(.debug, "a connection to this node ended: \(failure)")
         case .framesDropped(let peer, let total): log(.debug, "\(total) frames to \(peer) were discarded")
+        case .addressOverridden(let change):
+            log(.warning, "the node \(change). To reach it through a proxy, set `routes` in the options")
         case .listener(let event): log(.warning, "the listener for other nodes reports: \(event)")
         }
     }

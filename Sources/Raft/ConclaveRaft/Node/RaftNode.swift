@@ -69,6 +69,12 @@ public struct RaftNodeOptions: Sendable {
     ///
     /// `RaftStatus.encryptedPeers` shows the effect. A network in memory ignores this option.
     public var encryption = LinkEncryption.off
+    /// For some or all peers, the address through which this node connects to them; empty by default.
+    ///
+    /// Use it for a proxy, a sidecar or a tunnel that forwards TCP to the peer's port. Without a route, the node uses
+    /// the address that the peer announces, and the log warns if the transport was given another one. Routes are not
+    /// stored, and may differ between nodes. A network in memory ignores them.
+    public var routes: [NodeID: HostAddress] = [:]
     package var internals = NodeInternals()
 
     /// Settings for a founder of a cluster.
@@ -251,6 +257,11 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
         configuration.options.limits.reportsDiscardedEntries = disk is PosixDisk
         configuration.founders = transport.addingAddresses(to: configuration.founders)
         configuration.own = transport.record(of: options.id, clientAddress: options.internals.clientAddress)
+        if options.internals.reportsToHarness {
+            let reporter = HarnessReporter(id: options.id)
+            configuration.onEvent = { reporter.note($0) }
+            configuration.onStanding = { reporter.note($0) }
+        }
         let clock = (machine as? any CommandStamper)?.clock ?? options.internals.clock ?? AgreedClock()
         do {
             try self.init(configuration, options.internals, clock: clock, executor: nil, in: system) {
@@ -421,6 +432,8 @@ extension RaftTransport {
             links.encryption = options.encryption
             links.maximumConnections = options.internals.maximumConnections ?? links.maximumConnections
             links.proxy = options.internals.proxy
+            links.routes = options.routes
+            links.configured = settings.addresses
             links.refusals = options.internals.refusals
             links.onEvent = { observer.note($0) }
             // Urgent, so that peers do not wait for thousands of clients.

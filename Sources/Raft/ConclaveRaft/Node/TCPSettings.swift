@@ -28,8 +28,13 @@ struct TCPSettings: Sendable {
     func check(_ options: RaftNodeOptions) throws(RaftNodeError) {
         func refusal(_ text: String) -> RaftNodeError { RaftNodeError(.sockets, Unusable(text)) }
         let listed = addresses.sorted { $0.key < $1.key }
+        let routes = options.routes.sorted { $0.key < $1.key }
+        if let (id, route) = routes.first(where: { $0.value.isWildcard || $0.value.port == 0 }) {
+            throw refusal("no node can connect to \(route). Give the route to \(id) a host and a port")
+        }
         if secret == nil {
-            if let open = ([HostAddress(port.address)] + listed.map(\.value)).first(where: { !$0.isLoopback }) {
+            let used = [HostAddress(port.address)] + listed.map(\.value) + routes.map(\.value)
+            if let open = used.first(where: { !$0.isLoopback }) {
                 throw refusal("with the address \(open), other machines could change the data. Pass a secret")
             }
             if oldSecret != nil { throw refusal("an old secret needs a new one. Pass a secret") }

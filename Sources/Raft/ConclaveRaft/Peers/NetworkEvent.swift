@@ -12,6 +12,18 @@ package enum NetworkEvent: Sendable {
     case linkFailed(NodeID, LinkFailure, retryIn: Duration)
     /// The send queue overflowed. `total` counts dropped frames since the link's actor started.
     case framesDropped(NodeID, total: Int)
+    case addressOverridden(AddressOverride)
+}
+
+/// A link uses the address that its peer or the log announces, and not the one that this server was started with.
+package struct AddressOverride: Equatable, Sendable, CustomStringConvertible {
+    package let peer: NodeID
+    package let configured: HostAddress
+    package let announced: HostAddress
+
+    package var description: String {
+        "connects to server \(peer.rawValue) at its announced address \(announced) instead of \(configured)"
+    }
 }
 
 extension NetworkEvent {
@@ -33,7 +45,7 @@ extension NetworkEvent {
         switch self {
         case .linkFailed(let peer, let failure, _): (peer, failure)
         case .peerConnectionEnded(let peer?, let failure): (peer, failure)
-        case .peerConnectionEnded(nil, _), .listener, .linked, .framesDropped: nil
+        case .peerConnectionEnded(nil, _), .listener, .linked, .framesDropped, .addressOverridden: nil
         }
     }
 }

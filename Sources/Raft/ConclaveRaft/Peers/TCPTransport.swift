@@ -13,6 +13,10 @@ package final class TCPTransport: Transport {
         package var versions = ProtocolVersion.spoken
         /// The other servers, until `setPeers` is called.
         package var peers: [NodeID: HostAddress]
+        /// Where to connect instead of a peer's address, whatever `setPeers` says.
+        package var routes: [NodeID: HostAddress] = [:]
+        /// The addresses that the operator gave. `onEvent` reports if a link without a route uses another one.
+        package var configured: [NodeID: HostAddress] = [:]
         package var resolver: any Resolver = SystemResolver()
         /// Whether servers outside `peers` may connect. They may be members that this server does not know yet. The
         /// sink can still refuse them.
@@ -68,6 +72,8 @@ package final class TCPTransport: Transport {
         var numericAddresses: [NodeID: SocketAddress] = [:]
         /// From where each peer without a link has connected. The link may start later, and find no name server.
         var sources: [NodeID: SocketAddress] = [:]
+        /// For each peer, the last address that was reported as an `AddressOverride`.
+        var overrides: [NodeID: HostAddress] = [:]
         /// The supervisor. Nil while it does not run.
         var group: ActorRef<PeerGroup.Message>?
     }
@@ -126,11 +132,22 @@ package final class TCPTransport: Transport {
 
     package func setPeers(_ peers: [NodeID: HostAddress]) {
         precondition(peers[configuration.handshake.node] == nil, "a server is not its own peer")
+        let routed = peers.merging(configuration.routes.filter { peers[$0.key] != nil }) { _, route in route }
         let group = state.withLock { state in
-            state.peers = peers.filter { reachesOtherHosts || $0.value.isLoopback }
+            state.peers = routed.filter { reachesOtherHosts || $0.value.isLoopback }
             return state.group
         }
         group?.send(.peersChanged)
+    }
+
+    /// Reports each address once, although the link to an unreachable peer alternates between two.
+    private func reportOverride(of peer: NodeID, by address: HostAddress) {
+        guard configuration.routes[peer] == nil, let configured = configuration.configured[peer], configured != address,
+            state.withLock({ $0.overrides.updateValue(address, forKey: peer) }) != address
+        else { return }
+        configuration.onEvent(
+            .addressOverridden(AddressOverride(peer: peer, configured: configured, announced: address))
+        )
     }
 
     package func numericAddress(for peer: NodeID) -> SocketAddress? { state.withLock { $0.numericAddresses[peer] } }
@@ -143,6 +160,8 @@ package final class TCPTransport: Transport {
     }
 
     private func peerConnected(_ peer: NodeID, from source: SocketAddress?) {
+        // A link whose name does not resolve tries the source's host, which would bypass a route.
+        let source = configuration.routes[peer] == nil ? source : nil
         let link = state.withLock { state in
             if state.links[peer] == nil, state.sources.count < configuration.maximumConnections {
                 state.sources[peer] = source
@@ -232,6 +251,7 @@ package final class TCPTransport: Transport {
             }
         }
         for (peer, address) in wanted.sorted(by: { $0.key < $1.key }) where !retired.isStopping(peer) {
+            reportOverride(of: peer, by: address)
             if let link = retired.takeBack(peer) {
                 link.send(.moved(address))
                 link.send(.connect)

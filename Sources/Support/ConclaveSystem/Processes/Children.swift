@@ -5,19 +5,23 @@
 #endif
 
 extension CurrentProcess {
-    /// Starts a program in a process group of its own. No signal is blocked or ignored in it, except as `inherited`
-    /// says.
+    /// Starts a program. No signal is blocked or ignored in it, except as `inherited` says. It gets no descriptors
+    /// other than `streams`.
     ///
     /// - Parameters:
     ///   - arguments: begins with the program's name.
     ///   - streams: the child's standard input, output and error.
     ///   - inherited: the child ignores these signals if this process does.
+    ///   - variables: are added to this process's environment, or replace its values.
+    ///   - group: the process group that the child joins. With 0, it leads a new one.
     /// - Returns: the child's pid.
     package static func spawn(
         _ program: String,
         arguments: [String],
         streams: [FileDescriptor],
-        inheriting inherited: [ProcessSignal]
+        inheriting inherited: [ProcessSignal],
+        variables: [String: String] = [:],
+        group: Int32 = 0
     ) throws(Errno) -> Int32 {
         #if os(Linux)
             var files = posix_spawn_file_actions_t()
@@ -39,16 +43,61 @@ extension CurrentProcess {
         sigfillset(&signals)
         for signal in inherited { sigdelset(&signals, signal.rawValue) }
         posix_spawnattr_setsigdefault(&attributes, &signals)
-        posix_spawnattr_setpgroup(&attributes, 0)
-        let flags = POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETSIGMASK
+        posix_spawnattr_setpgroup(&attributes, group)
+        let common = POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETSIGMASK
+        #if os(Linux)
+            let flags = common
+            for number in otherDescriptors { posix_spawn_file_actions_addclose(&files, number) }
+        #else
+            let flags = common | POSIX_SPAWN_CLOEXEC_DEFAULT
+        #endif
         posix_spawnattr_setflags(&attributes, Int16(flags))
         // SAFETY: the copies live until the call has returned.
         let words: [UnsafeMutablePointer<CChar>?] = arguments.map { strdup($0) } + [nil]
-        defer { for word in words { free(word) } }
+        let settings: [UnsafeMutablePointer<CChar>?] = environment(with: variables).map { strdup($0) } + [nil]
+        defer { for word in words + settings { free(word) } }
         var pid: pid_t = 0
-        let status = posix_spawn(&pid, program, &files, &attributes, words, environ)
+        let status = posix_spawn(&pid, program, &files, &attributes, words, settings)
         guard status == 0 else { throw Errno(status) }
         return pid
+    }
+
+    /// Entries such as `HOME=/root`, each with a zero byte at its end.
+    private static func environment(with variables: [String: String]) -> [[CChar]] {
+        var entries = variables.map { Array("\($0)=\($1)".utf8CString) }
+        // SAFETY: `environ` is a list of C strings that ends with nil.
+        var place = environ
+        while let entry = place.pointee {
+            let name = String(String(cString: entry).prefix { $0 != "=" })
+            if variables[name] == nil {
+                entries.append(Array(UnsafeBufferPointer(start: entry, count: strlen(entry) + 1)))
+            }
+            place += 1
+        }
+        return entries
+    }
+
+    /// The open descriptors other than the standard streams.
+    private static var otherDescriptors: [Int32] {
+        ((try? FileSystem.list("/dev/fd")) ?? []).compactMap { Int32($0) }.filter { $0 > STDERR_FILENO }
+    }
+
+    /// Whether a signal has stopped all threads of the child.
+    package static func isPaused(child pid: Int32) -> Bool {
+        var info = siginfo_t()
+        _ = try? retrying { waitid(P_PID, id_t(pid), &info, WSTOPPED | WNOHANG | WNOWAIT) }
+        return info.si_signo != 0
+    }
+
+    /// The file that has this code. On macOS, a test bundle is loaded into a program of the toolchain.
+    package static var imagePath: String? {
+        #if os(Linux)
+            executablePath
+        #else
+            var info = Dl_info()
+            guard dladdr(#dsohandle, &info) != 0 else { return nil }
+            return info.dli_fname.map { String(cString: $0) }
+        #endif
     }
 
     /// Blocks until the child has ended. Its pid is not reused before `reap`.
@@ -72,8 +121,6 @@ extension CurrentProcess {
             lowest.close()
             break
         }
-        for name in (try? FileSystem.list("/dev/fd")) ?? [] {
-            if let number = Int32(name), number > STDERR_FILENO { try? FileDescriptor(number).closeOnExec() }
-        }
+        for number in otherDescriptors { try? FileDescriptor(number).closeOnExec() }
     }
 }

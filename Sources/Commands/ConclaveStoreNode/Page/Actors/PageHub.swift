@@ -13,7 +13,7 @@ struct PageHub: Behavior {
         case scrapeTimedOut(Int)
         case probe(Client)
         case readiness(Bool)
-        case inject([PageFault])
+        case inject(FaultRequest, answer: @Sendable (_ failure: String?) -> Void)
         case report(ServerReport)
         case change(PageFrame.Change)
         case ask
@@ -62,7 +62,7 @@ struct PageHub: Behavior {
         case .readiness(let isReady):
             for client in probes { client.send(.respond(isReady ? .ok : .notReady)) }
             probes = []
-        case .inject(let faults): request(.faults(faults), PageServer(hub: context.myself))
+        case .inject(let faults, let answer): request(.faults(faults, answer: answer), PageServer(hub: context.myself))
         case .report(let report): take(report, context)
         case .change(let change):
             frame.apply(change, at: wallTime)
@@ -115,7 +115,7 @@ struct PageHub: Behavior {
         frame.removeNews()
         // This request ends the servers' traces.
         askForReports(context)
-        if frame.isWriting { context.myself.send(.inject([.steadyWrites(false)])) }
+        if frame.isWriting { context.myself.send(.inject(FaultRequest(faults: [.steadyWrites(false)])) { _ in }) }
     }
 
     private mutating func publish(_ context: borrowing Context<Message>) {

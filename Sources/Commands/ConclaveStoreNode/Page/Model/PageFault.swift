@@ -1,47 +1,47 @@
+package import ConclaveFaultLanguage
+import ConclaveHTTP
+import RaftCore
+
 /// What a button on the page asks for: one line in the body of `POST /faults`.
 package enum PageFault: Equatable, Sendable {
-    package enum Process: String, CaseIterable, Sendable {
-        /// The server stays down until `resume` or `restart`.
-        case kill
-        case pause
-        case resume
-        case restart
+    /// What the page shows on the line between two servers.
+    package enum Link: String, Encodable, Sendable {
+        case cut, slow, thin, heal
+        case oneWay = "one-way"
     }
 
-    package enum Link: String, Encodable, Sendable { case cut, slow, heal }
-
-    case process(Process, UInt64)
-    /// Removes the server from the cluster, and adds an empty one with the same id.
-    case replace(UInt64)
-    /// Affects both directions.
-    case link(Link, UInt64, UInt64)
-    /// Cuts the links between these servers and all others.
-    case split(Set<UInt64>)
-    /// Heals all links, and resumes or restarts all servers that are not running.
-    case repair
+    /// Real processes can suffer it, or it is `replace`.
+    case fault(Fault)
     case write(through: UInt64, clients: Int, each: Int)
     case steadyWrites(Bool)
 
-    /// Nil if the line is malformed, or names a server twice or one that is not in `servers`.
-    init?(_ line: Substring, servers: Set<UInt64>) {
-        let words = line.split(separator: " ").map(String.init)
-        let ids: [UInt64] = words.dropFirst().compactMap { UInt64($0) }
-        guard let verb = words.first, servers.intersection(ids).count == words.count - 1 else { return nil }
-        switch (verb, ids.count) {
-        case ("repair", 0): self = .repair
-        case ("start-writes", 0): self = .steadyWrites(true)
-        case ("stop-writes", 0): self = .steadyWrites(false)
-        case ("replace", 1): self = .replace(ids[0])
-        case ("write", 1): self = .write(through: ids[0], clients: 4, each: 1)
-        case ("burst", 1): self = .write(through: ids[0], clients: 8, each: 250)
-        case ("split", 1...) where ids.count < servers.count: self = .split(Set(ids))
-        case (_, 1):
-            guard let fault = Process(rawValue: verb) else { return nil }
-            self = .process(fault, ids[0])
-        case (_, 2):
-            guard let fault = Link(rawValue: verb) else { return nil }
-            self = .link(fault, ids[0], ids[1])
-        default: return nil
+    /// - Parameter count: the servers are 1 to this number.
+    init(_ words: [String], servers count: Int) throws(HTTPRefusal) {
+        let server = words.count == 2 ? UInt64(words[1]).flatMap { (1...UInt64(count)).contains($0) ? $0 : nil } : nil
+        switch (words.first, words.count, server) {
+        case ("start-writes", 1, _): self = .steadyWrites(true)
+        case ("stop-writes", 1, _): self = .steadyWrites(false)
+        case ("write", _, let server?): self = .write(through: server, clients: 4, each: 1)
+        case ("burst", _, let server?): self = .write(through: server, clients: 8, each: 250)
+        default:
+            guard let fault = Fault(words, .page) else { throw .invalidFault(Fault.refusal(of: words)) }
+            var mistake = fault.mistake(amongProcesses: count)
+            if case .replace(let place) = fault, place != .holder { mistake = fault.mistake(amongPlaces: count) }
+            if let mistake { throw .invalidFault(mistake) }
+            self = .fault(fault)
         }
+    }
+}
+
+/// The faults of one `POST /faults`.
+package struct FaultRequest: Equatable, Sendable {
+    /// In the order in which to inject them.
+    package var faults: [PageFault]
+    /// Whether the answer also waits for servers to start, to stop gracefully and to be replaced.
+    package var waits = false
+
+    package init(faults: [PageFault], waits: Bool = false) {
+        self.faults = faults
+        self.waits = waits
     }
 }

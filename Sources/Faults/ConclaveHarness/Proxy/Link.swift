@@ -1,7 +1,7 @@
 package import RaftCore
 
-/// The path of Raft messages from one server to another. Each direction is a TCP connection of its own.
-package struct Link: Hashable {
+/// The connections that one server opens to another. Conclave's servers send their messages only on their own.
+package struct Link: Hashable, Sendable {
     package var from: NodeID
     package var to: NodeID
 
@@ -21,7 +21,7 @@ package struct Link: Hashable {
     }
 }
 
-package enum LinkCondition: Hashable {
+package enum LinkCondition: Hashable, Sendable {
     case healthy
     /// Messages are delayed by this duration.
     case slow(Duration)
@@ -32,7 +32,7 @@ package enum LinkCondition: Hashable {
     case cut
 }
 
-package struct LinkStatus: Equatable {
+package struct LinkStatus: Equatable, Sendable {
     package var condition = LinkCondition.healthy
     /// The total that was forwarded to the receiver.
     var bytes = 0

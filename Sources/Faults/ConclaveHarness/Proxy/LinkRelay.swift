@@ -4,8 +4,7 @@ import RaftCore
 
 /// Relays one connection of a `FaultProxy` from the server that opened it to that server's peer.
 ///
-/// The receiver sends only its greeting, keepalives and echoes on this connection. A cut stops them too. A slow or thin
-/// link does not delay them.
+/// A cut also stops what the receiver sends on this connection. A slow or thin link does not delay that.
 struct LinkRelay: Behavior {
     enum Message {
         case senderReady
@@ -25,7 +24,7 @@ struct LinkRelay: Behavior {
     private var sender: ConnectionIO?
     /// Nil until the route is known and the link is not cut.
     private var receiver: ConnectionIO?
-    private var route: (link: Link, address: SocketAddress)?
+    private var route: FaultProxy.Route?
     /// Invariant: once the route is known, these two cover exactly the bytes in `sender.received`.
     private var delayed = DelayLine()
     private var throttle = Throttle()
@@ -33,7 +32,9 @@ struct LinkRelay: Behavior {
     private var hasSenderEnded = false
     private var hasReceiverEnded = false
 
-    init(_ socket: Socket, events: any SocketEvents, proxy: FaultProxy) {
+    /// - Parameter route: nil if the sender names it.
+    init(_ socket: Socket, route: FaultProxy.Route?, events: any SocketEvents, proxy: FaultProxy) {
+        self.route = route
         self.socket = socket
         self.events = events
         self.proxy = proxy
@@ -42,7 +43,13 @@ struct LinkRelay: Behavior {
     mutating func started(_ context: borrowing Context<Message>) throws {
         let myself = context.myself
         sender = try ConnectionIO(socket, events: events) { myself.send(.senderReady) }
-        context.after(Self.routePatience, send: .routeOverdue)
+        guard let route else {
+            context.after(Self.routePatience, send: .routeOverdue)
+            return
+        }
+        guard proxy.attach(myself, to: route) else { return context.stop() }
+        // Connects at once, because the receiver may speak first.
+        myself.send(.conditionChanged)
     }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
@@ -66,6 +73,8 @@ struct LinkRelay: Behavior {
     }
 
     mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
+        sender?.close()
+        receiver?.close()
         proxy.detach(context.myself)
     }
 
@@ -78,8 +87,9 @@ struct LinkRelay: Behavior {
         }
         guard let named = ProxyRoute(line: start[..<end]) else { return context.stop() }
         let link = Link(from: NodeID(named.from), to: NodeID(named.to))
-        guard proxy.attach(context.myself, to: link) else { return context.stop() }
-        route = (link, named.address)
+        let route = FaultProxy.Route(link: link, address: named.address)
+        guard proxy.attach(context.myself, to: route) else { return context.stop() }
+        self.route = route
         sender.received.removeFirst(end + 1)
         delayed.add(bytes: sender.received.count, at: now)
     }

@@ -1,0 +1,38 @@
+/// Why a ``ProcessCluster`` or one of its calls has failed.
+public struct ProcessClusterError: Error, Sendable, CustomStringConvertible {
+    /// What has happened.
+    public enum Reason: Hashable, Sendable {
+        /// The program was not found, or the system refused a process, a port or a directory.
+        case start
+        /// A server has exited, although no fault had ended it.
+        case exited
+        /// A link between two servers does not run through the harness, so faults would miss it.
+        case bypassed
+        /// A wait took longer than ``ProcessCluster/Options/patience``.
+        case timedOut
+        /// The call names a fault or a server that does not exist, or the run has ended.
+        case invalid
+        /// The server did not get the request.
+        case notSent
+        /// The server may have got the request, and did not answer it in time.
+        case unanswered
+        /// The test has thrown ``ProcessClusterError/cause``.
+        case test
+    }
+
+    /// What has happened.
+    public let reason: Reason
+    /// The error that the test has thrown, if it is not one of the harness.
+    public internal(set) var cause: (any Error)?
+    /// The faults and the servers' output. Empty until the error leaves the run.
+    public internal(set) var timeline = ""
+    private let message: String
+
+    init(_ reason: Reason, _ message: String) {
+        self.reason = reason
+        self.message = message
+    }
+
+    /// The timeline, and then what has happened.
+    public var description: String { timeline.isEmpty ? message : "\n\(timeline)\n\(message)" }
+}

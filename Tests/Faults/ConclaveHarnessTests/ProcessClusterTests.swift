@@ -1,0 +1,258 @@
+import ConclaveNet
+import ConclaveSystem
+import ConclaveTestSupport
+import Foundation
+import RaftCore
+import Testing
+
+@testable import ConclaveHarness
+
+private let (n1, n2, n3) = (NodeID(1), NodeID(2), NodeID(3))
+/// Only stops a hang.
+private let long = Duration.seconds(120)
+
+@Suite("A cluster of real processes", .timeLimit(.minutes(5)))
+struct ProcessClusterTests {
+    private struct Mistake: Error {}
+
+    /// - Parameter mode: see the program `HarnessedServer`.
+    private func run(
+        _ mode: String? = nil,
+        servers: Int = 3,
+        options change: (inout ProcessCluster.Options) -> Void = { _ in },
+        body: (ProcessCluster) async throws -> Void
+    ) async throws {
+        try await ProcessCluster.run("HarnessedServer", servers: servers) { options in
+            options.arguments = { _ in mode.map { [$0] } ?? [] }
+            options.patience = long
+            change(&options)
+        } body: {
+            try await body($0)
+        }
+    }
+
+    /// Also deletes the files that a failed run keeps.
+    private func failure(_ body: () async throws -> Void) async throws -> ProcessClusterError {
+        let error = try #require(await #expect(throws: ProcessClusterError.self) { try await body() })
+        if let name = error.timeline.firstMatch(of: /files in (.*)/)?.1 {
+            try FileManager.default.removeItem(atPath: String(name))
+        }
+        return error
+    }
+
+    /// The first letter of the process's state, as `ps` prints it. Nil if there is no such process, or only a zombie.
+    private func state(ofProcess pid: String) throws -> Character? {
+        let arguments = ["sh", "-c", "ps -o stat= -p \(pid)"]
+        let child = try ChildProcess.start("/bin/sh", arguments: arguments, errors: nil, ending: .byGuardian)
+        var letter: Character?
+        child.readLines(longestLineBytes: 100) { letter = $0.first { $0 != " " } }
+        #expect([.code(0), .code(1)].contains(child.reap(waits: true)))
+        return letter == "Z" ? nil : letter
+    }
+
+    @Test("a kill, a stop, a pause and a restart are in effect when the call returns", .proves("harness-1"))
+    func processes() async throws {
+        var last = ""
+        var directory = ""
+        try await run("alone", servers: 1) { cluster in
+            directory = cluster.directory
+            for round in 0..<4 {
+                let pid = try await cluster.ask(n1, "pid", timeout: long)
+                #expect(pid != last)
+                try await cluster.pause(n1)
+                #expect(try state(ofProcess: pid) == "T")
+                let silence = await #expect(throws: ProcessClusterError.self) {
+                    try await cluster.ask(n1, "pid", timeout: .milliseconds(50))
+                }
+                #expect(silence?.reason == .unanswered)
+                if round < 2 { try await cluster.resume(n1) }
+                try await round % 2 == 0 ? cluster.kill(n1) : cluster.stop(n1)
+                #expect(try state(ofProcess: pid) == nil && !cluster.isRunning(n1))
+                let refusal = await #expect(throws: ProcessClusterError.self) { try await cluster.ask(n1, "pid") }
+                #expect(refusal?.reason == .notSent)
+                try await cluster.restart(n1)
+                last = pid
+            }
+            try await cluster.pause(n1, for: .milliseconds(50))
+            last = try await cluster.ask(n1, "pid", timeout: long)
+        }
+        #expect(try state(ofProcess: last) == nil && !FileSystem.exists(directory))
+    }
+
+    @Test("a cut lets no byte pass, and the leader is never one that is cut off", .proves("harness-1"))
+    func links() async throws {
+        try await run { cluster in
+            #expect(try await cluster.ask(n1, "ada", timeout: long) == "ada")
+            let old = try await cluster.leader()
+            try await cluster.isolate(old)
+            #expect(try await cluster.leader() != old)
+            let cut = cluster.proxy.links.filter { $0.key.from == old || $0.key.to == old }
+            await #expect(throws: ProcessClusterError.self) {
+                try await cluster.ask(old, "bob", timeout: .milliseconds(300))
+            }
+            #expect(cut.count == 4 && cut.allSatisfy { cluster.proxy.links[$0.key] == $0.value })
+            try await cluster.heal()
+            try await cluster.slow(from: n1, to: n2, by: .milliseconds(20))
+            try await cluster.inject("disconnect 1 2")
+            try await cluster.inject("kill-and-start leader")
+            #expect(try await cluster.ask(old, "bob", timeout: long) == "ada")
+        }
+    }
+
+    @Test("a partition cuts both ports of an actor cluster", .proves("harness-1", "cluster-14"))
+    func actors() async throws {
+        try await run("actors") { cluster in
+            func awaitPeers(_ peers: String) async throws {
+                try await cluster.wait(until: peers) { (try? await cluster.ask(n1, "peers")) == peers }
+            }
+            try await awaitPeers("2 3")
+            try await cluster.partition([n1])
+            try await awaitPeers("")
+            #expect(try await cluster.leader() != n1)
+            try await cluster.heal()
+            try await awaitPeers("2 3")
+        }
+    }
+
+    @Test(
+        "a link that bypasses the harness fails the run",
+        .proves("harness-2", "cluster-14"),
+        arguments: [
+            ("no-routes", "faults would miss it"), ("routes-as-addresses", "at its announced address"),
+            ("no-actor-routes", "only one of the two ports"),
+        ]
+    )
+    func bypass(mode: String, line: String) async throws {
+        let error = try await failure {
+            try await run(mode) { options in
+                options.routePatience = .seconds(1)
+            } body: { cluster in
+                _ = try await cluster.leader()
+            }
+        }
+        #expect(error.reason == .bypassed)
+        // A busy machine can fail the check at the start, before the servers have met.
+        #expect(
+            "\(error)".contains(line) || !error.timeline.contains("the test begins") && mode == "routes-as-addresses"
+        )
+    }
+
+    @Test("servers without any link through the harness fail the run, although not all links are required")
+    func noLinks() async throws {
+        let error = try await failure {
+            try await run("alone", servers: 2, options: { $0.keepsAllLinks = false }) { _ in }
+        }
+        #expect(error.reason == .bypassed)
+    }
+
+    @Test("a failure shows the faults and the servers' output in one timeline", .proves("harness-4"))
+    func timeline() async throws {
+        let error = try await failure {
+            try await run { cluster in
+                try await cluster.inject("kill leader")
+                _ = try await cluster.leader()
+                throw Mistake()
+            }
+        }
+        #expect(error.reason == .test && error.cause is Mistake)
+        #expect(
+            "\(error)".contains(
+                /(?s)seed \d+.*the node's standing.*kill leader \(server \d\).*\[leader in term.*Mistake/
+            )
+        )
+    }
+
+    @Test("a server that exits fails the run with its last words, unless that is allowed", .proves("harness-4"))
+    func exits() async throws {
+        func end(_ cluster: ProcessCluster) async throws {
+            _ = try? await cluster.ask(n1, "exit", timeout: long)
+            while cluster.isRunning(n1) { try await Task.sleep(for: .milliseconds(5)) }
+        }
+        let error = try await failure { try await run("alone", servers: 1, body: end) }
+        #expect(error.reason == .exited)
+        #expect("\(error)".contains(/(?s)the last words.*server 1 exited with code 3/))
+        try await run("alone", servers: 1, options: { $0.allowsExits = true }, body: end)
+    }
+
+    @Test("a missing program, an unknown fault and a wrong server are refused")
+    func mistakes() async throws {
+        for program in ["no-such-program", "/no/such/program"] {
+            let error = try await failure { try await ProcessCluster.run(program, servers: 1) { _ in } }
+            #expect(error.reason == .start && "\(error)".contains(program))
+        }
+        var escaped: ProcessCluster?
+        try await run("alone", servers: 1) { cluster in
+            escaped = cluster
+            for text in ["", "explode 1", "kill 2", "power-cut 1", "kill holder", "split 1"] {
+                let error = await #expect(throws: ProcessClusterError.self) { try await cluster.inject(text) }
+                #expect(error?.reason == .invalid, "\(text)")
+            }
+        }
+        await #expect(throws: ProcessClusterError.self) { try await escaped?.restart(n1) }
+    }
+
+    @Test("random faults end with a repair, which leaves down what the test has killed")
+    func randomFaults() async throws {
+        try await run(options: { $0.seed = 1 }) { cluster in
+            #expect(try await cluster.ask(n1, "ada", timeout: long) == "ada")
+            try await cluster.kill(n3)
+            cluster.injectFaults(for: .milliseconds(900))
+            try await cluster.wait(until: "the faults end") { !cluster.isInjectingFaults }
+            #expect(cluster.timeline.contains("repair") && cluster.proxy.isHealthy)
+            #expect(cluster.members.map(\.isServing) == [true, true, false])
+            #expect(try await cluster.ask(n2, "bob", timeout: long) == "ada")
+        }
+    }
+
+    @Test("no server outlives a test that gets SIGKILL, not even a paused one", .proves("harness-3"))
+    func killedTest() async throws {
+        let program = try ProgramSearch.path(of: "HarnessedServer")
+        let test = try ChildProcess.start(
+            program,
+            arguments: [program],
+            errors: nil,
+            ending: .byItself(ignoresHangup: true)
+        )
+        let lines = AsyncStream<String> { continuation in
+            Thread.detachNewThread {
+                test.readLines(longestLineBytes: 4096) { line in
+                    test.send(.kill)
+                    continuation.yield(line)
+                }
+                continuation.finish()
+            }
+        }
+        var words: [String] = []
+        for await line in lines { words += line.split(separator: "\t").map(String.init) }
+        #expect(test.reap(waits: true) == .signal(9))
+        try #require(words.count == 3, "\(words)")
+        for pid in words.dropFirst() {
+            while try state(ofProcess: pid) != nil { try await Task.sleep(for: .milliseconds(10)) }
+        }
+        try FileManager.default.removeItem(atPath: words[0])
+    }
+
+    @Test("a program gets its settings as variables, and none of the test's descriptors")
+    func variables() async throws {
+        // Unlike those of the library, this descriptor is not closed by `exec`.
+        let pipe = Pipe()
+        let number = pipe.fileHandleForWriting.fileDescriptor
+        let script =
+            "test -e /dev/fd/\(number) && echo leaked; env | grep -e HARNESS_ -e ^OWN= | sort; exec HarnessedServer alone"
+        let folder = FileSystem.split(try ProgramSearch.path(of: "HarnessedServer")).directory
+        try await ProcessCluster.run("sh", servers: 1) { options in
+            options.arguments = { _ in ["-c", script] }
+            options.variables = ["OWN": "yes", "PATH": "\(folder):/usr/bin:/bin"]
+        } body: { cluster in
+            try await cluster.wait(until: "the variables are printed") { cluster.timeline.contains("OWN=yes") }
+            let server = cluster.environment(of: n1)
+            #expect(cluster.timeline.contains("CONCLAVE_HARNESS_PEERS=1=127.0.0.1:\(server.peerPort)\n"))
+            #expect(cluster.timeline.contains("CONCLAVE_HARNESS_FIRST_START=1") && !cluster.timeline.contains("leaked"))
+            var variables = server.variables
+            #expect(try HarnessEnvironment.read { variables[$0] } == server)
+            variables["CONCLAVE_HARNESS_ROUTES"] = "2"
+            #expect(throws: (any Error).self) { try HarnessEnvironment.read { variables[$0] } }
+        }
+        withExtendedLifetime(pipe) {}
+    }
+}

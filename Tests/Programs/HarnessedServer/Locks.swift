@@ -1,0 +1,1 @@
+../../../Demos/TorturedLocks/Locks.swift

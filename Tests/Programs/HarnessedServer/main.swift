@@ -1,0 +1,70 @@
+// The servers of the harness's tests. The argument chooses one; without one, it is the guide's lock service.
+
+import ConclaveCluster
+import ConclaveHarness
+import Foundation
+
+/// A node that makes a mistake with its routes.
+func serve(_ server: HarnessEnvironment, mistake: String) async throws {
+    let system = ActorSystem("mistaken")
+    system.onLog { server.log($0.text) }
+    var options = server.raftOptions(cluster: "mistaken")
+    options.routes = [:]
+    // As addresses, the routes last only until the peers have announced their own.
+    let addresses = mistake == "no-routes" ? server.peers : server.peers.merging(server.routes) { $1 }
+    let transport = RaftTransport.tcp(try RaftPort(server.peerPort), addresses: addresses, secret: nil)
+    _ = try RaftNode(options, machine: Locks(), storage: .directory(server.directory), transport: transport, in: system)
+    try server.serve(in: system) { $0 }
+    try await system.run()
+}
+
+/// Answers each line with the ids of the servers that its actors reach.
+func serveActors(_ server: HarnessEnvironment, hasActorRoutes: Bool) async throws {
+    let system = ActorSystem("actors")
+    system.onLog { server.log($0.text) }
+    var options = ActorClusterOptions(server)
+    if !hasActorRoutes { options.actorRoutes = [:] }
+    let cluster = try await ActorCluster(options, in: system)
+    try server.serve(in: system) { _ in
+        let others = cluster.status.members.filter { $0.isConnected && $0.id != server.id }
+        return others.map { "\($0.id.rawValue)" }.joined(separator: " ")
+    }
+    try await system.run()
+}
+
+/// A server without peers, which answers with its pid, or exits.
+func serveAlone(_ server: HarnessEnvironment) async throws {
+    let system = ActorSystem("alone")
+    try server.serve(in: system) { line in
+        guard line == "exit" else { return "\(ProcessInfo.processInfo.processIdentifier)" }
+        server.log("the last words")
+        exit(3)
+    }
+    try await system.run()
+}
+
+/// A test that pauses one of its two servers, prints their pids and its directory, and waits to be killed.
+func awaitKill() async throws {
+    try await ProcessCluster.run(CommandLine.arguments[0], servers: 2) { options in
+        options.arguments = { _ in ["alone"] }
+        options.keepsAllLinks = false
+    } body: { cluster in
+        var words = [cluster.directory]
+        for server in cluster.servers { words.append(try await cluster.ask(server, "pid", timeout: .seconds(600))) }
+        try await cluster.pause(cluster.servers[0])
+        try FileHandle.standardOutput.write(contentsOf: Data((words.joined(separator: "\t") + "\n").utf8))
+        try await Task.sleep(for: .seconds(600))
+    }
+}
+
+if let server = try HarnessEnvironment.current() {
+    switch CommandLine.arguments.dropFirst().first {
+    case nil: try await serveLocks(server)
+    case "alone": try await serveAlone(server)
+    case "actors": try await serveActors(server, hasActorRoutes: true)
+    case "no-actor-routes": try await serveActors(server, hasActorRoutes: false)
+    case let mistake?: try await serve(server, mistake: mistake)
+    }
+} else {
+    try await awaitKill()
+}
