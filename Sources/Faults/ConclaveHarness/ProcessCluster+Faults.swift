@@ -150,7 +150,7 @@ extension ProcessCluster {
     /// Returns whether the server should run now.
     private func apply(_ change: ProcessFault, to server: HarnessServer) async throws -> Bool {
         switch change {
-        case .kill, .restart: await onOwnThread { server.kill() }
+        case .kill, .restart: await runBlocking { server.kill() }
         case .pause: try await pause(server, for: nil)
         case .resume: server.resume()
         case .stop: server.stop()

@@ -111,7 +111,7 @@ public final class ProcessCluster: Sendable {
             result = .failure(error)
         }
         await cluster.endInjections()
-        await onOwnThread { for server in cluster.members { server.close() } }
+        await runBlocking { for server in cluster.members { server.close() } }
         await system.shutdown()
         return try cluster.conclude(result)
     }
@@ -325,7 +325,7 @@ public final class ProcessCluster: Sendable {
 }
 
 /// Runs code that blocks.
-func onOwnThread(_ body: @escaping @Sendable () -> Void) async {
+func runBlocking(_ body: @escaping @Sendable () -> Void) async {
     await withCheckedContinuation { continuation in
         DispatchQueue(label: "conclave.harness").async {
             body()

@@ -43,15 +43,17 @@ struct InspectionTests {
         let hub = try system.spawn("hub") { PageHub { request, _ in source.yield(request) } }
         hub.send(.change(.steadyWrites(true)))
         hub.send(.view(try system.spawn("viewer") { Viewer() }, mayInjectFaults: true))
-        var seen: [PageServer.Request] = []
+        // A request has a closure, so only its text can be compared.
+        var seen: [String] = []
         for await request in requests {
-            if request != seen.last { seen.append(request) }
+            if "\(request)" != seen.last { seen.append("\(request)") }
             if seen.count == 3 { break }
         }
         await system.shutdown()
         let expected: [PageServer.Request] = [
-            .reports(isTracing: true), .reports(isTracing: false), .faults([.steadyWrites(false)]),
+            .reports(isTracing: true), .reports(isTracing: false),
+            .faults(FaultRequest(faults: [.steadyWrites(false)])) { _ in },
         ]
-        #expect(seen == expected)
+        #expect(seen == expected.map { "\($0)" })
     }
 }

@@ -8,7 +8,7 @@ internal import RaftCore
 extension RaftWorld: FaultTarget {
     var networks: [SimulatedNetwork] { [network] }
     var places: [NodeID] { withState { $0.places } }
-    var timeLeftForFaults: Duration { max(.zero, options.faultPhase - simulation.time) }
+    var timeLeftForFaults: Duration { max(.zero, faultPhase - simulation.time) }
 
     func operate(_ fault: Fault) {
         switch fault {

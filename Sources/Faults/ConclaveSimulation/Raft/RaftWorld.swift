@@ -36,6 +36,7 @@ final class RaftWorld<Workload: ClusterWorkload>: Sendable {
     let site: ClusterSite
     /// Nil unless the plan has a wrong clock. Other runs compare no clocks.
     let clocks: WrongClocks?
+    let faultPhase: Duration
     let workload: Workload
     private let leaseDriftPercent: Int?
     private let state: Mutex<State>
@@ -52,6 +53,7 @@ final class RaftWorld<Workload: ClusterWorkload>: Sendable {
             faultInjection: options.faultInjection,
             wrapDisk: options.wrapDisk
         )
+        faultPhase = options.faultPhase
         clocks = plan.hasWrongClocks ? WrongClocks(simulation, nodes: options.nodes) : nil
         workload = Workload(
             WorkloadSetting(

@@ -57,14 +57,18 @@ func awaitKill() async throws {
     }
 }
 
-if let server = try HarnessEnvironment.current() {
-    switch CommandLine.arguments.dropFirst().first {
-    case nil: try await serveLocks(server)
-    case "alone": try await serveAlone(server)
-    case "actors": try await serveActors(server, hasActorRoutes: true)
-    case "no-actor-routes": try await serveActors(server, hasActorRoutes: false)
-    case let mistake?: try await serve(server, mistake: mistake)
+@main enum HarnessedServerMain {
+    static func main() async throws {
+        if let server = try HarnessEnvironment.current() {
+            switch CommandLine.arguments.dropFirst().first {
+            case nil: try await serveLocks(server)
+            case "alone": try await serveAlone(server)
+            case "actors": try await serveActors(server, hasActorRoutes: true)
+            case "no-actor-routes": try await serveActors(server, hasActorRoutes: false)
+            case let mistake?: try await serve(server, mistake: mistake)
+            }
+        } else {
+            try await awaitKill()
+        }
     }
-} else {
-    try await awaitKill()
 }
