@@ -63,7 +63,7 @@ public struct ActorClusterOptions: Sendable {
     ///
     /// Set it in a container whose ports are published under other numbers. The host is that of this server's address.
     public var publishedActorPort: UInt16?
-    /// For some or all other servers, the address through which this one connects to their first port; empty by default.
+    /// The addresses through which this server connects to the first port of others; empty by default.
     ///
     /// Use it for a proxy, a sidecar or a tunnel that forwards TCP, together with ``actorRoutes``. Without a route,
     /// this server uses the address that the other one announces, and the log warns if ``peers`` has another one.

@@ -50,7 +50,7 @@ extension TortureRun {
             }
         } catch let finding as Finding where finding.verdict == .unavailable {
             guard !proxy.isHealthy || !members.allSatisfy(\.process.isServing) else { throw finding }
-            throw Finding(.undecided, "the plan names the leader, but there is none under its earlier faults")
+            throw Finding(.undecided, "the plan names the leader, but its earlier faults prevent an election")
         }
         return leader
     }

@@ -8,7 +8,9 @@ import Testing
 
 @testable import ConclaveHarness
 
-private let (n1, n2, n3) = (NodeID(1), NodeID(2), NodeID(3))
+private let n1 = NodeID(1)
+private let n2 = NodeID(2)
+private let n3 = NodeID(3)
 
 @Suite("One language for faults")
 struct FaultLanguageTests {
@@ -23,7 +25,7 @@ struct FaultLanguageTests {
         return links.map { "\($0.from.rawValue)\($0.to.rawValue)" }.sorted()
     }
 
-    @Test("cut and restart keep the meanings of their releases, and each meaning has a word of its own")
+    @Test("cut and restart keep their two meanings, and each meaning has its own word")
     func dialects() throws {
         for (word, inPlans, onPage) in [
             ("cut 1 2", "cut-one-way 1 2", "cut-both-ways 1 2"), ("restart 1", "start 1", "kill-and-start 1"),
@@ -34,7 +36,7 @@ struct FaultLanguageTests {
         }
     }
 
-    @Test("each fault in the manual's table parses, and works on processes if the table says so")
+    @Test("each fault in the manual's table parses, and is real if the table says so")
     func table() throws {
         let page = URL(filePath: #filePath).appending(path: "../../../../Sources/Manual/Reference/TableOfFaults.md")
         let rows = try String(contentsOf: page.standardized, encoding: .utf8).split(separator: "\n").map {

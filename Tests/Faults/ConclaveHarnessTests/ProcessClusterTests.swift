@@ -7,7 +7,9 @@ import Testing
 
 @testable import ConclaveHarness
 
-private let (n1, n2, n3) = (NodeID(1), NodeID(2), NodeID(3))
+private let n1 = NodeID(1)
+private let n2 = NodeID(2)
+private let n3 = NodeID(3)
 /// Only stops a hang.
 private let long = Duration.seconds(120)
 
@@ -137,7 +139,7 @@ struct ProcessClusterTests {
         )
     }
 
-    @Test("servers without any link through the harness fail the run, although not all links are required")
+    @Test("without keepsAllLinks, a server that uses no route at all fails the run")
     func noLinks() async throws {
         let error = try await failure {
             try await run("alone", servers: 2, options: { $0.keepsAllLinks = false }) { _ in }
@@ -238,7 +240,8 @@ struct ProcessClusterTests {
         let pipe = Pipe()
         let number = pipe.fileHandleForWriting.fileDescriptor
         let script =
-            "test -e /dev/fd/\(number) && echo leaked; env | grep -e HARNESS_ -e ^OWN= | sort; exec HarnessedServer alone"
+            "test -e /dev/fd/\(number) && echo leaked; env | grep -e HARNESS_ -e ^OWN= | sort; "
+            + "exec HarnessedServer alone"
         let folder = FileSystem.split(try ProgramSearch.path(of: "HarnessedServer")).directory
         try await ProcessCluster.run("sh", servers: 1) { options in
             options.arguments = { _ in ["-c", script] }
