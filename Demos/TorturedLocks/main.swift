@@ -11,13 +11,12 @@ func serve(_ server: HarnessEnvironment, hasBug: Bool) async throws {
     let node = try RaftNode(options, machine: Locks(), storage: disk, transport: server.transport(), in: system)
     let client = try RaftClient([node], in: system)
     let lastGrant = Mutex<Grant?>(nil)
-    let limit = Duration.milliseconds(200)
     try server.serve(in: system) { line in
         let make = line.hasPrefix("acquire") ? Locks.Command.acquire : Locks.Command.release
         let command = make("", String(line.dropFirst("acquire ".count)))
         var grant: Grant?
         do {
-            grant = try await line == "show" ? client.query("", timeout: limit) : client.submit(command, timeout: limit)
+            grant = try await line == "show" ? client.query("", timeout: .milliseconds(100)) : client.submit(command)
             lastGrant.withLock { $0 = grant ?? $0 }
         } catch  where hasBug && line == "show" {
             grant = lastGrant.withLock { $0 }  // The bug: if the cluster does not answer, the server does.
@@ -31,7 +30,6 @@ func serve(_ server: HarnessEnvironment, hasBug: Bool) async throws {
 struct LockModel: SequentialModel {
     struct Lock: Hashable { var owner: Substring?, token = 0 }
     let initialState = Lock()
-
     func isReadOnly(_ line: String) -> Bool { line == "show" }
     func apply(_ line: String, to lock: inout Lock) -> String {
         let words = line.split(separator: " ")
@@ -45,10 +43,14 @@ struct LockModel: SequentialModel {
 func work(as client: Int, on cluster: ProcessCluster, _ history: HistoryRecorder<LockModel>) async {
     let lines = client % 2 == 0 ? ["show"] : ["acquire ada", "release ada", "acquire bob", "release bob"]
     while cluster.isInjectingFaults, (try? await Task.sleep(for: .milliseconds(10))) != nil {
-        guard cluster.isRunning(cluster.servers[client / 2]), let line = lines.randomElement() else { continue }
+        let line = lines[Int.random(in: lines.indices)]
         let call = history.invoke(client: client, key: "lock", line, at: cluster.microseconds)
-        let answer = try? await cluster.ask(cluster.servers[client / 2], line, timeout: .seconds(1))
-        if let answer, !answer.hasPrefix("error") { history.answered(call, answer, at: cluster.microseconds) }
+        do {
+            let answer = try await cluster.ask(cluster.servers[client / 2], line)
+            if !answer.hasPrefix("error") { history.answered(call, answer, at: cluster.microseconds) }
+        } catch let error as ProcessClusterError where error.reason == .notSent {
+            history.failed(call, at: cluster.microseconds)
+        } catch {}  // The outcome stays unknown.
     }
 }
 
@@ -68,8 +70,8 @@ if let server = try HarnessEnvironment.current() {
         }
         return cluster.timeline
     }
-    let verdict = LinearizabilityChecker(LockModel()).check(history.history)
     print(timeline)
+    let verdict = LinearizabilityChecker(LockModel()).check(history.history)
     if case .violation(let violation) = verdict { print(violation) } else { print(verdict) }
     if case .violation = verdict { exit(hasBug ? 0 : 1) } else { exit(verdict.isPass && !hasBug ? 0 : 1) }
 } else {

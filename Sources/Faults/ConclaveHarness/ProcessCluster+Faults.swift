@@ -62,9 +62,9 @@ extension ProcessCluster {
 
     /// Injects random faults from now on, and returns at once. A repair follows each one.
     ///
-    /// Servers are killed, stopped and paused. Links are cut, slowed and closed. Most faults hit the leader. A fault
-    /// lasts up to a third of `duration`, and at most 4.5 s. A repair also ends your own pauses and repairs your links,
-    /// but does not restart a server that you have ended.
+    /// Servers are killed, stopped and paused. Links are cut, slowed and closed. Most faults hit the leader, and the
+    /// first one cuts it off. A fault lasts up to a third of `duration`, and at most 4.5 s. A repair also ends your
+    /// own pauses and repairs your links, but does not restart a server that you have ended.
     ///
     /// The seed repeats the faults, but not the timing of the processes. The time for starts and stops is added to
     /// `duration`, so wait for ``isInjectingFaults``. Faults that are left when the test ends are skipped.

@@ -17,14 +17,19 @@ struct RandomFaults: Equatable {
     private(set) var episodes: [Episode] = []
 
     /// Every second fault takes the leader away. Each kind occurs once before any is repeated.
+    ///
+    /// The first fault cuts the leader off. Even a short run then has an old and a new leader at the same time.
     init(for duration: Duration, servers: [NodeID], using random: inout SplitMix64) {
         let longest = min(Self.longestFault, max(duration / 3, .milliseconds(10)))
         var rounds: [[Fault]] = [[], []]
+        if servers.count > 1 {
+            rounds[0] = [.kill(.leader), .suspend(.leader)].shuffled(using: &random) + [.isolate(.leader)]
+        }
         var left = duration
         while true {
-            let calm = longest * Int.random(in: 10...30, using: &random) / 100
+            let calm = longest * Int.random(in: 20...35, using: &random) / 100
             guard calm < left else { return }
-            let length = min(longest * Int.random(in: 50...100, using: &random) / 100, left - calm)
+            let length = min(longest * Int.random(in: 75...100, using: &random) / 100, left - calm)
             let turn = episodes.count % 2
             if rounds[turn].isEmpty {
                 let kinds = turn == 0 ? Self.ofLeader(servers) : Self.ofAny(servers.shuffled(using: &random), &random)
