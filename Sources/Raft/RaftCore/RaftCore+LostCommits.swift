@@ -23,13 +23,20 @@ extension RaftCore {
     /// The commit index is not stored. So a server cannot tell whether entries from before its start were committed.
     mutating func reportDiscardedEntries(from index: LogIndex) {
         guard limits.reportsDiscardedEntries, index <= restoredIndex else { return }
+        let fact =
+            "the leader lacks entries \(index.rawValue) to \(restoredIndex.rawValue), which this server had stored "
+            + "before its start, so they are discarded"
+        restoredIndex = index - 1
+        // A leader has all entries of its own term, unless that term has had another leader.
+        guard log.last.term < term else {
+            let cause = "Term \(term.rawValue) has had two leaders, so a server has lost data, or runs from a copy"
+            return output.events.append(.error("ACKNOWLEDGED WRITES MAY BE LOST: \(fact). \(cause)"))
+        }
         output.events.append(
             .warning(
-                "the leader lacks entries \(index.rawValue) to \(restoredIndex.rawValue), which this server had "
-                    + "stored before its start, so they are discarded. That is normal for writes that were never "
-                    + "committed. If another server runs from a copy of its directory, acknowledged writes are lost"
+                "\(fact). That is normal for writes that were never committed. But if another server runs from a "
+                    + "copy of its directory, acknowledged writes are lost"
             )
         )
-        restoredIndex = index - 1
     }
 }

@@ -140,6 +140,11 @@ extension RaftCore {
         let installed = chunk.snapshot
         // The log may have received these entries meanwhile.
         if installed.last.index > commitIndex && !log.contains(installed.last) {
+            // The leader cannot have entries of a later term before the snapshot's end. Others may be in the snapshot.
+            let bound = min(log.lastIndex, installed.last.index - 1)
+            reportDiscardedEntries(
+                from: log.lastPosition(atOrBefore: bound, termAtMost: installed.last.term).index.next
+            )
             log = EntryLog([], behind: installed.last)
             configurations = ConfigurationHistory(installed.configuration, at: installed.last.index)
             snapshot = installed

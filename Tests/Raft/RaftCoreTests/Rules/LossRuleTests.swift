@@ -91,6 +91,29 @@ import Testing
         #expect(reports(of: &core).isEmpty)
     }
 
+    @Test("P34: a follower raises an alarm if it discards entries of the leader's own term")
+    func discardedInTerm() {
+        var limits = RaftLimits()
+        limits.reportsDiscardedEntries = true
+        var core = RaftCore.lone(term: 3, log: [1, 3], limits: limits)
+        core.hear(append(after: position(1, 1), terms: [2]), from: n2, session: session)
+        #expect(reports(of: &core).map { $0.contains("ACKNOWLEDGED WRITES MAY BE LOST") } == [true])
+    }
+
+    @Test("P34: a follower says which entries a snapshot contradicts", arguments: [(3, 3), (9, 1), (9, 3)])
+    func discardedBySnapshot(index: UInt64, term: UInt64) throws {
+        var limits = RaftLimits()
+        limits.reportsDiscardedEntries = true
+        var core = RaftCore.lone(term: 3, log: [1, 1, 2, 2], limits: limits)
+        let snapshot = SnapshotMetadata(last: position(index, term), configuration: core.configuration)
+        let chunk = SnapshotChunk(snapshot: snapshot, offset: 0, bytes: [1], isLast: true, session: session)
+        core.receive(chunk, from: n2)
+        core.chunkStored(try #require(core.takeOutput().chunksToStore.first))
+        // A later snapshot of a later term may well contain the whole log.
+        let expected = index == 9 && term == 3 ? [] : [true]
+        #expect(reports(of: &core).map { $0.contains("lacks entries 3 to 4") } == expected)
+    }
+
     @Test("P34: a server that lost nothing does not answer a reminder")
     func hasAll() {
         var core = RaftCore.lone(term: 3, log: [1, 1])
