@@ -33,4 +33,10 @@ import Testing
         let silent = try run(plan, workload, tellsStory: false)
         #expect(silent.signature == report.signature && silent.story.isEmpty)
     }
+
+    @Test("damage that hit no data counts as a crash")
+    func missedDamage() throws {
+        let rot = try FaultPlan(text: "1 s rot 1").steps[0].fault
+        #expect(FaultOutcome.skipped("").kind(of: rot) == "crash" && FaultOutcome.happened("").kind(of: rot) == "rot")
+    }
 }

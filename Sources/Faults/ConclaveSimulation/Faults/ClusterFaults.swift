@@ -5,14 +5,17 @@ package import ConclaveActorSimulation
 package struct ClusterFaults: FaultList {
     private let plan: FaultPlan
     private let start: UInt64
-    private let inject: @Sendable (FaultPlan.Step) throws -> String?
+    private let inject: @Sendable (FaultPlan.Step) throws -> InjectedFault?
     private var number = 0
 
     /// - Parameters:
     ///   - start: the plan's time zero, in nanoseconds.
-    ///   - inject: applies a fault, and returns the line for the story, if any.
-    package init(_ plan: FaultPlan, from start: UInt64, inject: @escaping @Sendable (FaultPlan.Step) throws -> String?)
-    {
+    ///   - inject: applies a fault, and returns what the story tells and an exploration counts, if anything.
+    package init(
+        _ plan: FaultPlan,
+        from start: UInt64,
+        inject: @escaping @Sendable (FaultPlan.Step) throws -> InjectedFault?
+    ) {
         self.plan = plan
         self.start = start
         self.inject = inject
@@ -24,7 +27,7 @@ package struct ClusterFaults: FaultList {
         let step = plan.steps[number]
         let time = start + step.time.nanoseconds
         return PlannedFault(number: number, start: time, isRepair: step.fault == .repair) { [inject] in
-            try inject(step).map { InjectedFault($0, kind: String(step.fault.description.prefix { $0 != " " })) }
+            try inject(step)
         }
     }
 }

@@ -7,6 +7,11 @@ package enum FaultOutcome: Hashable, Sendable {
     case happened(String)
     /// With the reason.
     case skipped(String)
+
+    /// What an exploration counts for a fault that had some effect. Damage that hit no data has only crashed a server.
+    package func kind(of fault: Fault) -> String {
+        if case .skipped = self { "crash" } else { String(fault.description.prefix { $0 != " " }) }
+    }
 }
 
 extension FaultTarget {

@@ -117,7 +117,8 @@ extension FaultTarget {
         let faults = ClusterFaults(plan, from: simulation.world.now) { step in
             // Damage would restart a server that the test has killed.
             if let victim = step.fault.places.first.flatMap(id), host(victim)?.isUp != true { return nil }
-            return inject(step.fault)
+            let (outcome, text) = attempt(step.fault)
+            return text.map { InjectedFault($0, kind: outcome.kind(of: step.fault)) }
         }
         driver.start(faults)
         return driver
