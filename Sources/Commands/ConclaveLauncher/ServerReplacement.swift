@@ -66,6 +66,14 @@ struct ServerReplacement: Sendable {
 
     /// Gives the stopped server an empty directory. The old data is kept until the server is replaced again.
     func setDataAside() throws(CommandFailure) {
+        let names = ServerDirectory.dataFiles(in: server.directory)
+        // After an interrupted replacement, an empty log must not displace the data that was set aside.
+        guard DataDirectory.hasData(server.directory) || names.contains(where: { $0.hasPrefix("snapshot-") }) else {
+            for file in names.map({ "\(server.directory)/\($0)" }) {
+                try attempt("remove \(file)", FileSystem.remove(file))
+            }
+            return try makeDataDirectory(server.directory)
+        }
         let old = "\(server.directory).replaced"
         try? FileManager.default.removeItem(atPath: old)
         do { try FileSystem.rename(server.directory, to: old) } catch { return try moveDataDown() }

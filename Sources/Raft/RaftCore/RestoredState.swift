@@ -46,7 +46,7 @@ extension RestoreError: CustomStringConvertible {
     package var description: String {
         switch self {
         case .gap(let snapshot, let first):
-            "the log begins at \(first), but the snapshot ends at \(snapshot): entries are missing."
+            "the log begins at \(first), but the snapshot ends at \(snapshot): entries are missing"
         case .notConsecutive(let index): "the log's entry \(index) does not follow the one before it"
         case .termBehindLog(let term, let last):
             "the log ends in \(last.term), but the durable term is \(term): term and log were written apart"

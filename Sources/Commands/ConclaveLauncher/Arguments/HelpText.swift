@@ -55,7 +55,8 @@ enum HelpText {
         resume with the same data.
 
         If a server has lost its data, the launcher prints the commands that bring it back. With --replace 3, it does
-        that itself: it removes server 3, sets its data aside, and adds it again. It never replaces an intact server.
+        that itself: it removes server 3, sets its data aside, and adds it again as a voter. It replaces only a server
+        that has no data, refuses its data as damaged, or has the data of another cluster.
 
         A live page shows the servers, their logs and their elections, usually at http://127.0.0.1:7080/. With --faults
         it has buttons and guided stories that break the cluster. Do not use --faults for data that you need.

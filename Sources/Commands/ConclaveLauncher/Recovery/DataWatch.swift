@@ -41,7 +41,12 @@ struct DataWatch {
             // The launcher empties the directory itself.
             lost.insert(id)
             handled.insert(id)
-        case .membershipChanged(_, let id, _) where id == replacements.first:
+        case .membershipChanged(_, let id, let failure):
+            if failure == nil {
+                lost.remove(id)
+                handled.remove(id)
+            }
+            guard id == replacements.first else { break }
             replacements.removeFirst()
             if let next = replacements.first { send(.replacementRequested(next)) }
         default: break
@@ -54,7 +59,7 @@ struct DataWatch {
     /// Founders without data would agree that their cluster is new (rule P28). So such a server joins instead.
     mutating func prepare(_ server: ServerPlan, _ plan: inout ClusterPlan) -> [Announcement] {
         timers.removeValue(forKey: server.id)?.cancel()
-        guard directory.isFounded, exitCode == nil, Self.isEmpty(server.directory) else { return [] }
+        guard directory.isFounded, exitCode == nil, Self.hasNoLog(server.directory) else { return [] }
         guard let contact = plan.servers.first(where: { DataDirectory.hasData($0.directory) }) else {
             exitCode = .dataError
             send(.stopRequested)
@@ -64,7 +69,7 @@ struct DataWatch {
             plan.servers[index].joins = contact.clientPort
         }
         // Running servers notice the loss of their files only at their next write.
-        let news = noteEmpty(plan.servers.filter { Self.isEmpty($0.directory) })
+        let news = noteEmpty(plan.servers.filter { Self.hasNoLog($0.directory) })
         do throws(CommandFailure) { try makeDataDirectory(server.directory) } catch {
             return news + [.error(error.message)]
         }
@@ -72,6 +77,11 @@ struct DataWatch {
     }
 
     private static func isEmpty(_ directory: String) -> Bool { ServerDirectory.dataFiles(in: directory).isEmpty }
+
+    /// Other files may remain: a running server can create spare segments after its files have vanished.
+    private static func hasNoLog(_ directory: String) -> Bool {
+        !ServerDirectory.dataFiles(in: directory).contains { $0 == "IDENTITY" || $0.hasPrefix("segment-") }
+    }
 
     private mutating func noteEmpty(_ servers: [ServerPlan]) -> [Announcement] {
         let new = servers.filter { !lost.contains($0.id) }
@@ -124,7 +134,10 @@ struct DataWatch {
             guard replaceable.remove(server.id) != nil else { return .notice(advice.replacement(of: server)) }
             replacements.append(server.id)
             if replacements.count == 1 { send(.replacementRequested(server.id)) }
-            return .notice("server \(server.id.rawValue) is being replaced")
+            return .notice(
+                "server \(server.id.rawValue) is being replaced. If it has data, that moves to "
+                    + "\(server.directory).replaced, and the data of an earlier replacement there is deleted"
+            )
         }
     }
 }

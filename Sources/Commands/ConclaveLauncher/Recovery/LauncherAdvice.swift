@@ -29,31 +29,38 @@ struct LauncherAdvice {
 
     func replacement(of server: ServerPlan) -> String {
         let others = plan.servers.filter { !lost.contains($0.id) }
+        let isLearner = members.learners.contains(server.id)
         let text = advice.replacement(
             of: server.id,
             in: server.directory,
             at: "\(plan.peerAddress(of: server))",
             through: others.map { "\(plan.access.localAddress(port: $0.clientPort))" },
-            isMember: members.members.contains(server.id)
+            isMember: members.members.contains(server.id),
+            isLearner: isLearner
         )
         let start = "\nThe launcher starts the server as soon as its directory is empty."
-        guard canReplace else { return text + start }
+        // The launcher would add a voter.
+        guard canReplace, !isLearner else { return text + start }
         return text + start + " To let the launcher do all this, stop it, and run:"
             + RepairAdvice.lines(["\(launcher(replacing: [server]))"])
     }
 
     var lostMajority: String {
-        let opening = "too many servers have lost data for a majority. If files were only moved, put them back.\n"
+        let opening =
+            "too many servers have lost data for a majority. Stop the launcher. If files were only moved, put them "
+            + "back in place of any new ones.\n"
         let survivor = directories.filter(\.remains.isRecoverable).max { $0.remains.last < $1.remains.last }
         guard let survivor else {
-            return opening + "Otherwise stop the launcher, and "
-                + RepairAdvice.restore(with: advice.command, beside: path)
+            return opening + "Otherwise " + RepairAdvice.restore(with: advice.command, beside: path)
         }
-        // Each commit is on a quorum. Unless the lost servers form one, the newest other log has all commits.
-        let losses = members.isQuorum(lost) ? survivor.remains.losses : "keeps all acknowledged writes"
+        // Each commit is on a quorum. Unless the damaged servers form one, the newest log has all commits.
+        // A server in quarantine runs, but is damaged too.
+        let intact = directories.filter(\.remains.isIntact).compactMap(\.id)
+        let damaged = lost.union(Set(members.members).subtracting(intact))
+        let losses = members.isQuorum(damaged) ? survivor.remains.losses : "keeps all acknowledged writes"
         let others = plan.servers.filter { $0.id != survivor.id }
         let emptying = canReplace ? [] : others.map { ServerDirectory.commandToEmpty($0.directory) }
-        return opening + "Otherwise stop the launcher, and run these commands. The first \(losses):"
+        return opening + "Otherwise run these commands. The first \(losses):"
             + RepairAdvice.lines([advice.recovery(of: survivor.path)] + emptying + ["\(launcher(replacing: others))"])
     }
 

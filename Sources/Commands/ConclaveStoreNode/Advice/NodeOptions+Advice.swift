@@ -16,10 +16,14 @@ extension NodeOptions {
         switch Remedy(for: id, own.remains, members: members, founders: Set(peers.map(\.id))) {
         case .replace: return replacement(advice, own, members)
         case .recoverOther(let other):
-            let directory = neighbours.first { $0.id == other }?.path
-            return "The only other voter, server \(other.rawValue), has all acknowledged writes, but is no majority. "
+            let seen = neighbours.first { $0.id == other }
+            let damaged = seen.flatMap { $0.remains.isIntact ? nil : $0.remains }
+            let outcome =
+                damaged.map { "Its data is damaged too: a recovery \($0.losses)" }
+                ?? "If its data is intact, it has all acknowledged writes"
+            return "The only other voter, server \(other.rawValue), is no majority. \(outcome).\n"
                 + "Stop it, and run this command on its machine. It prints how to add this server again:"
-                + RepairAdvice.lines([advice.recovery(of: directory ?? "/DIRECTORY-OF-SERVER-\(other.rawValue)")])
+                + RepairAdvice.lines([advice.recovery(of: seen?.path ?? "/DIRECTORY-OF-SERVER-\(other.rawValue)")])
                 + otherwise
         case .recoverOwn:
             let start = advice.command.without("--cluster-id", "--new-cluster", "--adopt-term")
@@ -50,7 +54,14 @@ extension NodeOptions {
         } else if start.value(of: "--advertise") == nil {
             start = start.with("--advertise", address.host)
         }
-        return caveat + advice.replacement(of: id, in: dataDirectory, at: "\(address)", through: endpoints)
+        let steps = advice.replacement(
+            of: id,
+            in: dataDirectory,
+            at: "\(address)",
+            through: endpoints,
+            isLearner: members?.learners.contains(id) == true
+        )
+        return caveat + steps
             + (isLaunched ? "\nThen the launcher must start the server with --join." : RepairAdvice.lines(["\(start)"]))
             + "\nIf a majority has lost its data, see 'Recover from a lost majority' in the manual"
     }

@@ -18,7 +18,8 @@ package struct RepairAdvice {
         in directory: String,
         at peerAddress: String,
         through endpoints: [String],
-        isMember: Bool = true
+        isMember: Bool = true,
+        isLearner: Bool
     ) -> String {
         func admin(_ verb: ShellCommand) -> String {
             let asking = verb.with("--endpoints", endpoints.joined(separator: ","))
@@ -28,14 +29,15 @@ package struct RepairAdvice {
         let steps =
             isMember ? "remove server \(number), empty its directory," : "empty the directory of server \(number),"
         let text = """
-            The other servers have all acknowledged writes. Never restore one server from a copy: that can lose them.
-            While a majority runs, \(steps) and add it again. Stop if a command fails:
+            An intact majority has all acknowledged writes. Never restore one server from a copy: that can lose them.
+            While that majority runs, \(steps) and add it again.
+            Stop if a command fails\(isMember ? ", unless the server was removed already" : ""):
             """
         return text
             + Self.lines([
                 isMember ? admin(command.verb("remove", number)) : nil,
                 ServerDirectory.commandToEmpty(directory),
-                admin(command.verb("add", number, peerAddress)),
+                admin(command.verb("add", number, peerAddress)) + (isLearner ? " --learner" : ""),
             ])
     }
 

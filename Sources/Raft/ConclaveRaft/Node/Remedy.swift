@@ -55,12 +55,12 @@ extension RaftNodeOptions {
         let alone = "The remaining data shows no other voter. If the file was only moved, put it back. Otherwise"
         return switch Remedy(for: id, remains, members: remains.members, founders: members) {
         case .replace:
-            "The other members have all acknowledged writes. While a majority runs, \(replacement). Never restore "
-                + "one member from a copy, because that can lose acknowledged writes"
+            "An intact majority has all acknowledged writes. While it runs, \(replacement). Never restore one "
+                + "member from a copy, because that can lose acknowledged writes"
         case .recoverOther(let other):
-            "The only other voter, \(other), has all acknowledged writes, but is no majority. Stop it, and start a "
-                + "new cluster from its data with RaftStorage.recover(from:cluster:id:) or 'conclave recover'. Then "
-                + "add this node with empty storage. \(otherwise)"
+            "The only other voter, \(other), is no majority. If its data is intact, it has all acknowledged writes. "
+                + "Stop it, and start a new cluster from its data with RaftStorage.recover(from:cluster:id:) or "
+                + "'conclave recover'. Then add this node with empty storage. \(otherwise)"
         case .recoverOwn:
             "\(alone) run this command, which \(remains.losses):\n"
                 + "  conclave recover --data \(disk.location.shellQuoted) --kind program\n\(otherwise)"
