@@ -1,5 +1,3 @@
-public import RaftCore
-
 #if canImport(FoundationEssentials)
     import FoundationEssentials
 #else
@@ -8,7 +6,8 @@ public import RaftCore
 
 /// A state machine whose state, commands, queries and responses are `Codable`. The library encodes them as JSON.
 ///
-/// Implement `answer`, and one form of `apply`. The rules of `StateMachine` apply.
+/// Implement `apply` and `answer`. The rules of `StateMachine` apply. If `apply` needs the index of its entry, adopt
+/// ``IndexedCodableStateMachine``.
 ///
 /// Logs and snapshots outlive a build, so later builds must decode what earlier ones encoded: add cases and optional
 /// properties, and rename or remove nothing. A command or snapshot with a key that this build does not know is
@@ -23,33 +22,14 @@ public protocol CodableStateMachine: StateMachine, Codable where Response: Codab
     /// Applies a committed command. Called once per command, in log order. Report a rejection in the response.
     mutating func apply(_ command: Command) -> Response
 
-    /// Applies a committed command, given the index of its entry. By default, calls the form without an index.
-    ///
-    /// The index is the same on all nodes, and grows with each command. It has gaps, because the log has other entries.
-    mutating func apply(_ command: Command, at index: LogIndex) -> Response
-
     /// The first `machineVersion` that applies this command as this build does; 0 by default.
     static func requiredVersion(of command: Command) -> Int
 }
 
 extension CodableStateMachine {
-    /// Stops the program. Implement this method, or the form with an index.
-    public mutating func apply(_ command: Command) -> Response {
-        preconditionFailure("\(Self.self) cannot apply a command. Implement apply(_:) or apply(_:at:)")
-    }
-
-    /// Calls the form without an index.
-    public mutating func apply(_ command: Command, at index: LogIndex) -> Response { apply(command) }
-
-    /// Calls `apply(_:wantsResponse:)`, whose default passes the index on.
-    public mutating func apply(_ command: ArraySlice<UInt8>, at index: LogIndex, wantsResponse: Bool) throws -> Response
-    {
-        try indexOfCommand.withValue(index) { try apply(command, wantsResponse: wantsResponse) }
-    }
-
     /// Decodes the command and applies it.
     public mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> Response {
-        apply(try MachineJSON.decodeMarked(Command.self, Data(command)), at: indexOfCommand.get())
+        apply(try Self.decode(command: command))
     }
 
     /// Every version can apply every command.
@@ -91,13 +71,27 @@ extension CodableStateMachine {
     public static func decode(query: [UInt8]) throws -> Query { try MachineJSON.decodeMarked(Query.self, Data(query)) }
 
     /// Writes this value as JSON.
-    /// - Throws: if the JSON cannot be decoded again, as with a `Decimal` that is not a number.
+    /// - Throws: if the JSON cannot be restored, as with a `Decimal` that is not a number.
     public func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws {
-        let data: Data
-        do { data = try MachineJSON.encodeMarked(self) } catch let error as DecodingError {
-            throw UnreadableState(type: "\(Self.self)", cause: error)
+        let data = try MachineJSON.encodeMarked(self) { data, error in
+            do { try checkRestore(of: data, despite: error) } catch {
+                throw UnreadableState(type: "\(Self.self)", cause: error)
+            }
         }
         try data.withUnsafeBytes(write)
+    }
+
+    /// A machine's own `restoreSnapshot` may read JSON that a plain decoder cannot, for example with `userInfo`.
+    private func checkRestore(of data: Data, despite error: any Error) throws {
+        guard Self.self is AnyClass else {
+            var copy = self
+            return try copy.restoreSnapshot { try data.withUnsafeBytes($0) }
+        }
+        // A restore would change the object. So refuse only the JSON that no `userInfo` makes readable.
+        switch error {
+        case DecodingError.keyNotFound, DecodingError.typeMismatch: throw error
+        default: try MachineJSON.checkSyntax(data)
+        }
     }
 
     /// Replaces this value with the decoded one.
@@ -107,20 +101,22 @@ extension CodableStateMachine {
         self = try MachineJSON.decodeMarked(Self.self, data)
     }
 
+    static func decode(command: ArraySlice<UInt8>) throws -> Command {
+        try MachineJSON.decodeMarked(Command.self, Data(command))
+    }
+
     /// Encodes a command and checks that it decodes, because an unreadable command in the log would stop every server.
     package static func encode(command: Command) throws -> [UInt8] {
         Array(try MachineJSON.encodeMarked(command))
     }
 }
 
-/// The entry that is being applied. It is no argument, because a machine may have its own `apply(_:wantsResponse:)`.
-private let indexOfCommand = TaskLocal(wrappedValue: LogIndex.zero)
-
-private struct UnreadableState: Error, CustomStringConvertible {
+/// A state machine cannot restore its own snapshot.
+package struct UnreadableState: Error, CustomStringConvertible {
     let type: String
-    let cause: DecodingError
+    let cause: any Error
 
-    var description: String {
+    package var description: String {
         """
         \(type) cannot decode the JSON that it encodes. Look for a Decimal that is not a number, or a custom coder \
         (\(cause))

@@ -14,8 +14,8 @@ package class Completion: @unchecked Sendable {
     /// Whether this is a query that must no longer run.
     var isAbandoned: Bool { false }
 
-    /// Returns whether to forward this query to the leader of `term`. If not, it has ended without a result.
-    func beginForwarding(in term: Term) -> Bool { true }
+    /// Returns whether to forward this query on `route`. If not, it has ended without a result.
+    func beginForwarding(on route: QueryClaim.Route) -> Bool { true }
 }
 
 /// Awaits an entry's result. Reports `serverStopped` if released unfinished, because the entry may be in the log.
@@ -60,7 +60,7 @@ package final class QueryCompletion<Machine: StateMachine>: Completion, @uncheck
     // SAFETY: see `Completion`.
     let query: Machine.Query
     private var claim: QueryClaim?
-    private var forwardedTerm: Term?
+    private var route: QueryClaim.Route?
     private let finish: @Sendable (Result<Machine.Response, RaftError>) -> Void
     private var isFinished = false
 
@@ -81,14 +81,14 @@ package final class QueryCompletion<Machine: StateMachine>: Completion, @uncheck
     deinit { if !isFinished { fail(.noLeader) } }
 
     package override func fail(_ error: RaftError) {
-        if let forwardedTerm { claim?.forwardingFailed(in: forwardedTerm) }
+        if let route { claim?.forwardingFailed(on: route) }
         end(.failure(error))
     }
 
     override var isAbandoned: Bool { claim?.isOpen == false }
 
-    override func beginForwarding(in term: Term) -> Bool {
-        if claim?.forward(in: term) == false { isFinished = true } else { forwardedTerm = term }
+    override func beginForwarding(on route: QueryClaim.Route) -> Bool {
+        if claim?.forward(on: route) == false { isFinished = true } else { self.route = route }
         return !isFinished
     }
 

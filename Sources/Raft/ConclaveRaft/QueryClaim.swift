@@ -5,10 +5,16 @@ import Synchronization
 /// The right to run a query. All attempts of one call share it, so the query runs once, and only while its caller
 /// waits.
 final class QueryClaim: Sendable {
-    // Relaxed: neither value guards other data.
+    /// From a node to the leader of a term.
+    struct Route: Equatable {
+        let node: NodeID
+        let term: Term
+    }
+
+    /// Relaxed: it guards no other data.
     private let isClosed = Atomic(false)
-    /// The term of the leader that has an unanswered attempt. Zero without such an attempt.
-    private let forwardedTerm = Atomic<UInt64>(0)
+    /// The routes that have an unanswered attempt.
+    private let forwarded = Mutex<[Route]>([])
 
     var isOpen: Bool { !isClosed.load(ordering: .relaxed) }
 
@@ -18,13 +24,14 @@ final class QueryClaim: Sendable {
     /// The query's caller no longer waits.
     func close() { isClosed.store(true, ordering: .relaxed) }
 
-    /// Returns whether the caller may forward the query to the leader of `term`. That attempt may be lost, so the claim
-    /// stays open for other nodes.
-    func forward(in term: Term) -> Bool {
-        isOpen && forwardedTerm.exchange(term.rawValue, ordering: .relaxed) != term.rawValue
+    /// Returns whether the caller may forward the query. That attempt may be lost, so the claim stays open.
+    func forward(on route: Route) -> Bool {
+        forwarded.withLock { routes in
+            guard isOpen, !routes.contains(route) else { return false }
+            routes.append(route)
+            return true
+        }
     }
 
-    func forwardingFailed(in term: Term) {
-        _ = forwardedTerm.compareExchange(expected: term.rawValue, desired: 0, ordering: .relaxed)
-    }
+    func forwardingFailed(on route: Route) { forwarded.withLock { $0.removeAll { $0 == route } } }
 }

@@ -6,7 +6,8 @@ public import RaftCore
 /// not read a clock, use random numbers, or depend on other programs or on the iteration order of a dictionary or set.
 /// A node starts with an empty state. It restores the last snapshot, and applies the later commands again.
 ///
-/// Implement one of the two forms of `apply`. If the state is behind a reference, as in a database, see
+/// If `apply` needs the index of its entry, adopt ``IndexedStateMachine``. If the state is behind a reference, as in a
+/// database, see `prepareSnapshot`. A machine that wraps another must forward `apply(_:at:wantsResponse:)` and
 /// `prepareSnapshot`.
 ///
 /// All commands that were committed together are applied one by one. Then `batchEnded` is called. If work is cheaper
@@ -58,8 +59,11 @@ public protocol StateMachine: Sendable {
     /// Returns a copy of the state that later commands do not change, for `writeSnapshot` and `contentHash`.
     ///
     /// Called between two batches. Commands and queries wait meanwhile, so it must be fast. By default it returns
-    /// `self`. That is a copy if the machine is a value. If a class returns itself, commands wait until the snapshot is
-    /// written. A struct that keeps its state behind a reference must implement this method, or be a class.
+    /// `self`. That is a copy if the machine is a value. A struct that keeps its state behind a reference must
+    /// implement this method, or be a class.
+    ///
+    /// If a class returns itself, commands wait until the snapshot is written. Once a command is committed meanwhile,
+    /// `RaftClient.query` waits too, and health checks can fail.
     ///
     /// - Throws: if there is no copy now. The snapshot fails, and the node tries again later.
     func prepareSnapshot() throws -> Self
@@ -67,7 +71,8 @@ public protocol StateMachine: Sendable {
     /// Writes the whole state in chunks of any size.
     ///
     /// Called on the result of `prepareSnapshot`, on another thread, while the original answers queries. A node that
-    /// stops does not wait for this method: `write` then throws.
+    /// stops does not wait for this method: `write` then throws. A simulation calls it several times on one copy, so
+    /// release the copy's resources in a `deinit`.
     ///
     /// - Throws: errors of `write`, or your own. The node keeps its log, reports the error, and tries again later.
     func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws
@@ -118,11 +123,6 @@ public protocol StateMachine: Sendable {
 }
 
 extension StateMachine {
-    /// Always throws. Implement this method, or the form with an index.
-    public mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> Response {
-        throw MissingApply(machine: "\(Self.self)")
-    }
-
     /// Calls the form without an index.
     @inlinable
     public mutating func apply(_ command: ArraySlice<UInt8>, at index: LogIndex, wantsResponse: Bool) throws -> Response
@@ -162,11 +162,3 @@ extension StateMachine {
 }
 
 private struct UnreadableQuery: Error {}
-
-private struct MissingApply: Error, CustomStringConvertible {
-    let machine: String
-
-    var description: String {
-        "\(machine) cannot apply a command. Implement apply(_:wantsResponse:) or apply(_:at:wantsResponse:)"
-    }
-}

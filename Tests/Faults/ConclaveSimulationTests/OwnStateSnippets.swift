@@ -6,7 +6,7 @@ import ConclaveTestSupport
 import Synchronization
 import Testing
 
-private struct Orders: StateMachine {
+private struct Orders: IndexedStateMachine {
     let database: Database
 
     static func empty() -> Orders {
@@ -42,7 +42,7 @@ private struct Orders: StateMachine {
 
 private struct Letter: Codable, Equatable { let id: UInt64, text: String }
 
-private struct Letters: CodableStateMachine {
+private struct Letters: IndexedCodableStateMachine {
     enum Command: Codable { case add(String), sent(id: UInt64) }
     enum Query: Codable { case oldest }
     var unsent: [Letter] = []
@@ -58,9 +58,9 @@ private struct Letters: CodableStateMachine {
     func answer(_ query: Query) -> Letter? { unsent.first }
 }
 
-private func showOldest(on node: RaftNode<Letters>) async {
-    for await (index, letter) in node.watch(.oldest) {
-        print("at entry \(index.rawValue), the oldest letter is \(letter?.text ?? "none")")
+private func showOldest(on node: RaftNode<Letters>) async throws {
+    for try await answer in node.watch(.oldest) {
+        print("at entry \(answer.index.rawValue), the oldest letter is \(answer.response?.text ?? "none")")
     }
 }
 
@@ -74,7 +74,7 @@ private struct Mailer: AsyncBehavior {
         let myself = context.myself
         node.events.subscribe(myself) { _ in .check }
         context.run { [node] in
-            for await _ in node.watch(.oldest) { myself.send(.check) }
+            for try await _ in node.watch(.oldest) { myself.send(.check) }
         } then: { _ in
             .watchEnded
         }
@@ -137,7 +137,8 @@ private func checkLetters(seed: UInt64) throws {
             async let shown: Void = showOldest(on: node)
             _ = try await cluster.submit(.add("hello"), to: cluster.nodes[0])
             cluster.kill(cluster.nodes[0])
-            await shown
+            do { try await shown } catch let error as WatchError { return #expect(error.reason == .stopped) }
+            Issue.record("the watch has ended without an error")
         }
     }
 

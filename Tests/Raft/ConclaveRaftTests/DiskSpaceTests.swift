@@ -1,6 +1,7 @@
 // Full and slow disks: what clients get, and that servers resume by themselves.
 
 import ConclaveRaftLog
+import ConclaveTestSupport
 import RaftCore
 import RaftTestSupport
 import Synchronization
@@ -38,6 +39,7 @@ struct DiskSpaceTests {
         while await cluster.propose(2, on: id) == .failure(.diskFull) { await Task.yield() }
         while cluster.server(id).disk.space != .ample { await Task.yield() }
         #expect(await cluster.propose(3, on: id) == .success(1))
+        while cluster.status(id).snapshotFailure != nil, !Task.isCancelled { await Task.yield() }
         await cluster.shutdown()
     }
 
@@ -111,6 +113,64 @@ struct DiskSpaceTests {
         }
         #expect(await cluster.insist { await cluster.read(1, on: full) } == .failure(.notDone(.answerTooLarge)))
         network.setFilter { _, _, _ in true }
+        cluster.disks[full]?.setFaults(nil)
+        await cluster.shutdown()
+    }
+
+    @Test("a watch on a node that its full disk keeps behind throws", .proves("machine-6"))
+    func watchWithFullDisk() async throws {
+        let cluster = try TestCluster(3, requestTimeout: .seconds(1))
+        let leader = await cluster.leader()
+        let full = try #require(cluster.ids.first { $0 != leader })
+        fill(cluster.disks[full])
+        let large = [UInt8](repeating: 1, count: 200_000)
+        var count = 0
+        // More than a leader sends without an acknowledgement.
+        while cluster.server(full).disk.space != .none || count < 60 {
+            if case .success = await cluster.propose(large, on: leader) { count += 1 }
+        }
+        await #expect(throws: WatchError(reason: .diskFull)) {
+            for try await _ in cluster.node(full).watch(1) { break }
+        }
+        cluster.disks[full]?.setFaults(nil)
+        await cluster.shutdown()
+    }
+
+    @Test("a query is forwarded once, and again after the link to the leader breaks", .proves("machine-3"))
+    func lostQuery() async throws {
+        // No forwarded request times out during the test.
+        let cluster = try TestCluster(3, requestTimeout: .seconds(3_600))
+        let leader = await cluster.leader()
+        let full = try #require(cluster.ids.first { $0 != leader })
+        fill(cluster.disks[full])
+        let large = [UInt8](repeating: 1, count: 200_000)
+        while cluster.server(full).disk.space != .none {
+            _ = await cluster.insist { await cluster.propose(large, on: leader) }
+        }
+        let forwarded = Counter()
+        cluster.network.setFilter { message, _, _ in
+            guard case .request(_, .query([7])) = message else { return true }
+            return forwarded.value.add(1, ordering: .relaxed).newValue > 1
+        }
+        let claim = QueryClaim()
+        let (stream, end) = AsyncStream.makeStream(of: Result<Int, RaftError>.self)
+        var results = stream.makeAsyncIterator()
+        func attempt() {
+            cluster.server(full).read(QueryCompletion<CountingMachine>(7, claim: claim) { end.yield($0) })
+        }
+        attempt()
+        attempt()
+        _ = await cluster.awaitRead(1, on: full)
+        #expect(forwarded.value.load(ordering: .relaxed) == 1)
+
+        cluster.network.breakLink(from: full, to: leader)
+        var result = await results.next()
+        #expect(result == .failure(.noLeader))
+        while result == .failure(.noLeader) {
+            attempt()
+            result = await results.next()
+        }
+        #expect(result == .success(0))
         cluster.disks[full]?.setFaults(nil)
         await cluster.shutdown()
     }

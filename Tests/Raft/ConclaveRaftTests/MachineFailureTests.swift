@@ -26,7 +26,7 @@ private final class Gate: Sendable {
 }
 
 /// The share of 1 that each of a number of people gets. With none, it is not a number.
-private struct Share: CodableStateMachine {
+private struct Share: IndexedCodableStateMachine {
     var share: Decimal = 1
     var indexes: [UInt64] = []
 
@@ -44,6 +44,66 @@ private struct Doubling: CodableStateMachine {
     func apply(_ command: Int) -> Int { command }
     func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) -> Int { 2 * command.count }
     func answer(_ query: Int) -> Int { 0 }
+}
+
+/// Forwards only the form of `apply` without an index.
+private struct Wrapper: CodableStateMachine {
+    var share = Share()
+
+    mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> Decimal {
+        try share.apply(command, wantsResponse: wantsResponse)
+    }
+
+    func apply(_ command: Int) -> Decimal { 0 }
+    func answer(_ place: Int) -> Decimal { share.answer(place) }
+}
+
+/// Can be decoded only with `userInfo`.
+private struct Scaled: Codable {
+    static let key = CodingUserInfoKey(rawValue: "scale")
+    var share: Decimal = 1
+
+    init() {}
+
+    init(from decoder: any Decoder) throws {
+        guard let key = Self.key, decoder.userInfo[key] != nil else {
+            throw DecodingError.dataCorrupted(.init(codingPath: [], debugDescription: "no scale"))
+        }
+        share = try decoder.container(keyedBy: CodingKeys.self).decode(Decimal.self, forKey: .share)
+    }
+
+    static func read(_ read: (Tally.Write) throws -> Void) throws -> Scaled {
+        var data = Data()
+        try read { data.append(contentsOf: $0) }
+        let decoder = JSONDecoder()
+        decoder.userInfo[try #require(key)] = 1
+        return try #require(decoder.decode([String: Scaled].self, from: data)["scaled"])
+    }
+}
+
+private struct ScaledValue: CodableStateMachine {
+    var scaled = Scaled()
+
+    mutating func apply(_ people: Int) -> Int {
+        scaled.share = 1 / Decimal(people)
+        return 0
+    }
+
+    func answer(_ query: Int) -> Int { scaled.share == 0.5 ? 2 : 0 }
+    mutating func restoreSnapshot(_ read: (Tally.Write) throws -> Void) throws { scaled = try Scaled.read(read) }
+}
+
+private final class ScaledObject: CodableStateMachine, @unchecked Sendable {
+    // SAFETY: a node applies no command while another thread reads the object.
+    var scaled = Scaled()
+
+    func apply(_ people: Int) -> Int {
+        scaled.share = 1 / Decimal(people)
+        return 0
+    }
+
+    func answer(_ query: Int) -> Int { scaled.share == 0.5 ? 2 : 0 }
+    func restoreSnapshot(_ read: (Tally.Write) throws -> Void) throws { scaled = try Scaled.read(read) }
 }
 
 private final class Tally: StateMachine {
@@ -121,10 +181,7 @@ private final class Tally: StateMachine {
         #expect(try Data(contentsOf: URL(filePath: path)) == backup)
         #expect(first.node.status.snapshotIndex == good && first.node.status.snapshotFailure != nil)
         #expect(await !first.node.checkHealth().isHealthy)
-        let isReady = await withCheckedContinuation { end in
-            first.node.server.checkReadiness { end.resume(returning: $0) }
-        }
-        #expect(isReady)
+        #expect(await first.node.checkReadiness())
         await first.system.shutdown()
 
         let second = try start(Share())
@@ -163,6 +220,12 @@ private final class Tally: StateMachine {
         _ = try await client.submit([1], timeout: patience)
         await #expect(throws: RaftNodeError.self) { try await node.takeSnapshot() }
         #expect(node.status.snapshotIndex == .zero)
+        // The disk has space again, and no snapshot is due.
+        while node.status.snapshotFailure != nil, !Task.isCancelled { await Task.yield() }
+        // The machine is a class, which the snapshot and the hash must each return.
+        #expect(try await client.submit([1], timeout: patience) == 2)
+        _ = await node.contentHash()
+        #expect(try await client.submit([1], timeout: patience) == 3)
         await system.shutdown()
     }
 
@@ -189,17 +252,20 @@ private final class Tally: StateMachine {
         await second.system.shutdown()
     }
 
-    @Test("a class answers queries, but applies no command while it is written", .proves("machine-5"))
+    @Test("a class answers reads, but applies no command while it is written", .proves("machine-5"))
     func lentClass() async throws {
         let gate = Gate()
         let first = try start(Tally(willWrite: { _ in gate.pass() }))
+        // The leader logs its own record once. That entry must not wait for the snapshot.
+        while first.node.status.configuration.records.isEmpty { await Task.yield() }
         _ = try await first.client.submit([1], timeout: patience)
         async let taken: Void = first.node.takeSnapshot()
         await gate.awaitArrival()
+        #expect(try await first.client.query(0, timeout: patience) == 1)
         let index = first.node.status.appliedIndex
         async let total = first.client.submit([1], timeout: patience)
         while first.node.status.commitIndex == index { await Task.yield() }
-        #expect(try await first.node.readLocally(0) == (index, 1))
+        #expect(try await first.node.readLocally(0) == QueryAnswer(index: index, response: 1))
         gate.open()
         try await taken
         #expect(try await total == 2)
@@ -224,6 +290,7 @@ private final class Tally: StateMachine {
         await #expect(throws: NotDone.self) { try await client.query(2, timeout: .milliseconds(200)) }
         // The check takes 2 s, in which the client repeats both other queries.
         #expect(await node.checkHealth().problems == [.machineBusy])
+        #expect(node.server.status.ticks > 0)
         gate.open()
         #expect(try await slow + waiting == 2)
         _ = try await client.query(3, timeout: patience)
@@ -231,18 +298,20 @@ private final class Tally: StateMachine {
         await system.shutdown()
     }
 
-    @Test("a query is forwarded once to each leader, and again after a failure", .proves("machine-3"))
+    @Test("each node forwards a query once in each term, and again after a failure", .proves("machine-3"))
     func forwardedQuery() {
         let claim = QueryClaim()
-        func attempt() -> Completion { QueryCompletion<Tally>(0, claim: claim) { _ in } }
-        let first = attempt()
-        #expect(first.beginForwarding(in: Term(1)) && !attempt().beginForwarding(in: Term(1)))
-        first.fail(.noLeader)
-        let second = attempt()
-        #expect(second.beginForwarding(in: Term(1)) && attempt().beginForwarding(in: Term(2)))
-        second.fail(.noLeader)
+        var attempts: [Completion] = []
+        func forwards(from node: UInt64, in term: UInt64) -> Bool {
+            let attempt = QueryCompletion<Tally>(0, claim: claim) { _ in }
+            attempts.append(attempt)
+            return attempt.beginForwarding(on: QueryClaim.Route(node: NodeID(node), term: Term(term)))
+        }
+        #expect([forwards(from: 1, in: 1), forwards(from: 2, in: 1), forwards(from: 1, in: 1)] == [true, true, false])
+        attempts[0].fail(.noLeader)
+        #expect([forwards(from: 1, in: 1), forwards(from: 2, in: 1), forwards(from: 2, in: 2)] == [true, false, true])
         claim.close()
-        #expect(!attempt().beginForwarding(in: Term(3)))
+        #expect(!forwards(from: 1, in: 3))
     }
 
     @Test("a leader that has failed says that it no longer leads", .proves("machine-4"))
@@ -258,6 +327,8 @@ private final class Tally: StateMachine {
         #expect(status.hasStopped && status.role == .follower && status.leader == nil)
         #expect(await events.contains(.roleChanged(.follower, term: status.term)))
         #expect(await node.checkHealth().problems == [.stopped])
+        #expect(await !node.checkReadiness())
+        await #expect(throws: WatchError(reason: .stopped)) { for try await _ in node.watch(0) {} }
         await system.shutdown()
     }
 
@@ -307,6 +378,75 @@ private final class Tally: StateMachine {
         let second = try start(Share())
         #expect(try await second.client.query(0, timeout: patience) == read.response)
         await second.system.shutdown()
+    }
+
+    @Test("a wrapper that drops the index gets an error that names the mistake")
+    func wrapper() throws {
+        var wrapper = Wrapper()
+        let command = try Share.encode(command: 2)[...]
+        let error = #expect(throws: (any Error).self) {
+            try wrapper.apply(command, at: LogIndex(5), wantsResponse: true)
+        }
+        #expect("\(try #require(error))".hasPrefix("Share needs the index"))
+    }
+
+    @Test("a snapshot that only the machine's own restoreSnapshot reads is kept", .proves("machine-1"))
+    func ownRestore() async throws {
+        try await MachineFailureTests().checkOwnRestore { ScaledValue() }
+        try await MachineFailureTests().checkOwnRestore { ScaledObject() }
+    }
+
+    private func checkOwnRestore<Machine: CodableStateMachine>(_ make: () -> Machine) async throws
+    where Machine.Command == Int, Machine.Query == Int, Machine.Response == Int {
+        let first = try start(make())
+        _ = try await first.client.submit(2, timeout: patience)
+        try await first.node.takeSnapshot()
+        await first.system.shutdown()
+        let second = try start(make())
+        #expect(try await second.client.query(0, timeout: patience) == 2)
+        _ = try await second.client.submit(0, timeout: patience)
+        await #expect(throws: RaftNodeError.self) { try await second.node.takeSnapshot() }
+        await second.system.shutdown()
+    }
+
+    @Test("late reads run, until they have themselves taken a request timeout", .proves("machine-3"))
+    func overdueReads() async throws {
+        let members = Configuration(voters: [NodeID(1)])
+        let status = StatusBoard(RaftStatus(id: NodeID(1), configuration: members))
+        let files = try WriteAheadLog.open(
+            disk: disk,
+            identity: LogIdentity(cluster: .random(), node: NodeID(1), incarnation: 1),
+            ifMissing: .create,
+            ifDamaged: .quarantine,
+            options: RaftStorage.memory(disk).logOptions
+        ).log.snapshotFiles
+        // A query takes as many ticks as its number says.
+        let machine = Tally(willAnswer: { status.setTicks(status.ticks + UInt64($0)) })
+        let system = ActorSystem.pauseless("applier")
+        let keeper = try system.spawn { SnapshotKeeper(files, current: nil) }
+        let applier = try system.spawn {
+            let state = AppliedState(machine: machine, configuration: members)
+            return Applier(
+                state,
+                fresh: machine,
+                files: files,
+                snapshots: keeper,
+                status: status,
+                overdueLimitTicks: 50
+            )
+        }
+        func read(taking ticks: Int, deadline: UInt64) async -> Result<Int, RaftError> {
+            await withCheckedContinuation { end in
+                let query = QueryCompletion<Tally>(ticks) { end.resume(returning: $0) }
+                applier.send(.read([query], at: .zero, deadline: deadline))
+            }
+        }
+        for ticks in [1_000, 0, 0, 30, 30] { #expect(await read(taking: ticks, deadline: 50) == .success(0)) }
+        #expect(await read(taking: 0, deadline: .max) == .success(0))
+        #expect(await read(taking: 30, deadline: 50) == .failure(.overloaded))
+        #expect(await read(taking: 100, deadline: 1_100) == .success(0))
+        #expect(await read(taking: 0, deadline: 1_100) == .success(0))
+        await system.shutdown()
     }
 
     @Test("a Codable machine keeps its own way to apply bytes")

@@ -81,7 +81,9 @@ struct QuarantineTests {
         let campaigns = Mutex<[NodeID: Int]>([:])
         let (asked, ask) = AsyncStream.makeStream(of: Void.self)
         cluster.network.setFilter { message, _, _ in
-            guard case .raft(let raft) = message, case .preVoteRequest = raft.kind else { return true }
+            guard case .raft(let raft) = message, case .preVoteRequest(let last) = raft.kind else { return true }
+            // With an empty log, the request only asks whether the server was removed.
+            guard last != .start else { return true }
             campaigns.withLock { $0[raft.from, default: 0] += 1 }
             ask.yield()
             return true

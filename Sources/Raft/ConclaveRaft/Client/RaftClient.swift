@@ -54,7 +54,8 @@ public final class RaftClient<Machine: StateMachine>: Sendable {
 
     /// Runs a linearizable query, which sees every command that completed before the query started.
     ///
-    /// The state machine answers it at most once, and does not begin to after this method has thrown.
+    /// The query runs at most once, and does not start after this method has thrown. The exception is a query that a
+    /// node with a full disk forwards to the leader.
     ///
     /// - Throws: `NotDone` if there was no response in time or the task was cancelled.
     public func query(_ query: Machine.Query, timeout: Duration = .seconds(5)) async throws -> Machine.Response {

@@ -24,7 +24,7 @@ public struct RaftHealth: Hashable, Sendable {
         case memoryFull
         /// The log cannot be compacted. The text is the cause.
         case snapshotsFail(String)
-        /// The state machine is up to date, but has not got to a query in time.
+        /// The state machine has applied all entries, but was too busy to answer within the time of the check.
         case machineBusy
         case quarantined(hasLeader: Bool)
         /// Too many checks are in progress.

@@ -120,7 +120,8 @@ struct Membership {
         case .reportedRemoved(let index, let peer):
             // This server requests votes only from members, so only a member can legitimately report this.
             guard core.openConfigurations.contains(where: { $0.members.contains(peer) }) else { return }
-            // This server may have stored its removal, and missed only the commit. That holds for the next entry, too.
+            // The core accepts only a report of an entry after its own configuration. If that configuration is the
+            // removal, this server has missed only the commit, so report the next index.
             let confirmsOwnEntry = index == core.configurationIndex && !core.configuration.members.contains(core.id)
             core.removalReported(of: asksAboutRemoval && confirmsOwnEntry ? index.next : index)
         case .asked(let command, let completion):

@@ -56,6 +56,15 @@ public final class RaftNetwork: Sendable {
         carry(WireCodec.encode(message), from: from, to: to)
     }
 
+    /// Reports a broken connection to the sender. Its next message connects again.
+    func breakLink(from: NodeID, to: NodeID) {
+        let sender = state.withLock { state in
+            state.up.remove(Link(from: from, to: to))
+            return state.stations[from]
+        }
+        sender?.sink.linkDown(to, .closed)
+    }
+
     /// The transport of a node with this handshake.
     /// - Parameter onRefusal: called when another node refuses this one.
     package func transport(

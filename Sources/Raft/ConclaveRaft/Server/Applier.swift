@@ -30,8 +30,18 @@ enum ApplierMessage: Sendable {
     }
 }
 
-/// Receives a state machine, and the last entry that it should include. With `isSnapshot`, it is about to be written.
-package typealias StateObserver = @Sendable (any StateMachine, LogIndex, _ isSnapshot: Bool) -> Void
+/// When a `StateObserver` is called.
+package enum StateOccasion: Sendable {
+    /// After a batch or a restore.
+    case applied
+    /// `prepareSnapshot` has returned the machine.
+    case prepared
+    /// The prepared machine is about to be written.
+    case writing
+}
+
+/// Receives a state machine, and the last entry that it should include.
+package typealias StateObserver = @Sendable (any StateMachine, LogIndex, StateOccasion) -> Void
 
 /// The state at the start or after a leader's snapshot.
 struct AppliedState<Machine: StateMachine> {
@@ -77,6 +87,9 @@ struct Applier<Machine: StateMachine>: Behavior {
     private let snapshotThread: SnapshotThread?
     private let onChange: (@Sendable () -> Void)?
     private let onState: StateObserver?
+    private let overdueLimitTicks: UInt64
+    /// The time spent on reads after their deadline, since the last read that was in time.
+    private var overdueTicks: UInt64 = 0
     private var waiting: [WaitingReads] = []
     /// The number of `awaitRestore` messages whose `restore` has not arrived yet.
     private var restoresDue = 0
@@ -89,6 +102,7 @@ struct Applier<Machine: StateMachine>: Behavior {
 
     /// - Parameters:
     ///   - fresh: a machine that has applied nothing, for restoring later snapshots.
+    ///   - overdueLimitTicks: how long to run reads after their deadline, before further such reads fail.
     ///   - onChange: called at the start, and after each change of `state`.
     init(
         _ state: AppliedState<Machine>,
@@ -97,6 +111,7 @@ struct Applier<Machine: StateMachine>: Behavior {
         snapshots: ActorRef<SnapshotMessage>,
         status: StatusBoard,
         snapshotThread: SnapshotThread? = nil,
+        overdueLimitTicks: UInt64 = .max,
         onChange: (@Sendable () -> Void)? = nil,
         onState: StateObserver? = nil
     ) {
@@ -106,6 +121,7 @@ struct Applier<Machine: StateMachine>: Behavior {
         self.snapshots = snapshots
         self.status = status
         self.snapshotThread = snapshotThread
+        self.overdueLimitTicks = overdueLimitTicks
         self.onChange = onChange
         self.onState = onState
     }
@@ -169,12 +185,12 @@ struct Applier<Machine: StateMachine>: Behavior {
             try state.machine.batchEnded()
             status.setApplied(applied, sizeBytes: state.memoryBytes)
             onChange?()
-            onState?(state.machine, applied, false)
+            onState?(state.machine, applied, .applied)
             consensus?.send(.applied)
             if !waiting.isEmpty { answerWaiting() }
         case .read(let completions, let index, let deadline):
             if index <= applied {
-                answer(completions)
+                answer(completions, by: deadline)
             } else {
                 waiting.append(WaitingReads(completions: completions, index: index, deadline: deadline))
             }
@@ -207,11 +223,12 @@ struct Applier<Machine: StateMachine>: Behavior {
     private mutating func takeSnapshot(_ writer: ActorRef<LogWriterMessage>, _ myself: ActorRef<ApplierMessage>) {
         do {
             let (machine, release) = try prepare(myself)
+            onState?(machine, applied, .prepared)
             let job = SnapshotJob(
                 metadata: SnapshotMetadata(last: state.last, configuration: state.configuration),
                 sessions: state.sessions.encoded(),
                 writeState: { [onState, applied] write in
-                    onState?(machine, applied, true)
+                    onState?(machine, applied, .writing)
                     try machine.writeSnapshot(write)
                 },
                 release: release
@@ -257,7 +274,7 @@ struct Applier<Machine: StateMachine>: Behavior {
         status.setLogTime(state.sessions.time)
         status.setVersionInUse(state.sessions.versionInUse)
         onChange?()
-        if applied > .zero { onState?(state.machine, applied, false) }
+        if applied > .zero { onState?(state.machine, applied, .applied) }
     }
 
     // MARK: Entries
@@ -350,7 +367,27 @@ struct Applier<Machine: StateMachine>: Behavior {
         let applied = applied
         let ready = waiting.filter { $0.index <= applied }
         waiting.removeAll { $0.index <= applied }
-        for reads in ready { answer(reads.completions) }
+        for reads in ready { answer(reads.completions, by: reads.deadline) }
+    }
+
+    /// Reads that are late because of one slow command still run, because their clients may wait. If the late reads are
+    /// slow themselves, the rest of them fails. Otherwise clients that time out and repeat would keep the backlog alive.
+    private mutating func answer(_ completions: [Completion], by deadline: UInt64) {
+        let start = status.ticks
+        if start < deadline {
+            // A local read has no deadline, and so says nothing about the backlog.
+            if deadline != .max { overdueTicks = 0 }
+            answer(completions)
+        } else {
+            for completion in completions {
+                if completion is ReadBarrier || overdueTicks + (status.ticks - start) < overdueLimitTicks {
+                    answer([completion])
+                } else {
+                    completion.fail(.overloaded)
+                }
+            }
+            overdueTicks += status.ticks - start
+        }
     }
 
     private func answer(_ completions: [Completion]) {

@@ -154,9 +154,11 @@ struct Consensus: Behavior {
         case .request(let id, let request, let peer): serve(request, id: id, for: peer)
         case .answer(let id, let answer): finish(id, answer)
         case .linkDown(let peer, let hasMoved):
+            let wasLeader = peer == core.leader
             // A leader that moved to another address still runs, so its followers have no reason for an election.
             if !hasMoved || core.role == .leader { core.peerDisconnected(peer) }
             if options.timesOutWithLink, peer == core.leader { timeOutForwarded() }
+            if wasLeader { failForwardedQueries() }
             guard links.remove(peer) else { break }
             membership.linkDown(peer, hasMoved: hasMoved, core)
             renewVersion(of: peer, isLinked: false)
@@ -208,6 +210,7 @@ struct Consensus: Behavior {
         guard ticks > now else { return }
         core.timePassed(ticks: ticks - now)
         now = ticks
+        status.setTicks(ticks)
     }
 
     private mutating func checkTimeouts() {

@@ -350,9 +350,15 @@ struct LogWriter: Behavior {
         let waiters = snapshotWaiters
         snapshotWaiters = []
         for waiter in waiters { waiter.end(result) }
+        forgetLackOfSpace()
     }
 
-    /// Nil means that a snapshot has succeeded.
+    /// A snapshot that was not due is not repeated, so no success would end the report of its failure.
+    private mutating func forgetLackOfSpace() {
+        if failures.last?.lacksSpace == true, gauge.space == .ample, !isSnapshotDue { note(nil) }
+    }
+
+    /// Nil means that a snapshot has succeeded, or that none is needed.
     private mutating func note(_ failure: SnapshotFailure?) {
         status.update { $0.lastSnapshotFailure = failure }
         guard let failure else { return failures.succeeded() }
@@ -384,6 +390,7 @@ struct LogWriter: Behavior {
         try log.allocateSpareSegment()
         if gauge.space != .ample, !log.isLowOnSpace { reclaimSpaceLater(context) }
         gauge.setSpace(log.isLowOnSpace ? .low : .ample)
+        forgetLackOfSpace()
         guard log.isLowOnSpace else { return gauge.setRoomExhausted(false) }
         lookForSpaceLater(context)
         let applied = status.appliedIndex

@@ -30,7 +30,7 @@ package struct RaftServerConfiguration: Sendable {
     package var probe: (any ServerProbe)?
     /// Called when `RaftServer.simulatedReplica` may have changed. Only for simulations.
     package var onReplicaChange: (@Sendable () -> Void)?
-    /// Called after each batch and restore, and before a snapshot is written. Only for simulations.
+    /// Called after each batch and restore, and for each snapshot. Only for simulations.
     package var onState: StateObserver?
     /// Whether `writeSnapshot` gets no thread of its own. Only for simulations.
     package var writesSnapshotsInline = false

@@ -114,6 +114,11 @@ struct RemoteRequests<Completion> {
         waiting.firstIndex { $0.id == id }.map { waiting.remove(at: $0) }
     }
 
+    mutating func takeQueries() -> [Request] {
+        defer { waiting.removeAll(where: \.isQuery) }
+        return waiting.filter(\.isQuery)
+    }
+
     mutating func expire(at now: UInt64) -> [Request] {
         let expired = Array(waiting.prefix { $0.deadline <= now })
         waiting.removeFirst(expired.count)
@@ -130,7 +135,8 @@ extension Consensus {
     /// Forwards a query to the leader if this server cannot answer it. Returns false if this server must handle it.
     mutating func passOn(query completion: Completion) -> Bool {
         guard let leader = leaderToAsk, let query = codec.encodeQuery(completion) else { return false }
-        if completion.beginForwarding(in: core.term) { passOn(.query(query), query.count, completion, to: leader) }
+        let route = QueryClaim.Route(node: core.id, term: core.term)
+        if completion.beginForwarding(on: route) { passOn(.query(query), query.count, completion, to: leader) }
         return true
     }
 
@@ -211,6 +217,9 @@ extension Consensus {
     mutating func expireRemoteRequests(at now: UInt64) {
         for request in remoteRequests.expire(at: now) { fail(request) }
     }
+
+    /// The link to the leader has broken, so these queries or their answers may be lost. Their callers repeat them.
+    mutating func failForwardedQueries() { for request in remoteRequests.takeQueries() { fail(request) } }
 
     /// Fails a query as safe to retry, or a command with an unknown outcome.
     private func fail(_ request: RemoteRequests<Completion>.Request) {

@@ -55,6 +55,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                 snapshots: keeper,
                 status: status,
                 snapshotThread: thread,
+                overdueLimitTicks: max(1, options.requestTimeout.nanoseconds / options.tick.nanoseconds),
                 onChange: onChange,
                 onState: configuration.onState
             )

@@ -39,6 +39,8 @@ public struct RaftStatus: Hashable, Sendable {
     /// The last entry in the server's snapshot. Zero if it has none.
     public package(set) var snapshotIndex = LogIndex.zero
     /// Why the server's last snapshot failed. Nil once a snapshot has succeeded. Until then, the log grows.
+    ///
+    /// After a full disk, it is also nil once the log has space and no snapshot is due.
     public var snapshotFailure: String? { lastSnapshotFailure?.cause }
     /// On a leader, the other members that have not answered for two election timeouts. Empty on other servers.
     public package(set) var silentPeers: [NodeID] = []
@@ -104,6 +106,7 @@ package final class StatusBoard: Sendable {
     private let memory = Atomic<Int>(0)
     private let version = Atomic<UInt32>(0)
     private let plausibleTerm = Atomic<UInt64>(0)
+    private let clock = Atomic<UInt64>(0)
 
     init(_ status: RaftStatus) { self.status = Mutex(status) }
 
@@ -134,6 +137,11 @@ package final class StatusBoard: Sendable {
     var latestPlausibleTerm: Term { Term(plausibleTerm.load(ordering: .relaxed)) }
 
     func setLatestPlausibleTerm(_ term: Term) { plausibleTerm.store(term.rawValue, ordering: .relaxed) }
+
+    /// The server's clock at the last batch of consensus. Relaxed: an older value only makes a deadline pass later.
+    var ticks: UInt64 { clock.load(ordering: .relaxed) }
+
+    func setTicks(_ ticks: UInt64) { clock.store(ticks, ordering: .relaxed) }
 
     /// Only the log writer calls this.
     func setLog(sizeBytes: Int, snapshot index: LogIndex) {

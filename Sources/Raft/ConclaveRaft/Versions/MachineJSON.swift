@@ -23,12 +23,21 @@ package enum MachineJSON {
     private static var wholeMark: UInt8 { UInt8(ascii: "\n") }
 
     /// Encodes a value for other builds, and marks it if this build reads all of it.
-    /// - Throws: also if this build cannot decode the result.
-    static func encodeMarked<Value: Codable>(_ value: Value) throws -> Data {
+    /// - Parameter ifUnreadable: called if this build cannot decode the result. By default, it throws the error.
+    static func encodeMarked<Value: Codable>(
+        _ value: Value,
+        ifUnreadable: (Data, any Error) throws -> Void = { throw $1 }
+    ) throws -> Data {
         let data = try encode(value)
         if case .success = Result(catching: { try decodeWhole(Value.self, data) }) { return data + [wholeMark] }
-        _ = try decode(Value.self, data)
+        do { _ = try decode(Value.self, data) } catch { try ifUnreadable(data, error) }
         return data
+    }
+
+    /// Throws unless the data is JSON.
+    static func checkSyntax(_ data: Data) throws {
+        struct Ignored: Decodable { init(from decoder: any Decoder) {} }
+        _ = try decode(Ignored.self, data)
     }
 
     /// Decodes marked data whole. Other data may have keys that its type dropped when that was still allowed.
