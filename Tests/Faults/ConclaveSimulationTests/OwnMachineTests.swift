@@ -2,6 +2,7 @@ import ConclaveFaultSites
 import ConclaveRaft
 import ConclaveSimulation
 import ConclaveTestSupport
+import Foundation
 import Synchronization
 import Testing
 
@@ -64,6 +65,54 @@ private struct Prepared: Counting {
     }
 }
 
+/// Counts without a hash, and writes `noise` before the count.
+private struct Unhashed: Counting {
+    var total = Shared(0)
+    var isPrepared = false
+    var noise: @Sendable () -> [UInt8] = { [] }
+    var contentHash: UInt64? { nil }
+
+    func prepareSnapshot() -> Unhashed { isPrepared ? Unhashed(total: Shared(total.value), noise: noise) : self }
+
+    func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws {
+        try (noise() + Self.encode(total.value)).withUnsafeBytes(write)
+    }
+}
+
+/// The share of 1 that each of a number of people gets. With none, it is not a number.
+private struct Share: CodableStateMachine {
+    var share: Decimal = 1
+
+    mutating func apply(_ people: Int) -> Int {
+        share = 1 / Decimal(people)
+        return people
+    }
+
+    func answer(_ query: Int) -> Int { query }
+}
+
+/// Counts the runs of each query.
+private struct Probed: StateMachine {
+    final class Query: Sendable {
+        let runs: Shared<Int>
+        let isReleased: Shared<Bool>
+
+        init(runs: Shared<Int>, isReleased: Shared<Bool>) {
+            self.runs = runs
+            self.isReleased = isReleased
+        }
+
+        deinit { isReleased.change { $0 = true } }
+    }
+
+    func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) {}
+    func answer(_ query: Query) { query.runs.change { $0 += 1 } }
+    static func encode(_ response: Void) -> [UInt8] { [] }
+    static func decode(response: [UInt8]) {}
+    func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) {}
+    func restoreSnapshot(_ read: ((UnsafeRawBufferPointer) throws -> Void) throws -> Void) {}
+}
+
 private struct ExportFailed: Error {}
 
 @Suite struct OwnMachineTests {
@@ -109,6 +158,12 @@ private struct ExportFailed: Error {}
                     }
                 }
             }
+            // The faults have healed, so each node must have applied all entries.
+            await simulation.sleep(for: .seconds(5))
+            for node in cluster.nodes {
+                open.change { _ = $0.insert(-1) }
+                _ = try await cluster.query(-1, at: node)
+            }
         }
     }
 
@@ -152,6 +207,31 @@ private struct ExportFailed: Error {}
     func unprepared() throws {
         let complaint = try Self.firstComplaint(planting: nil) { try Self.run(seed: $0) { _ in Unprepared() } }
         #expect(complaint?.contains("prepareSnapshot") == true)
+    }
+
+    @Test("a struct without a hash that shares its state with its snapshot is found", .proves("machine-8"))
+    func unhashed() throws {
+        let complaint = try Self.firstComplaint(planting: nil) { try Self.run(seed: $0) { _ in Unhashed() } }
+        #expect(complaint?.contains("prepareSnapshot") == true)
+    }
+
+    @Test("a prepared snapshot may have other bytes at each write", .proves("machine-8"))
+    func noisySnapshot() throws {
+        let writes = Shared(0)
+        let noise: @Sendable () -> [UInt8] = {
+            writes.change { $0 += 1 }
+            return Array(repeating: UInt8(ascii: "0"), count: writes.value % 3)
+        }
+        try Self.run(seed: 1) { _ in Unhashed(isPrepared: true, noise: noise) }
+    }
+
+    @Test("a state that cannot be decoded fails the simulation", .proves("machine-8"))
+    func unreadableState() throws {
+        let cluster = try SimulatedCluster(simulation, nodes: 1) { _ in Share() }
+        let error = #expect(throws: SimulationError.self) {
+            try simulation.run { _ = try await cluster.submit(0, to: cluster.nodes[0]) }
+        }
+        #expect("\(try #require(error))".contains("Share cannot decode"))
     }
 
     @Test("failed snapshots are reported, back off, and end without a further command", .proves("machine-2"))
@@ -201,8 +281,12 @@ private struct ExportFailed: Error {}
         #expect(cluster.status(of: leader)?.silentPeers == [])
     }
 
-    @Test("a learner that was cut off during its removal learns of it", .proves("machine-4"))
-    func removedLearner() throws {
+    @Test(
+        "a removed learner learns of it, also if it was cut off, and its watches end",
+        .proves("machine-4", "machine-6"),
+        arguments: [false, true]
+    )
+    func removedLearner(isCutOff: Bool) throws {
         let clients = Shared<[NodeID: RaftClient<Prepared>]>([:])
         let cluster = try SimulatedCluster(simulation, nodes: 3) { _ in
             Prepared()
@@ -215,14 +299,24 @@ private struct ExportFailed: Error {}
         try simulation.run { [simulation] in
             try await client.demote(learner)
             await simulation.sleep(for: .seconds(1))
-            cluster.isolate(learner)
+            let node = try #require(cluster.node(learner))
+            async let open = Self.end(of: node.watch(0))
+            await simulation.sleep(for: .seconds(1))
+            if isCutOff { cluster.isolate(learner) }
             try await client.remove(learner)
             await simulation.sleep(for: .seconds(3))
-            #expect(cluster.status(of: learner)?.standing == .learner)
+            #expect(cluster.status(of: learner)?.standing == (isCutOff ? .learner : .removed))
             cluster.heal()
             await simulation.sleep(for: .seconds(3))
             #expect(cluster.status(of: learner)?.standing == .removed)
+            let ends = [try await open, try await Self.end(of: node.watch(0))]
+            #expect(ends == [.removed, .removed])
         }
+    }
+
+    private static func end(of answers: QueryAnswers<Prepared>) async throws -> WatchError.Reason? {
+        do { for try await _ in answers {} } catch let error as WatchError { return error.reason }
+        return nil
     }
 
     @Test("a watch skips the replay, follows a leader's snapshot, and ends with its node", .proves("machine-6"))
@@ -254,23 +348,30 @@ private struct ExportFailed: Error {}
             }
             #expect(node.status.snapshotIndex > first.index)
             cluster.kill(id)
-            #expect(await answers.next() == nil)
+            let error = await #expect(throws: WatchError.self) { try await answers.next() }
+            #expect(error?.reason == .stopped)
             await #expect(throws: NotDone.self) { try await node.readLocally(0) }
         }
     }
 
-    @Test("a cancelled watch ends, and its query does not run again", .proves("machine-6"))
+    @Test("a cancelled watch throws, and its query is released and does not run again", .proves("machine-6"))
     func cancelledWatch() throws {
         let runs = Shared(0)
-        let cluster = try Self.cluster(simulation) { _ in Prepared(onQuery: { _ in runs.change { $0 += 1 } }) }
+        let isReleased = Shared(false)
+        let cluster = try SimulatedCluster(simulation, nodes: 1) { _ in Probed() }
         let node = try #require(cluster.node(cluster.nodes[0]))
         try simulation.run { [simulation] in
             _ = try await cluster.submit([1], to: cluster.nodes[0])
-            await withTaskGroup { group in
-                group.addTask { for await _ in node.watch(0) {} }
+            await withTaskGroup(of: Void.self) { group in
+                group.addTask {
+                    let answers = node.watch(Probed.Query(runs: runs, isReleased: isReleased))
+                    await #expect(throws: CancellationError.self) { for try await _ in answers {} }
+                }
                 await simulation.sleep(for: .seconds(1))
                 group.cancelAll()
             }
+            await simulation.sleep(for: .seconds(1))
+            #expect(isReleased.value)
             let before = runs.value
             _ = try await cluster.submit([1], to: cluster.nodes[0])
             await simulation.sleep(for: .seconds(1))
@@ -289,6 +390,6 @@ private struct ExportFailed: Error {}
                 return try await #require(cluster.node(cluster.nodes[0])).agreedTime() - simulation.time
             }
         }
-        #expect((time - .seconds(30 * 86_400)) / .seconds(1) < 1)
+        #expect(abs((time - .seconds(30 * 86_400)) / .seconds(1)) < 1)
     }
 }

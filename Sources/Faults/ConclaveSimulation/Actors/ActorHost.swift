@@ -23,6 +23,7 @@ struct ActorWorld<Program: Sendable>: Sendable {
         _ simulation: Simulation,
         _ options: ActorClusterOptions,
         _ setUp: @escaping @Sendable (ActorCluster) async throws -> Program,
+        hasLateSnapshots: Bool,
         onReplicaChange: @escaping @Sendable () -> Void
     ) throws {
         var raft = try options.raftOptions()
@@ -32,7 +33,7 @@ struct ActorWorld<Program: Sendable>: Sendable {
         raft.logTailEntries = 20
         consensus = raft.consensus
         clocks = WrongClocks(simulation, nodes: 0, start: Int64(SimulatedWorld.start / 1000))
-        site = ClusterSite(simulation, linkPatience: consensus.linkPatience)
+        site = ClusterSite(simulation, linkPatience: consensus.linkPatience, hasLateSnapshots: hasLateSnapshots)
         network = SimulatedNetwork(simulation, linkPatience: options.remote.patience) { _ in false }
         var options = options
         // Half of the seeds decode states often, which shows the faults of a type that loses something on the way.

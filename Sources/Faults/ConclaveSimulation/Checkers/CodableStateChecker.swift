@@ -45,7 +45,14 @@ struct CodableStateChecker {
     mutating func look<Machine: CodableStateMachine>(at machine: Machine, after count: Int, of server: NodeID)
         -> String?
     {
-        guard samples[count] != nil || isDue(count), let sample = Self.sample(machine, of: server) else { return nil }
+        guard samples[count] != nil || isDue(count) else { return nil }
+        let sample: Sample
+        do { sample = try Self.sample(machine, of: server) } catch let error as UnreadableState {
+            return "replicated state: after \(count) entries no snapshot of server \(server) can succeed: \(error)"
+        } catch {
+            // A machine's own `writeSnapshot` may fail at times. The server reports that, and tries again.
+            return nil
+        }
         guard let first = samples[count] else {
             samples[count] = sample
             latestSizeBytes = sample.json.count
@@ -62,14 +69,10 @@ struct CodableStateChecker {
         count.nonzeroBitCount <= 1 || latestSizeBytes >> count.trailingZeroBitCount <= Self.bytesPerCommand
     }
 
-    private static func sample(_ machine: some CodableStateMachine, of server: NodeID) -> Sample? {
+    private static func sample(_ machine: some CodableStateMachine, of server: NodeID) throws -> Sample {
         var hasher = Hasher()
-        do {
-            try machine.writeSnapshot { hasher.combine(bytes: $0) }
-            return Sample(server: server, json: try MachineJSON.encode(machine), snapshotHash: hasher.finalize())
-        } catch {
-            return nil
-        }
+        try machine.writeSnapshot { hasher.combine(bytes: $0) }
+        return Sample(server: server, json: try MachineJSON.encode(machine), snapshotHash: hasher.finalize())
     }
 
     private static func decode<Machine: Codable>(_ type: Machine.Type, _ json: Data) -> Machine? {

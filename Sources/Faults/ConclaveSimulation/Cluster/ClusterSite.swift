@@ -15,6 +15,8 @@ final class ClusterSite: Sendable {
     let story: RunStory
     /// Whether all logs have the same layout, and so grow alike. Otherwise odd and even servers test different ones.
     let hasEqualDisks: Bool
+    /// Nil if the servers write each snapshot at once.
+    let snapshotDelays: SnapshotDelays?
     let wrapDisk: @Sendable (any Disk) -> any Disk
     let wrapTransport: @Sendable (NodeID, any Transport) -> any Transport
     private let random: Mutex<SimulationRandom>
@@ -26,6 +28,7 @@ final class ClusterSite: Sendable {
         linkPatience: Duration = SimulatedNetwork.defaultLinkPatience,
         faultInjection: FaultInjection = FaultInjection(),
         hasEqualDisks: Bool = false,
+        hasLateSnapshots: Bool = false,
         wrapDisk: @escaping @Sendable (any Disk) -> any Disk = { $0 },
         wrapTransport: @escaping @Sendable (NodeID, any Transport) -> any Transport = { $1 }
     ) {
@@ -41,6 +44,7 @@ final class ClusterSite: Sendable {
             if case .raft = try? frame.withUnsafeBytes({ try WireCodec.decode($0) }) { true } else { false }
         }
         random = Mutex(simulation.makeRandom())
+        snapshotDelays = hasLateSnapshots ? SnapshotDelays(simulation.makeRandom()) : nil
     }
 
     /// `body` runs under a lock.

@@ -4,25 +4,34 @@ internal import RaftCore
 internal import Synchronization
 
 /// Compares the replicas and the snapshots of a user's state machine at the same entry: by its `contentHash`, or else
-/// as a `CodableStateMachine`.
+/// as a `CodableStateMachine`. Of other machines, it checks only the snapshots.
 final class ReplicaComparison: Sendable {
     private let fail: @Sendable (String) -> Void
     private let hashes = Mutex(ReplicaStateChecker(unit: "entries"))
     private let values = Mutex(CodableStateChecker())
+    private let snapshots = Mutex<[NodeID: SharedStateChecker]>([:])
+    /// Whether a machine has neither a hash nor an encoding. Known after the first start.
+    private let isOpaque = Mutex(false)
 
     init(_ simulation: Simulation) { fail = { [weak simulation] in simulation?.fail($0) } }
 
     /// Takes the empty state machine of a server that starts.
-    func started(_ machine: some StateMachine) {
-        guard let machine = machine as? any CodableStateMachine, machine.contentHash == nil else { return }
+    func started(_ machine: some StateMachine, on id: NodeID) {
+        snapshots.withLock { $0[id]?.restarted() }
+        let lacksHash = machine.contentHash == nil
+        isOpaque.withLock { $0 = lacksHash && !(machine is any CodableStateMachine) }
+        guard let machine = machine as? any CodableStateMachine, lacksHash else { return }
         values.withLock { $0.started(machine) }
     }
 
-    func observer(of id: NodeID) -> StateObserver {
-        { [self] machine, index, isSnapshot in
-            guard let complaint = look(at: machine, after: Int(index.rawValue), of: id) else { return }
-            guard isSnapshot else { return fail(complaint) }
-            // The same server has reported its state at this entry before.
+    /// - Parameter hasLateSnapshots: whether the server applies entries between preparing and writing a snapshot.
+    func observer(of id: NodeID, hasLateSnapshots: Bool) -> StateObserver {
+        { [self] machine, index, occasion in
+            let count = Int(index.rawValue)
+            let complaint = occasion == .prepared ? nil : look(at: machine, after: count, of: id)
+            if let complaint, occasion == .applied { return fail(complaint) }
+            guard complaint != nil || hasLateSnapshots && sharesState(machine, occasion, of: id) else { return }
+            // The same server has reported its state at this entry before, so only the snapshot differs.
             fail(
                 """
                 replicated state: the snapshot of server \(id) at entry \(index.rawValue) is written from another \
@@ -30,6 +39,11 @@ final class ReplicaComparison: Sendable {
                 """
             )
         }
+    }
+
+    private func sharesState(_ machine: any StateMachine, _ occasion: StateOccasion, of id: NodeID) -> Bool {
+        guard isOpaque.withLock({ $0 }) else { return false }
+        return snapshots.withLock { $0[id, default: SharedStateChecker()].look(at: machine, occasion) }
     }
 
     private func look(at machine: any StateMachine, after count: Int, of id: NodeID) -> String? {

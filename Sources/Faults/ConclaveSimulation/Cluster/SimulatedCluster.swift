@@ -135,11 +135,11 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
                 on: "node-\(id.rawValue)",
                 configure: { configuration in
                     configureServer(&configuration)
-                    configuration.onState = comparison.observer(of: id)
+                    configuration.onState = comparison.observer(of: id, hasLateSnapshots: programs != nil)
                 },
                 makeMachine: {
                     let empty = machine(id)
-                    comparison.started(empty)
+                    comparison.started(empty, on: id)
                     return empty
                 },
                 owner: owner,

@@ -52,17 +52,3 @@ final class SimulatedNodes<Machine: StateMachine>: Sendable {
 
     func ended(_ id: NodeID) -> Running? { running.withLock { $0.removeValue(forKey: id) } }
 }
-
-/// A real node applies further commands before and while it writes a snapshot.
-private final class SnapshotDelays: Sendable {
-    private let random: Mutex<SimulationRandom>
-
-    init(_ random: SimulationRandom) { self.random = Mutex(random) }
-
-    func next() -> Duration {
-        random.withLock { random in
-            let longest: Int64 = Bool.random(using: &random) ? 5_000 : 300_000
-            return .microseconds(Int64.random(in: 1...longest, using: &random))
-        }
-    }
-}

@@ -130,6 +130,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         configuration.newIncarnation = incarnation
         configuration.logOptions = Self.logOptions
         configuration.writesSnapshotsInline = true
+        if let delays = site.snapshotDelays { configuration.snapshotDelay = { delays.next() } }
         // So that a cluster tests both background and blocking syncs.
         let syncsInBackground = !id.rawValue.isMultiple(of: 2) && !site.hasEqualDisks
         configuration.probe = site.watch.probe(of: id, syncsInBackground: syncsInBackground)

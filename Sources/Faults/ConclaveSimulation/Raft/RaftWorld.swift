@@ -51,6 +51,7 @@ final class RaftWorld<Workload: ClusterWorkload>: Sendable {
             simulation,
             linkPatience: options.linkPatience,
             faultInjection: options.faultInjection,
+            hasLateSnapshots: options.hasLateSnapshots,
             wrapDisk: options.wrapDisk
         )
         faultPhase = options.faultPhase
