@@ -36,6 +36,8 @@ package struct StatusReport: Codable, Equatable, Sendable {
         package let hasMajority: Bool
         /// This server's progress in words. Nil if it is up to date.
         package var catchUp: String?
+        /// Why this server's last snapshot failed. Nil if it did not.
+        package var snapshotFailure: String?
         package let leader: UInt64?
         package let servers: [Server]
         package let singletons: [Singleton]
@@ -70,6 +72,7 @@ package struct StatusReport: Codable, Equatable, Sendable {
                 id: status.id.rawValue,
                 hasMajority: status.hasMajority,
                 catchUp: status.catchUp?.description,
+                snapshotFailure: status.snapshotFailure,
                 leader: status.leader?.rawValue,
                 servers: status.members.map {
                     Server(

@@ -31,6 +31,13 @@ import Testing
         #expect(shown.last == #"to server 4 at \u001b[2J\n the peer 3 2 s ago the secrets differ"#)
     }
 
+    @Test("a failed snapshot is shown with its cause, on one line")
+    func snapshotFailure() throws {
+        let shown = try lines([""], #","snapshotFailure":"no\nspace""#)
+        #expect(shown[1] == #"the last snapshot of server 1 has failed, so its log grows: no\nspace"#)
+        #expect(try !lines([""]).joined().contains("snapshot"))
+    }
+
     @Test("an inspector that reports nothing about links is not taken for a plain one")
     func olderInspector() throws { #expect(try !lines(["", ""]).joined().contains("encrypt")) }
 }

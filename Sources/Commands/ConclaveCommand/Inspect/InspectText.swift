@@ -20,6 +20,9 @@ enum InspectText {
     static func cluster(_ cluster: StatusReport.Cluster) -> String {
         let leader = cluster.leader.map { "server \($0) leads" } ?? "no leader is known"
         var text = "server \(cluster.id) has \(cluster.hasMajority ? "a" : "NO") majority; \(leader)\n"
+        if let cause = cluster.snapshotFailure {
+            text += "the last snapshot of server \(cluster.id) has failed, so its log grows: \(cause.printable)\n"
+        }
         text += cluster.catchUp.map { "server \(cluster.id) is catching up: \($0)\n\n" } ?? "\n"
         let servers = cluster.servers.map { server in
             let role = server.id == cluster.leader ? "leader" : server.isVoter ? "voter" : "learner"

@@ -45,6 +45,7 @@ function health() {
       : !cluster.hasMajority ? pill("bad", "No majority")
       : down.length > 0 ? pill("bad", `${count(down.length, "server is", "servers are")} down`)
       : pill("good", `${count(cluster.servers.length, "server is", "servers are")} up`),
+    cluster?.snapshotFailure !== undefined && pill("bad", "Snapshots fail"),
     stuck > 0 && pill("bad", count(stuck, "stuck handler")),
     failing > 0 && pill("bad", count(failing, "failing actor")),
     full > 0 && pill("bad", count(full, "full mailbox", "full mailboxes")),

@@ -29,6 +29,9 @@ export class ServerEvents {
     if (cluster.leader && cluster.leader !== old.leader) add("gold", `Server ${cluster.leader} leads.`);
     if (old.hasMajority && !cluster.hasMajority) add("bad", "This server has lost its majority.");
     if (!old.hasMajority && cluster.hasMajority) add("good", "This server has a majority.");
+    if (cluster.snapshotFailure && cluster.snapshotFailure !== old.snapshotFailure) {
+      add("bad", `This server's snapshot has failed: ${cluster.snapshotFailure}`);
+    }
   }
 }
 

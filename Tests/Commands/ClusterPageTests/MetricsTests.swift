@@ -1,0 +1,34 @@
+import Foundation
+import RaftCore
+import Testing
+
+@testable import ConclaveRaft
+@testable import ConclaveStoreNode
+
+@Suite("The store's metrics") struct MetricsTests {
+    private func lines(_ fields: String) throws -> [Substring] {
+        let core = RaftCore(id: NodeID(1), voters: [NodeID(1)], seed: 1)
+        let raft = String(decoding: try JSONEncoder().encode(ConsensusInspection(core, applied: .zero)), as: UTF8.self)
+        let json = """
+            {"time":0,"process":1,"raft":\(raft),"isQuarantined":false,"isDiskStalled":false,"isDiskFull":false,\(fields)
+            "logBytes":0,"stateBytes":0,"keys":0,"clients":0,"commands":0,"failures":0,"latencyBounds":[],
+            "reads":{"counts":[0],"sumSeconds":0},"writes":{"counts":[0],"sumSeconds":0}}
+            """
+        let report = try JSONDecoder().decode(ServerReport.self, from: Data(json.utf8))
+        return Metrics(servers: [1], reports: [1: report]).text.split(separator: "\n")
+    }
+
+    @Test("a failed snapshot and silent peers are reported")
+    func troubled() throws {
+        let shown = try lines(#""hasSnapshotFailed":true,"silentPeers":2,"#)
+        #expect(shown.contains(#"conclave_raft_snapshot_failed{server="1"} 1"#))
+        #expect(shown.contains(#"conclave_raft_peers_silent{server="1"} 2"#))
+    }
+
+    @Test("a report of release 0.5.0 counts as having neither")
+    func olderServer() throws {
+        let shown = try lines("")
+        #expect(shown.contains(#"conclave_raft_snapshot_failed{server="1"} 0"#))
+        #expect(shown.contains(#"conclave_raft_peers_silent{server="1"} 0"#))
+    }
+}
