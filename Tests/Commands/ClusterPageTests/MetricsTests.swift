@@ -10,8 +10,8 @@ import Testing
         let core = RaftCore(id: NodeID(1), voters: [NodeID(1)], seed: 1)
         let raft = String(decoding: try JSONEncoder().encode(ConsensusInspection(core, applied: .zero)), as: UTF8.self)
         let json = """
-            {"time":0,"process":1,"raft":\(raft),"isQuarantined":false,"isDiskStalled":false,"isDiskFull":false,\(fields)
-            "logBytes":0,"stateBytes":0,"keys":0,"clients":0,"commands":0,"failures":0,"latencyBounds":[],
+            {"time":0,"process":1,"raft":\(raft),"isQuarantined":false,"isDiskStalled":false,"isDiskFull":false,
+            \(fields)"logBytes":0,"stateBytes":0,"keys":0,"clients":0,"commands":0,"failures":0,"latencyBounds":[],
             "reads":{"counts":[0],"sumSeconds":0},"writes":{"counts":[0],"sumSeconds":0}}
             """
         let report = try JSONDecoder().decode(ServerReport.self, from: Data(json.utf8))

@@ -18,7 +18,7 @@ extension RaftNode {
         await withCheckedContinuation { continuation in server.checkHealth { continuation.resume(returning: $0) } }
     }
 
-    /// Checks whether this node should get requests. Use it for a load balancer, and between the restarts of an upgrade.
+    /// Checks whether this node should get requests: for a load balancer, and between the restarts of an upgrade.
     ///
     /// Like ``checkHealth()``, but a node passes if its snapshots fail, or its memory or disk is nearly full. These
     /// problems affect all nodes at once, and the command that ends them must still reach a node.

@@ -371,7 +371,7 @@ struct Applier<Machine: StateMachine>: Behavior {
     }
 
     /// Reads that are late because of one slow command still run, because their clients may wait. If the late reads are
-    /// slow themselves, the rest of them fails. Otherwise clients that time out and repeat would keep the backlog alive.
+    /// slow themselves, the rest of them fails. Otherwise clients that time out and repeat would sustain the backlog.
     private mutating func answer(_ completions: [Completion], by deadline: UInt64) {
         let start = status.ticks
         if start < deadline {
