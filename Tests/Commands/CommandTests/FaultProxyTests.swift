@@ -15,18 +15,26 @@ struct FaultProxyTests {
     private struct Echo: ConnectionBehavior {
         typealias Message = Never
         let connection: Connection
+        /// If set, the only answer, after which the connection closes.
+        let farewell: [UInt8]?
 
-        func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Never>) throws { try connection.send(bytes) }
+        func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Never>) throws {
+            try connection.send(farewell ?? bytes)
+            if farewell != nil { connection.finish() }
+        }
     }
 
     /// `body` gets a function that connects to an echo server through the proxy.
     private static func withProxy(
+        farewell: [UInt8]? = nil,
         _ body: @escaping @Sendable (FaultProxy, (Link) throws -> RawClient) throws -> Void
     ) async throws {
         let system = ActorSystem.pauseless("proxy", workers: 1)
         let socket = try Socket.listen(on: .loopback(port: 0))
         let address = try #require(socket.localAddress)
-        try system.spawn("echo") { Listener(on: socket) { Echo(connection: $0) } }
+        try system.spawn("echo") {
+            Listener(on: socket, outputLimitBytes: 32 << 20) { Echo(connection: $0, farewell: farewell) }
+        }
         let proxy = try FaultProxy(in: system)
         try await onOwnThread {
             try body(proxy) { link in
@@ -69,6 +77,33 @@ struct FaultProxyTests {
             #expect(isIntact)
             // 8 MB do not fit into the buffer, so they are delayed in several parts.
             #expect(ContinuousClock.now - start >= .milliseconds(150))
+        }
+    }
+
+    @Test("a shorter delay does not wait for the timer of a longer one")
+    func shorterDelay() async throws {
+        try await Self.withProxy { proxy, connect in
+            proxy.set(.slow(.seconds(3600)), on: Self.link)
+            let client = try connect(Self.link)
+            try client.send("a\r\n")
+            let back = try connect(Link(from: NodeID(2), to: NodeID(1)))
+            for _ in 0..<20 { #expect(try back.ask("c") == "c\r\n") }
+            proxy.healAll()
+            #expect(client.readLine() == "a\r\n")
+            proxy.set(.slow(.milliseconds(20)), on: Self.link)
+            #expect(try client.ask("b") == "b\r\n")
+        }
+    }
+
+    @Test("a reply arrives whole if the receiver closes after it")
+    func lastReply() async throws {
+        let size = 16 << 20
+        try await Self.withProxy(farewell: [UInt8](repeating: 7, count: size)) { _, connect in
+            let client = try connect(Self.link)
+            try client.send("a")
+            var count = 0
+            while case let piece = client.read(upTo: 512), !piece.isEmpty { count += piece.count }
+            #expect(count == size)
         }
     }
 

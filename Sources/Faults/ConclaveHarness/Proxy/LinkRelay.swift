@@ -28,8 +28,9 @@ struct LinkRelay: Behavior {
     /// Invariant: once the route is known, these two cover exactly the bytes in `sender.received`.
     private var delayed = DelayLine()
     private var throttle = Throttle()
-    private var isTimerSet = false
+    private var timer: ActorTimer?
     private var hasSenderEnded = false
+    private var hasSenderFailed = false
     private var hasReceiverEnded = false
 
     /// - Parameter route: nil if the sender names it.
@@ -57,7 +58,9 @@ struct LinkRelay: Behavior {
         let now = Duration.nanoseconds(context.now.nanoseconds)
         switch message {
         case .senderReady:
-            guard case .open(let bytes) = sender.receive() else {
+            let input = sender.receive()
+            guard case .open(let bytes) = input else {
+                if input != .ended { hasSenderFailed = true }
                 hasSenderEnded = true
                 break
             }
@@ -65,15 +68,15 @@ struct LinkRelay: Behavior {
         case .receiverReady:
             if case .open = receiver?.receive() { break }
             hasReceiverEnded = true
-        case .conditionChanged: break
-        case .bytesDue: isTimerSet = false
+        case .conditionChanged: if let timer = timer.take() { context.cancel(timer) }
+        case .bytesDue: timer = nil
         case .routeOverdue: if route == nil { context.stop() }
         }
         if (try? forward(from: sender, at: now, context)) != true { context.stop() }
     }
 
     mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
-        sender?.close()
+        if hasReceiverEnded { sender?.finish() } else { sender?.close() }
         receiver?.close()
         proxy.detach(context.myself)
     }
@@ -117,17 +120,20 @@ struct LinkRelay: Behavior {
             let myself = context.myself
             receiver = try ConnectionIO(connectingTo: route.address, events: events) { myself.send(.receiverReady) }
         }
-        guard let receiver, try Self.move(receiver.received.count, from: receiver, to: sender), !hasReceiverEnded
-        else { return false }
+        guard let receiver, try Self.move(receiver.received.count, from: receiver, to: sender) else { return false }
+        // The receiver's last bytes must reach the sender.
+        if hasReceiverEnded { return !hasSenderFailed && !sender.outgoing.isEmpty }
         let due = delayed.release(after: delay, at: now)
         let bytes = throttle.release(adding: due.bytes, bitsPerSecond: bitsPerSecond, at: now)
         let wait = throttle.waitingBytes > 0 ? Throttle.interval : due.wait
         proxy.count(bytes: bytes, on: route.link)
-        guard try Self.move(bytes, from: sender, to: receiver) else { return false }
-        if let wait, !isTimerSet {
-            isTimerSet = true
-            context.after(wait, send: .bytesDue)
+        do {
+            guard try Self.move(bytes, from: sender, to: receiver) else { return false }
+        } catch {
+            // The receiver has closed. Its input ends after what it has sent.
+            receiver.discardOutput()
         }
+        if let wait, timer == nil { timer = context.after(wait, send: .bytesDue) }
         return !(hasSenderEnded && sender.received.isEmpty && receiver.outgoing.isEmpty)
     }
 
