@@ -31,6 +31,8 @@ package struct HTTPConnection: ConnectionBehavior {
         case now(HTTPResponse)
         /// Another actor sends `respond`.
         case later
+        /// Like `later`, without the time limit of a connection. The other actor must have a limit of its own.
+        case muchLater
         /// Runs in a task, which is cancelled if the connection ends.
         case task(@Sendable () async -> HTTPResponse)
         /// Another actor sends frames, or `respond`.
@@ -51,7 +53,7 @@ package struct HTTPConnection: ConnectionBehavior {
     /// False once the request is complete or refused.
     private var isReading = true
     private var isProven = false
-    private var isStream = false
+    private var hasTimeLimit = true
     /// Whether the request is accepted, and one response will follow.
     private var getsResponse = false
 
@@ -105,13 +107,16 @@ package struct HTTPConnection: ConnectionBehavior {
             // Any client can send a probe, so a probe stays under the limit for strangers.
             isProven = !request.isProbe
             if isProven { unproven.remove(context.myself) }
+            getsResponse = true
             switch answer {
             case .now(let response): respond(response, context)
             case .task(let work): context.run(work) { .respond((try? $0.get()) ?? .notReady) }
-            case .stream: isStream = true
             case .later: break
+            case .muchLater: hasTimeLimit = false
+            case .stream:
+                hasTimeLimit = false
+                getsResponse = false
             }
-            getsResponse = !isStream
         } catch {
             respond(error.response, context)
         }
@@ -128,7 +133,7 @@ package struct HTTPConnection: ConnectionBehavior {
         case .respond(let response): respond(response, context)
         case .frame(let bytes): send(bytes, context)
         case .displaced: if !isProven { context.stop() }
-        case .timedOut: if !isStream { context.stop() }
+        case .timedOut: if hasTimeLimit { context.stop() }
         }
     }
 

@@ -40,20 +40,25 @@ struct FaultQueue {
         let answer: Answer
         /// In the order in which they come true.
         var conditions: [Condition] = []
+        var isCancelled = false
     }
 
     /// Shorter than the limit of a connection.
     private static let patience = Duration.seconds(8)
     private static let patienceOfWaits = Duration.seconds(120)
     private static let maximumRequests = 64
+    /// Counted apart, because each holds one of the page's connections for long.
+    private static let maximumWaits = 8
 
     private var requests: [Request] = []
 
     var isEmpty: Bool { requests.isEmpty }
 
-    /// Returns false if too many requests are open.
+    /// Returns false if too many requests are open. A repair is always accepted, because it cancels them.
     mutating func add(_ request: FaultRequest, at now: Duration, answer: @escaping Answer) -> Bool {
-        guard requests.count < Self.maximumRequests else { return false }
+        let limit = request.waits ? Self.maximumWaits : Self.maximumRequests
+        let open = requests.count { $0.waits == request.waits }
+        guard open < limit || request.faults.first == .fault(.repair) else { return false }
         let deadline = now + (request.waits ? Self.patienceOfWaits : Self.patience)
         requests.append(Request(faults: request.faults[...], waits: request.waits, deadline: deadline, answer: answer))
         return true
@@ -63,25 +68,25 @@ struct FaultQueue {
     mutating func next(_ facts: Facts, at now: Duration) -> Step? {
         for index in requests.indices {
             let request = requests[index]
+            if request.isCancelled { return fail(index, "A repair has cancelled this request") }
             var awaited: String?
-            if let failure = request.conditions.lazy.compactMap({ Self.failure(of: $0, facts) }).first {
-                return .answer(
-                    requests.remove(at: index).answer,
-                    failure: "\(failure). Later faults were not injected."
-                )
-            }
-            requests[index].conditions.trimPrefix { Self.awaited(for: $0, facts) == nil }
-            if let condition = requests[index].conditions.first {
+            // A later condition may look failed until the earlier ones hold.
+            while awaited == nil, let condition = requests[index].conditions.first {
+                if let failure = Self.failure(of: condition, facts) { return fail(index, failure) }
                 awaited = Self.awaited(for: condition, facts)
-            } else if case .fault(let fault)? = request.faults.first, fault.aimsAtLeader, facts.leader == nil {
+                if awaited == nil { requests[index].conditions.removeFirst() }
+            }
+            if awaited == nil, case .fault(let fault)? = request.faults.first, fault.aimsAtLeader, facts.leader == nil {
                 awaited = "a leader with a majority"
             }
             guard let awaited else { return advance(index, facts) }
-            guard now >= request.deadline else { continue }
-            let failure = "Timed out while waiting for \(awaited). The remaining faults were not injected."
-            return .answer(requests.remove(at: index).answer, failure: failure)
+            if now >= request.deadline { return fail(index, "Timed out while waiting for \(awaited)") }
         }
         return nil
+    }
+
+    private mutating func fail(_ index: Int, _ reason: String) -> Step {
+        .answer(requests.remove(at: index).answer, failure: "\(reason). The remaining faults were not injected.")
     }
 
     private mutating func advance(_ index: Int, _ facts: Facts) -> Step {
@@ -92,6 +97,9 @@ struct FaultQueue {
         let all = facts.servers.map(\.plan.id)
         let servers = fault.servers(among: all, leader: facts.leader)
         let waits = requests[index].waits
+        if case .repair = fault {
+            for other in requests.indices where other != index { requests[other].isCancelled = true }
+        }
         if case .replace = fault {
             if waits, facts.isReplacing || all.count < 3 {
                 let failure = "A replacement needs at least three servers, and no other replacement in progress."
@@ -100,12 +108,16 @@ struct FaultQueue {
             requests[index].conditions = waits ? [.replaced, .listening(servers[0])] : []
         } else {
             let effects = fault.effects(on: servers, among: all)
-            requests[index].conditions = effects.flatMap { Self.conditions(after: $0, waits: waits, facts) }
+            let isLast = requests[index].faults.isEmpty
+            requests[index].conditions = effects.flatMap {
+                Self.conditions(after: $0, waits: waits, isLast: isLast, facts)
+            }
         }
         return .inject(next, servers: servers)
     }
 
-    private static func conditions(after effect: FaultEffect, waits: Bool, _ facts: Facts) -> [Condition] {
+    private static func conditions(after effect: FaultEffect, waits: Bool, isLast: Bool, _ facts: Facts) -> [Condition]
+    {
         switch effect {
         case .links: return []
         case .disconnect: return [.disconnected]
@@ -117,7 +129,7 @@ struct FaultQueue {
             return switch fault {
             case .pause: [.paused(id)]
             case .kill: ended
-            case .stop: waits ? ended : []
+            case .stop: waits || !isLast ? ended : []
             case .restart: ended + listening
             case .resume, .start: (server.sequel == nil ? [] : ended) + listening
             }

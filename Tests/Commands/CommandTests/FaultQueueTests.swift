@@ -54,6 +54,43 @@ struct FaultQueueTests {
         expect(waits ? "Server 1 exited with code 65" : "wait")
     }
 
+    @Test("the replacement of a failed server is awaited")
+    mutating func replacement() {
+        facts.servers[0].state = .failed(.code(65))
+        add(.replace(NodeID(1)), waits: true)
+        expect("inject [1]")
+        facts.isReplacing = true
+        expect("wait")
+        facts.isReplacing = false
+        facts.servers[0].state = .running(pid: 200, since: .zero)
+        expect("done")
+    }
+
+    @Test("the line after a stop waits until the server has ended")
+    mutating func stop() {
+        add(.stop(NodeID(1)), .stop(NodeID(2)))
+        expect("inject [1]")
+        expect("wait")
+        facts.servers[0].state = .killed
+        expect("inject [2]")
+        expect("done")
+    }
+
+    @Test("eight requests may wait, and a repair cancels them")
+    mutating func waits() {
+        for _ in 0..<8 { add(.kill(.leader), waits: true) }
+        let isAdded = queue.add(FaultRequest(faults: [.fault(.heal)], waits: true), at: .zero) { _ in }
+        #expect(!isAdded)
+        add(.heal)
+        expect("inject []")
+        expect("done")
+        add(.repair, waits: true)
+        expect("inject []")
+        facts.leader = NodeID(1)
+        for _ in 0..<8 { expect("A repair has cancelled") }
+        expect("done")
+    }
+
     @Test("a fault for the leader waits for one, and does not hold back other requests")
     mutating func leader() {
         add(.isolate(.leader), .kill(.leader))

@@ -71,7 +71,7 @@ private struct PageService: HTTPService {
                 .inject(request) { client.send(.respond($0.map { HTTPRefusal.unavailable($0).response } ?? done)) }
             )
             // A wait has a limit of its own, which is longer than that of a connection.
-            if request.waits { return .stream }
+            if request.waits { return .muchLater }
         }
         return .later
     }

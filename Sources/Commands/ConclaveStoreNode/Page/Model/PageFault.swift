@@ -10,7 +10,7 @@ package enum PageFault: Equatable, Sendable {
         case oneWay = "one-way"
     }
 
-    /// Real processes can suffer it, or it is `replace`.
+    /// A fault that real processes have, or `replace`.
     case fault(Fault)
     case write(through: UInt64, clients: Int, each: Int)
     case steadyWrites(Bool)
