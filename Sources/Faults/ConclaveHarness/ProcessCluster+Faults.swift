@@ -10,6 +10,8 @@ extension ProcessCluster {
     public func kill(_ server: NodeID) async throws { try await inject(.kill(server)) }
 
     /// Sends SIGTERM to a server's process, and returns when it has ended.
+    ///
+    /// Any end other than exit code 0, exit code 143 or that signal counts as a crash.
     public func stop(_ server: NodeID) async throws { try await inject(.stop(server)) }
 
     /// Starts a server from its directory, unless it is running. Returns when it listens.
@@ -118,21 +120,22 @@ extension ProcessCluster {
 
     private func apply(_ fault: Fault, leader: NodeID?, isRandom: Bool) async throws {
         try check()
+        try await checkRoutesBeforeFirstFault()
         let victims = fault.servers(among: servers, leader: leader)
         log.add(fault.text(on: victims))
         var started: [HarnessServer] = []
         for effect in fault.effects(on: victims, among: servers) {
-            switch effect {
-            case .links(let links, let condition): for link in links { proxy.set(condition, on: link) }
-            case .disconnect(let links):
-                proxy.disconnect(links)
-                try await wait(until: "the connections are closed") { !proxy.isDisconnecting }
-            case .timedPause(let id, let duration): try await pause(member(id), for: duration)
-            case .process(let change, let id):
+            if case .process(let change, let id) = effect {
                 guard !isRandom || !state.withLock({ $0.keptDown.contains(id) }) else { continue }
                 if !isRandom { noteTestsChange(change, of: id) }
-                if try await apply(change, to: member(id)) { started.append(member(id)) }
             }
+            await runBlocking { effect.begin(behind: self.proxy, self.member) }
+            if let awaited = effect.awaited(behind: proxy, member) {
+                _ = try await wait(for: awaited) { effect.awaited(behind: proxy, member) == nil ? true : nil }
+            }
+            guard let id = effect.serverToStart else { continue }
+            try spawn(member(id))
+            started.append(member(id))
         }
         // A server may listen only when it has reached the others, so all start before any is awaited.
         for server in started { try await awaitStart(of: server) }
@@ -145,25 +148,5 @@ extension ProcessCluster {
         case .resume, .restart, .start: state.withLock { _ = $0.keptDown.remove(id) }
         case .pause: break
         }
-    }
-
-    /// Returns whether the server should run now.
-    private func apply(_ change: ProcessFault, to server: HarnessServer) async throws -> Bool {
-        switch change {
-        case .kill, .restart: await runBlocking { server.kill() }
-        case .pause: try await pause(server, for: nil)
-        case .resume: server.resume()
-        case .stop: server.stop()
-        case .start: break
-        }
-        try await wait(until: "server \(server.id.rawValue) ends after SIGTERM") { !server.isStopping }
-        guard [.restart, .resume, .start].contains(change) else { return false }
-        try spawn(server)
-        return true
-    }
-
-    private func pause(_ server: HarnessServer, for duration: Duration?) async throws {
-        server.pause(for: duration)
-        try await wait(until: "server \(server.id.rawValue) pauses") { !server.isPausing }
     }
 }

@@ -1,5 +1,6 @@
 import ConclaveNet
 import RaftCore
+import Synchronization
 
 // A fault does nothing to a link that bypasses the proxy, so a test would pass without testing anything.
 
@@ -8,6 +9,13 @@ extension ProcessCluster {
 
     func checkRoutesAtStart() async throws {
         if options.keepsAllLinks { try await requireAllRoutes { proxy.usedRoutes } }
+    }
+
+    /// The check at the end cannot see the links of a server that the test leaves down.
+    func checkRoutesBeforeFirstFault() async throws {
+        guard options.keepsAllLinks, !state.withLock({ $0.hasHadFault }) else { return }
+        try await requireAllRoutes { proxy.connectedRoutes }
+        state.withLock { $0.hasHadFault = true }
     }
 
     /// A server may have left its route since the start, for an address that its peer has announced.

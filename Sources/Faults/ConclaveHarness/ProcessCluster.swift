@@ -64,14 +64,16 @@ public final class ProcessCluster: Sendable {
         var failure: ProcessClusterError?
         var injections: [Task<Void, Never>] = []
         var runningInjections = 0
+        var hasHadFault = false
         /// The servers that the test has ended. Random faults do not restart them.
         var keptDown: Set<NodeID> = []
     }
 
     /// Starts a cluster, runs `body`, and kills all servers.
     ///
-    /// `body` begins when all servers have started, and all their links run through the harness. The links are checked
-    /// again after `body`. If the process may open fewer than 4,096 files, this raises its soft limit.
+    /// `body` begins when all servers have started, and all their links run through the harness. Conclave's nodes have
+    /// then had their first election. The links are checked again before the first fault, and after `body`.
+    /// If the process may open fewer than 4,096 files, this raises its soft limit.
     ///
     /// - Parameters:
     ///   - program: a path, or the name of an executable that is built with the test or is in `PATH`.
@@ -147,6 +149,8 @@ public final class ProcessCluster: Sendable {
         for server in members { try spawn(server) }
         for server in members { try await awaitStart(of: server) }
         try await checkRoutesAtStart()
+        // A server that restarts without a term does not vote, because it may have lost its directory.
+        try await wait(for: "the first election") { members.contains(where: \.reports.awaitsElection) ? nil : () }
         log.add("the test begins")
     }
 
@@ -282,6 +286,7 @@ public final class ProcessCluster: Sendable {
         _ = try await wait(for: "this: \(what)") { await isTrue() ? true : nil }
     }
 
+    @discardableResult
     func wait<Value>(for what: String, _ look: () async -> Value?) async throws -> Value {
         if let value = try await poll(within: options.patience, look) { return value }
         throw ProcessClusterError(.timedOut, "waited \(options.patience) for \(what)")
@@ -311,7 +316,7 @@ public final class ProcessCluster: Sendable {
             guard let exit = server.takeExit() else { continue }
             let text = "server \(server.id.rawValue) \(exit.text)"
             log.add(text)
-            if !options.allowsExits { fail(.exited, "\(text), although no fault had ended it") }
+            if !options.allowsExits { fail(.exited, "\(text), which no fault explains") }
         }
     }
 

@@ -4,7 +4,7 @@ public struct ProcessClusterError: Error, Sendable, CustomStringConvertible {
     public enum Reason: Hashable, Sendable {
         /// The program was not found, or the system refused a process, a port or a directory.
         case start
-        /// A server has exited, although no fault had ended it.
+        /// A server has exited, although no fault had ended it, or has crashed while it stopped.
         case exited
         /// A link between two servers does not run through the harness, so faults would miss it.
         case bypassed

@@ -1,8 +1,10 @@
+import Conclave
 import ConclaveNet
 import ConclaveSystem
 import ConclaveTestSupport
 import Foundation
 import RaftCore
+import Synchronization
 import Testing
 
 @testable import ConclaveHarness
@@ -174,6 +176,120 @@ struct ProcessClusterTests {
         #expect(error.reason == .exited)
         #expect("\(error)".contains(/(?s)the last words.*server 1 exited with code 3/))
         try await run("alone", servers: 1, options: { $0.allowsExits = true }, body: end)
+    }
+
+    /// Runs one server behind a shell script, in which `$0` is the program.
+    private func run(script: String, body: (ProcessCluster) async throws -> Void) async throws {
+        let program = try ProgramSearch.path(of: "HarnessedServer")
+        try await ProcessCluster.run("sh", servers: 1) { options in
+            options.arguments = { _ in ["-c", script, program] }
+            options.patience = long
+        } body: {
+            try await body($0)
+        }
+    }
+
+    @Test("a crash during a stop fails the run", .proves("harness-4"), arguments: [0, 143, 3])
+    func crashDuringStop(code: Int) async throws {
+        func stop() async throws {
+            try await run(script: "trap 'exit \(code)' TERM; \"$0\" alone & wait") { try await $0.stop(n1) }
+        }
+        guard code == 3 else { return try await stop() }
+        #expect(try await failure(stop).reason == .exited)
+    }
+
+    @Test("a server that restarts as the test begins still votes")
+    func earlyRestart() async throws {
+        try await run { cluster in
+            try #require(cluster.timeline.contains(/(?s)\[leader in term.*the test begins/))
+            try await cluster.kill(n3)
+            try await cluster.kill(n2)
+            try await cluster.restart(n2)
+            #expect(try await cluster.leader() != n3)
+        }
+    }
+
+    @Test("faults reach a server whose wrapper has left its process group", .proves("harness-3"))
+    func ownGroup() async throws {
+        try await run(script: "exec \"$0\" wrapper") { cluster in
+            let pid = try await cluster.ask(n1, "pid", timeout: long)
+            try await cluster.pause(n1)
+            while try state(ofProcess: pid) != "T" { try await Task.sleep(for: .milliseconds(10)) }
+            try await cluster.kill(n1)
+            while try state(ofProcess: pid) != nil { try await Task.sleep(for: .milliseconds(10)) }
+        }
+    }
+
+    @Test("a server can be asked for its state while its last output is read")
+    func lastOutput() async throws {
+        let server = try HarnessServer(id: n1)
+        let (lines, sink) = AsyncStream.makeStream(of: String.self)
+        let gate = DispatchSemaphore(value: 0)
+        try server.start {
+            try ChildProcess.start("/bin/sh", arguments: ["sh", "-c", "echo $$"], errors: nil, ending: .byGuardian)
+        } onLine: { line, _ in
+            sink.yield(line)
+            gate.wait()
+        }
+        let pid = try #require(await lines.first { _ in true })
+        while try state(ofProcess: pid) != nil { try await Task.sleep(for: .milliseconds(10)) }
+        #expect(server.hasProcess)
+        gate.signal()
+        while server.hasProcess { try await Task.sleep(for: .milliseconds(5)) }
+        #expect(server.takeExit() == .code(0))
+    }
+
+    @Test("a server that has left its routes fails the run at the first fault", .proves("harness-2"))
+    func leftRoutes() async throws {
+        // The test uses each route once, in place of the servers.
+        let sockets = Mutex<[Socket?]>([])
+        let error = try await failure {
+            try await run(servers: 2) { options in
+                options.routePatience = .seconds(1)
+                options.arguments = { server in
+                    let opened = server.routes.values.map { try? Socket.connect(to: .loopback(port: $0.port)) }
+                    sockets.withLock { $0 += opened }
+                    return ["alone"]
+                }
+            } body: { cluster in
+                sockets.withLock { $0 = [] }
+                try await cluster.wait(until: "the routes close") { cluster.proxy.connectedRoutes.isEmpty }
+                try await cluster.kill(n2)
+            }
+        }
+        #expect(error.reason == .bypassed && !error.timeline.contains("kill 2"))
+    }
+
+    @Test("the probe of a port does not depend on actors getting their turn")
+    func probe() async throws {
+        let system = ActorSystem("probe", workers: 1)
+        await system.shutdown()
+        let socket = try Socket.listen(on: .loopback(port: 0))
+        let unused = try Socket.reservePort()
+        #expect(await LineClient(in: system).isListening(on: try #require(socket.localAddress).port))
+        #expect(await !LineClient(in: system).isListening(on: unused.port))
+        withExtendedLifetime((socket, unused)) {}
+    }
+
+    /// A client closes the connection when it gets more than one line.
+    private struct Talkative: ConnectionBehavior {
+        typealias Message = Never
+        let connection: Connection
+
+        func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Never>) throws {
+            try connection.send(Array("yes\nmore".utf8))
+        }
+    }
+
+    @Test("a connection that ends with its answer is not used again")
+    func endedConnection() async throws {
+        let system = ActorSystem("lines", workers: 1)
+        let socket = try Socket.listen(on: .loopback(port: 0))
+        let port = try #require(socket.localAddress).port
+        try system.spawn("server") { Listener(on: socket) { Talkative(connection: $0) } }
+        let client = LineClient(in: system)
+        for _ in 0..<50 { #expect(try await client.ask("a", at: port, timeout: long) == "yes") }
+        await system.shutdown()
     }
 
     @Test("a missing program, an unknown fault and a wrong server are refused")

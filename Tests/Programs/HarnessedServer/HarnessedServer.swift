@@ -43,10 +43,18 @@ func serveAlone(_ server: HarnessEnvironment) async throws {
     try await system.run()
 }
 
+/// Runs a server without peers as its child, in a process group of its own, as `timeout` does.
+func wrap() -> Never {
+    setpgid(0, 0)
+    let arguments = [strdup("sh"), strdup("-c"), strdup(#""$0" alone & wait"#), strdup(CommandLine.arguments[0]), nil]
+    execv("/bin/sh", arguments)
+    exit(127)
+}
+
 /// A test that pauses one of its two servers, prints their pids and its directory, and waits to be killed.
 func awaitKill() async throws {
     try await ProcessCluster.run(CommandLine.arguments[0], servers: 2) { options in
-        options.arguments = { _ in ["alone"] }
+        options.arguments = { [$0.id.rawValue == 1 ? "alone" : "wrapper"] }
         options.keepsAllLinks = false
     } body: { cluster in
         var words = [cluster.directory]
@@ -63,6 +71,7 @@ func awaitKill() async throws {
             switch CommandLine.arguments.dropFirst().first {
             case nil: try await serveLocks(server)
             case "alone": try await serveAlone(server)
+            case "wrapper": wrap()
             case "actors": try await serveActors(server, hasActorRoutes: true)
             case "no-actor-routes": try await serveActors(server, hasActorRoutes: false)
             case let mistake?: try await serve(server, mistake: mistake)

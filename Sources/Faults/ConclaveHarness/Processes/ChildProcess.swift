@@ -8,7 +8,7 @@ package struct ChildProcess: Sendable {
         /// The child stops by itself when its standard input ends.
         /// - Parameter ignoresHangup: the child keeps running when the terminal closes (`nohup`).
         case byItself(ignoresHangup: Bool)
-        /// A `Guardian` kills the child's process group.
+        /// A `Guardian` kills the child and the processes that it has started.
         case byGuardian
     }
 
@@ -55,6 +55,7 @@ package struct ChildProcess: Sendable {
                     variables: variables,
                     group: guardian?.pid ?? 0
                 )
+                guardian?.watch(pid)
                 unneeded = [input.readEnd, output.writeEnd]
                 return ChildProcess(pid: pid, output: output.readEnd, input: input.writeEnd, guardian: guardian)
             } catch {
@@ -80,6 +81,8 @@ package struct ChildProcess: Sendable {
     package func send(_ signal: ProcessSignal) {
         signal.send(to: pid)
         guard let guardian, [.kill, .pause, .resume].contains(signal) else { return }
+        // The child may have made a group of its own, as `timeout` and `setsid` do.
+        signal.send(to: -pid)
         signal.send(to: -guardian.pid)
         if signal == .pause { ProcessSignal.resume.send(to: guardian.pid) }
     }
@@ -91,27 +94,34 @@ package struct ChildProcess: Sendable {
     package func reap(waits: Bool) -> ChildExit? {
         guard let status = CurrentProcess.reap(child: pid, waits: waits) else { return nil }
         input.close()
+        // The id of a group is not reused while the group has processes.
+        if guardian != nil { ProcessSignal.kill.send(to: -pid) }
         guardian?.end()
         return ChildExit(waitStatus: status)
     }
 }
 
-/// A shell that leads a child's process group, and kills that group when this process ends.
+/// A shell that leads a child's process group, and kills that group when this process ends. It also kills the child
+/// and the child's own group, in case the child has left.
 ///
 /// Only this process has the other end of the shell's standard input, so the input ends even after SIGKILL. The shell
 /// starts before the child, so the child is never unguarded. macOS has no signal for the death of a parent.
 private struct Guardian {
     /// If a group has a paused process when it loses its parent, the kernel sends SIGHUP to all its processes.
-    private static let script = "trap '' HUP; read -r line; kill -s KILL 0"
+    private static let script = """
+        trap '' HUP; read -r child && { read -r line; kill -s KILL "$child"; kill -s KILL -- "-$child"; }
+        kill -s KILL 0
+        """
 
     let pid: Int32
     private let lifeline: FileDescriptor
+    /// Stays open, so that a write raises no SIGPIPE if the child has killed its group.
+    private let readEnd: FileDescriptor
 
     init() throws(Errno) {
         let nowhere = try FileDescriptor.open("/dev/null", .writeOnly)
         defer { nowhere.close() }
         let pipe = try FileDescriptor.makePipe()
-        defer { pipe.readEnd.close() }
         do throws(Errno) {
             let streams = [pipe.readEnd, nowhere, nowhere]
             pid = try CurrentProcess.spawn(
@@ -121,16 +131,22 @@ private struct Guardian {
                 inheriting: []
             )
         } catch {
+            pipe.readEnd.close()
             pipe.writeEnd.close()
             throw error
         }
         lifeline = pipe.writeEnd
+        readEnd = pipe.readEnd
     }
+
+    /// The write cannot fail, because the pipe is empty and has a reader.
+    func watch(_ child: Int32) { try? lifeline.writeAll(Array("\(child)\n".utf8)) }
 
     /// Kills the group. Its id is not reused before the shell is reaped.
     func end() {
         ProcessSignal.kill.send(to: -pid)
         _ = CurrentProcess.reap(child: pid, waits: true)
         lifeline.close()
+        readEnd.close()
     }
 }

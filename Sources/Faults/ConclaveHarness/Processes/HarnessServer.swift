@@ -10,6 +10,8 @@ package final class HarnessServer: Sendable {
     /// How long to wait for the last output of a process that has ended. A process that has left its group may keep
     /// the pipe open.
     private static let outputPatience = DispatchTimeInterval.seconds(5)
+    /// A shell reports SIGTERM as code 143.
+    private static let exitsAfterStop: [ChildExit] = [.code(0), .code(143), .signal(ProcessSignal.terminate.rawValue)]
 
     package let id: NodeID
     package let clientPort: UInt16
@@ -18,20 +20,31 @@ package final class HarnessServer: Sendable {
     /// These sockets reserve the ports while the server is down.
     private let reservations: [Socket]
     private let state = Mutex(State())
-    private let reports = Reports()
 
-    /// Has a lock of its own, because the holder of `state` waits for the thread that writes it.
+    /// What one process has reported. The thread that reads its output writes it.
     private final class Reports: Sendable { let latest = Mutex(ServerReports()) }
 
+    /// A process counts as running until its last output has been read.
+    private struct Process {
+        let child: ChildProcess
+        let output = DispatchGroup()
+        let reports = Reports()
+        /// Set when the child is reaped. `failure` is nil if a fault explains the exit.
+        var end: (failure: ChildExit?, outputDeadline: DispatchTime)?
+
+        /// The pid of a reaped child may belong to another process.
+        func send(_ signal: ProcessSignal) { if end == nil { child.send(signal) } }
+    }
+
     private struct State {
-        var process: (child: ChildProcess, output: DispatchGroup)?
+        var process: Process?
         var hasStarted = false
         /// Whether the process was asked to stop.
         var isStopping = false
         /// The number of the current pause. Nil if the process may run.
         var pause: Int?
         var pauses = 0
-        /// How a process has ended by itself, until `takeExit`.
+        /// How a process has ended by itself or has failed to stop, until `takeExit`.
         var exit: ChildExit?
         var isClosed = false
     }
@@ -57,12 +70,16 @@ package final class HarnessServer: Sendable {
     package var isStopping: Bool { look { $0.isStopping } }
 
     /// Whether the process was asked to pause, and some of its threads still run.
-    package var isPausing: Bool { look { $0.pause != nil && $0.process?.child.isPaused == false } }
+    package var isPausing: Bool {
+        look { $0.pause != nil && $0.process?.end == nil && $0.process?.child.isPaused == false }
+    }
 
     /// Whether the server has reported its removal from the cluster.
-    var isRemoved: Bool { reports.latest.withLock { $0.isRemoved } }
+    var isRemoved: Bool { reports.isRemoved }
 
-    var role: RoleReport? { reports.latest.withLock { $0.role } }
+    var role: RoleReport? { reports.role }
+
+    var reports: ServerReports { look { $0.process?.reports }?.latest.withLock { $0 } ?? ServerReports() }
 
     /// Does nothing if the server has a process, or after `close`.
     ///
@@ -74,14 +91,13 @@ package final class HarnessServer: Sendable {
         try state.withLock { (state) throws(Failure) in
             reap(&state, waits: false)
             guard state.process == nil, !state.isClosed else { return }
-            let child = try spawn()
-            let output = DispatchGroup()
+            let process = Process(child: try spawn())
             state.hasStarted = true
-            state.process = (child, output)
-            DispatchQueue(label: "conclave.server-\(id.rawValue)").async(group: output) { [reports] in
-                child.readLines(longestLineBytes: Self.longestLineBytes) { line in
+            state.process = process
+            DispatchQueue(label: "conclave.server-\(id.rawValue)").async(group: process.output) {
+                process.child.readLines(longestLineBytes: Self.longestLineBytes) { line in
                     // The timeline must have the report before the test acts on it.
-                    reports.latest.withLock { onLine(line, $0.read(line)) }
+                    process.reports.latest.withLock { onLine(line, $0.read(line)) }
                 }
             }
         }
@@ -89,12 +105,15 @@ package final class HarnessServer: Sendable {
 
     /// Kills the process, even a paused one. Blocks until it has ended.
     package func kill() {
-        state.withLock { state in
-            reap(&state, waits: false)
-            guard let process = state.process else { return }
-            process.child.send(.kill)
+        let killed: Process? = look { state in
+            let process = state.process
+            process?.send(.kill)
             reap(&state, waits: true)
+            return state.process
         }
+        guard let killed, let end = killed.end else { return }
+        _ = killed.output.wait(timeout: end.outputDeadline)
+        look { state in if state.process?.reports === killed.reports { forgetProcess(&state) } }
     }
 
     /// Kills the process, and prevents further starts.
@@ -109,8 +128,8 @@ package final class HarnessServer: Sendable {
             guard let process = state.process else { return }
             state.isStopping = true
             state.pause = nil
-            process.child.send(.terminate)
-            process.child.send(.resume)
+            process.send(.terminate)
+            process.send(.resume)
         }
     }
 
@@ -120,7 +139,7 @@ package final class HarnessServer: Sendable {
             guard let process = state.process, !state.isStopping else { return nil }
             state.pauses += 1
             state.pause = state.pauses
-            process.child.send(.pause)
+            process.send(.pause)
             return state.pauses
         }
         guard let number, let duration else { return }
@@ -131,14 +150,14 @@ package final class HarnessServer: Sendable {
 
     package func resume() { resume { _ in true } }
 
-    /// How a process has ended by itself since the last call.
+    /// How a process has ended by itself, or has failed to stop, since the last call.
     package func takeExit() -> ChildExit? { look { $0.exit.take() } }
 
     private func resume(if isChosen: (_ pause: Int) -> Bool) {
         look { state in
             guard let pause = state.pause, isChosen(pause) else { return }
             state.pause = nil
-            state.process?.child.send(.resume)
+            state.process?.send(.resume)
         }
     }
 
@@ -152,11 +171,19 @@ package final class HarnessServer: Sendable {
 
     /// - Parameter waits: only after SIGKILL.
     private func reap(_ state: inout State, waits: Bool) {
-        guard let process = state.process, let exit = process.child.reap(waits: waits) else { return }
-        _ = process.output.wait(timeout: .now() + Self.outputPatience)
-        reports.latest.withLock { $0 = ServerReports() }
-        let wasKilled = waits && exit == .signal(ProcessSignal.kill.rawValue)
-        if !wasKilled, !state.isStopping { state.exit = exit }
+        guard var process = state.process else { return }
+        if process.end == nil, let exit = process.child.reap(waits: waits) {
+            let wasKilled = waits && exit == .signal(ProcessSignal.kill.rawValue)
+            let hasStopped = state.isStopping && Self.exitsAfterStop.contains(exit)
+            process.end = (wasKilled || hasStopped ? nil : exit, .now() + Self.outputPatience)
+            state.process = process
+        }
+        guard let end = process.end else { return }
+        if process.output.wait(timeout: .now()) == .success || .now() >= end.outputDeadline { forgetProcess(&state) }
+    }
+
+    private func forgetProcess(_ state: inout State) {
+        if let failure = state.process?.end?.failure { state.exit = failure }
         state.process = nil
         state.isStopping = false
         state.pause = nil

@@ -38,7 +38,12 @@ package struct RoleReport: Equatable, Sendable {
 struct ServerReports {
     /// Nil for a candidate, and before the first report.
     private(set) var role: RoleReport?
-    private(set) var isRemoved = false
+    private var standing: String?
+
+    var isRemoved: Bool { standing == "removed" }
+
+    /// Whether the server is a voter that has not yet led or followed in any term.
+    var awaitsElection: Bool { standing == "voter" && (role?.term ?? .zero) == .zero }
 
     private struct Event: Decodable {
         var event: String
@@ -60,7 +65,7 @@ struct ServerReports {
             return "\(text)[\(name) in term \(term)]"
         }
         guard event.event == "standing", let standing = event.standing else { return line }
-        isRemoved = standing == "removed"
+        self.standing = standing
         return "\(text)[\(standing)]"
     }
 }

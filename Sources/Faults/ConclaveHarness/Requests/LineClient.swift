@@ -1,5 +1,6 @@
 import Conclave
 import ConclaveNet
+import ConclaveSystem
 import Synchronization
 
 /// Sends lines to the servers' ports, and keeps the connections for later lines.
@@ -12,17 +13,27 @@ final class LineClient: Sendable {
 
     init(in system: ActorSystem) { self.system = system }
 
+    /// Asks the kernel, which completes a connection without the server. So a busy machine does not change the result.
+    ///
     /// On macOS, a reserved port ignores connections instead of refusing them. So the attempt has a short limit.
     func isListening(on port: UInt16) async -> Bool {
-        guard let connection = try? await connect(to: port, timeout: .milliseconds(250)) else { return false }
-        connection.stop()
-        return true
+        guard let socket = try? Socket.connect(to: .loopback(port: port)) else { return false }
+        for _ in 0..<50 {
+            do throws(SocketError) {
+                try socket.finishConnecting(to: .loopback(port: port))
+                return true
+            } catch {
+                guard error.code == Errno.notConnected.rawValue else { return false }
+            }
+            guard (try? await Task.sleep(for: .milliseconds(5))) != nil else { return false }
+        }
+        return false
     }
 
     func ask(_ line: String, at port: UInt16, timeout: Duration) async throws(ProcessClusterError) -> String {
         let start = ContinuousClock.now
         let connection: ActorRef<LineConnection.Message>
-        if let kept = idle.withLock({ $0[port]?.popLast() }) {
+        if let kept = await takeOpenConnection(to: port, timeout: timeout) {
             connection = kept
         } else {
             do { connection = try await connect(to: port, timeout: timeout) } catch {
@@ -41,12 +52,23 @@ final class LineClient: Sendable {
         }
     }
 
+    /// Discards the idle connections that have ended.
+    private func takeOpenConnection(to port: UInt16, timeout: Duration) async -> ActorRef<LineConnection.Message>? {
+        while let connection = idle.withLock({ $0[port]?.popLast() }) {
+            do {
+                try await connection.ask(timeout: timeout) { .confirmOpen($0) }
+                return connection
+            } catch {
+                connection.stop()
+            }
+        }
+        return nil
+    }
+
     private func connect(to port: UInt16, timeout: Duration) async throws -> ActorRef<LineConnection.Message> {
         let events = try system.socketEvents()
-        let connection = try system.spawn(nil, options: SpawnOptions(restart: .temporary)) { [weak self] in
-            LineConnection(port: port, events: events) { [weak self] ended in
-                self?.idle.withLock { $0[port]?.removeAll { $0 == ended } }
-            }
+        let connection = try system.spawn(nil, options: SpawnOptions(restart: .temporary)) {
+            LineConnection(port: port, events: events)
         }
         do { try await connection.ask(timeout: timeout) { .connect($0) } } catch {
             connection.stop()
@@ -60,21 +82,20 @@ final class LineClient: Sendable {
 private struct LineConnection: Behavior {
     enum Message: Sendable {
         case connect(Reply<Void>)
+        case confirmOpen(Reply<Void>)
         case send(String, Reply<String>)
         case socketReady
     }
 
     private let port: UInt16
     private let events: any SocketEvents
-    private let onEnd: @Sendable (ActorRef<Message>) -> Void
     private var io: ConnectionIO?
     private var connected: Reply<Void>?
     private var answer: Reply<String>?
 
-    init(port: UInt16, events: any SocketEvents, onEnd: @escaping @Sendable (ActorRef<Message>) -> Void) {
+    init(port: UInt16, events: any SocketEvents) {
         self.port = port
         self.events = events
-        self.onEnd = onEnd
     }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
@@ -83,6 +104,7 @@ private struct LineConnection: Behavior {
             let myself = context.myself
             connected = reply
             io = try ConnectionIO(connectingTo: .loopback(port: port), events: events) { myself.send(.socketReady) }
+        case .confirmOpen(let reply): reply(())
         case .send(let line, let reply):
             answer = reply
             guard let io, io.outgoing.append(Array("\(line)\n".utf8)) else { return context.stop() }
@@ -108,6 +130,4 @@ private struct LineConnection: Behavior {
         io.received.removeFirst(end + 1)
         return io.received.isEmpty
     }
-
-    mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) { onEnd(context.myself) }
 }
