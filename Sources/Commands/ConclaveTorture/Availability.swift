@@ -15,8 +15,8 @@ struct Availability {
     /// The longest time with neither a write nor an active fault. Includes the time to recover after a fault.
     private(set) var longestGapWithoutFault = Duration.zero
     private(set) var lastWrite = Duration.zero
-    /// Whether gaps count for the last episode.
-    private var isDisturbed = false
+    /// The episodes for which gaps count. There are several if faults overlap.
+    private var disturbed: [Int] = []
 
     mutating func writeAcknowledged(at time: Duration) {
         advance(to: time)
@@ -26,19 +26,24 @@ struct Availability {
 
     mutating func faultBegan(_ kind: TortureKind, at time: Duration) {
         advance(to: time)
+        disturbed.removeAll { episodes[$0].end != nil }
+        disturbed.append(episodes.count)
         episodes.append(Episode(kind: kind, start: time))
-        isDisturbed = true
     }
 
-    mutating func faultEnded(at time: Duration) { episodes[episodes.count - 1].end = time }
+    /// Ends all active faults.
+    mutating func faultEnded(at time: Duration) {
+        for index in episodes.indices where episodes[index].end == nil { episodes[index].end = time }
+    }
 
-    mutating func recovered() { isDisturbed = false }
+    mutating func recovered() { disturbed = [] }
 
     /// Counts the gap since the last write.
     mutating func advance(to time: Duration) {
         while writesPerSecond.count <= time.components.seconds { writesPerSecond.append(0) }
-        if isDisturbed, let last = episodes.last {
-            episodes[episodes.count - 1].longestGap = max(last.longestGap, time - max(lastWrite, last.start))
+        for index in disturbed {
+            let episode = episodes[index]
+            episodes[index].longestGap = max(episode.longestGap, time - max(lastWrite, episode.start))
         }
         guard let faultFreeSince = episodes.isEmpty ? .zero : episodes.last?.end else { return }
         longestGapWithoutFault = max(longestGapWithoutFault, time - max(lastWrite, faultFreeSince))

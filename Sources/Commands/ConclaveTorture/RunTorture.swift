@@ -37,7 +37,7 @@ private func torture(_ options: TortureOptions, _ proxy: FaultProxy, _ interrupt
     -> ExitCode
 {
     let seed = options.seed ?? .random(in: 0..<1_000_000)
-    let written = try options.planFile.map { try readPlan($0, servers: options.nodes) }
+    let written = try options.planFile.map { try readPlan($0, for: options) }
     let directory = try makeRunDirectory(in: options.outputDirectory, seed: seed)
     let command = options.command(seed: seed)
     StandardStreams.writeOutput("\(command)\n\n")
@@ -73,9 +73,11 @@ private func torture(_ options: TortureOptions, _ proxy: FaultProxy, _ interrupt
     return isWritten && run.archive.failure == nil ? verdict.exitCode : .ioError
 }
 
-private func readPlan(_ file: String, servers: Int) throws(CommandFailure) -> [PlanLine] {
+private func readPlan(_ file: String, for options: TortureOptions) throws(CommandFailure) -> [PlanLine] {
     let input = InputFile(file)
-    let plan = try input.parse(.faults) { (lines) throws(TextError) in try PlanLine.plan(lines, forProcesses: servers) }
+    let plan = try input.parse(.faults) { (lines) throws(TextError) in
+        try PlanLine.plan(lines, forProcesses: options.nodes, lasting: .seconds(options.seconds))
+    }
     if plan.isEmpty { StandardStreams.warn("\(input.name) has no faults, so none will happen") }
     return plan
 }

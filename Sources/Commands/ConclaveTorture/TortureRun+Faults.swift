@@ -66,8 +66,8 @@ extension TortureRun {
         }
     }
 
-    func pause(_ servers: [TortureServer], for duration: Duration? = nil) throws {
-        for server in servers { server.process.pause(for: duration) }
+    private func pause(_ servers: [TortureServer]) throws {
+        for server in servers { server.process.pause() }
         try require("\(servers.names) to pause") { !servers.contains(where: \.process.isPausing) }
     }
 

@@ -26,7 +26,10 @@ extension TortureRun {
                 leader: line.fault.aimsAtLeader ? try awaitLeader() : nil
             )
             let kind = TortureKind(line.fault)
-            if let kind, !exchange(&isDisturbed, with: true) { clients.faultBegan(kind) }
+            if let kind {
+                isDisturbed = true
+                clients.faultBegan(kind)
+            }
             note(line.fault.text(on: servers), kind: kind)
             try apply(line.fault.effects(on: servers, among: members.ids))
             noteRepair()
@@ -56,36 +59,19 @@ extension TortureRun {
     }
 
     private func apply(_ effects: [FaultEffect]) throws {
-        var starting: [TortureServer] = []
+        let processes = Dictionary(uniqueKeysWithValues: members.map { ($0.id, $0.process) })
+        func process(_ id: NodeID) -> HarnessServer {
+            guard let process = processes[id] else { preconditionFailure("the plan names the unknown \(id)") }
+            return process
+        }
         for effect in effects {
-            switch effect {
-            case .links(let links, let condition): for link in links { proxy.set(condition, on: link) }
-            case .disconnect(let links):
-                proxy.disconnect(links)
-                try require("the connections to close") { !proxy.isDisconnecting }
-            case .timedPause(let id, let duration): try pause(members.filter { $0.id == id }, for: duration)
-            case .process(let fault, let id):
-                for server in members where server.id == id {
-                    try apply(fault, to: server)
-                    if [.restart, .resume, .start].contains(fault), !server.process.hasProcess {
-                        starting.append(server)
-                    }
-                }
-            }
+            effect.begin(behind: proxy, process)
+            guard let awaited = effect.awaited(behind: proxy, process) else { continue }
+            try require(awaited) { effect.awaited(behind: proxy, process) == nil }
         }
+        let wanted = effects.compactMap(\.serverToStart)
+        let starting = members.filter { wanted.contains($0.id) && !$0.process.hasProcess }
         if !starting.isEmpty { try restart(starting) }
-    }
-
-    private func apply(_ fault: ProcessFault, to server: TortureServer) throws {
-        switch fault {
-        case .kill, .restart: crash([server])
-        case .pause: try pause([server])
-        case .resume: server.process.resume()
-        case .stop:
-            server.process.stop()
-            try require("\(server.name) to stop") { !server.process.isStopping }
-        case .start: break
-        }
     }
 }
 

@@ -145,17 +145,17 @@ extension Fault {
             return "there is no server \(place.rawValue); the servers are 1 to \(count)"
         }
         if !mayRepeat, Set(places).count < places.count {
-            return "'\(self)' names one server twice, so it would have no effect"
+            return "'\(unambiguousText)' names one server twice, so it would have no effect"
         }
         if case .split(let side) = self, side.count >= count {
-            return "'\(self)' leaves no server on the other side, so it would have no effect"
+            return "'\(unambiguousText)' leaves no server on the other side, so it would have no effect"
         }
         return nil
     }
 
-    /// Why real processes cannot suffer the fault, in a cluster of `count` servers. Nil if they can.
+    /// Why real processes refuse the fault, in a cluster of `count` servers. Nil if they accept it.
     package func mistake(amongProcesses count: Int) -> String? {
-        isPossibleOnProcesses ? mistake(amongPlaces: count) : "only a simulation has the fault '\(self)'"
+        isPossibleOnProcesses ? mistake(amongPlaces: count) : "only a simulation has the fault '\(unambiguousText)'"
     }
 
     /// Separates the two ends of a link, if both places have found the same server. An aim then keeps that server,

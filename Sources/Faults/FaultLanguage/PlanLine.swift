@@ -27,13 +27,16 @@ package struct PlanLine: Equatable, Sendable {
     }
 
     /// Parses a plan for `count` real processes. Ignores empty lines and everything after a `#`.
-    package static func plan(_ lines: [TextLine], forProcesses count: Int) throws(TextError) -> [PlanLine] {
+    package static func plan(_ lines: [TextLine], forProcesses count: Int, lasting length: Duration) throws(TextError)
+        -> [PlanLine]
+    {
         var plan: [PlanLine] = []
         for line in lines {
             let words = line.text.commandWords
             guard !words.isEmpty else { continue }
             let next = try PlanLine(words, line: line.number, after: plan.last?.time ?? .zero)
             if let mistake = next.fault.mistake(amongProcesses: count) { throw line.error(mistake) }
+            guard next.time <= length else { throw line.error("the run ends before \(next.timeText); make it longer") }
             plan.append(next)
         }
         return plan

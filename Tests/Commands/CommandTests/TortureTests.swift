@@ -39,6 +39,17 @@ struct TortureTests {
         #expect(try ParsedArguments(words) == .tool(.torture(options)))
     }
 
+    @Test("faults that overlap each have an episode, and end together")
+    func overlappingFaults() {
+        var availability = Availability()
+        availability.faultBegan(.kill, at: .seconds(1))
+        availability.faultBegan(.pause, at: .seconds(2))
+        availability.faultEnded(at: .seconds(4))
+        availability.writeAcknowledged(at: .seconds(5))
+        #expect(availability.episodes.map(\.end) == [.seconds(4), .seconds(4)])
+        #expect(availability.episodes.map(\.longestGap) == [.seconds(4), .seconds(3)])
+    }
+
     @Test("a fault excuses a gap only while it is active")
     func gaps() {
         var availability = Availability()

@@ -92,14 +92,22 @@ struct FaultLanguageTests {
     @Test("a plan for processes is refused with the line and the cause")
     func plans() throws {
         func plan(_ text: String) throws -> [Fault] {
-            try PlanLine.plan(try TextLines.split(text.utf8, .faults), forProcesses: 3).map(\.fault)
+            try PlanLine.plan(try TextLines.split(text.utf8, .faults), forProcesses: 3, lasting: .seconds(2)).map(
+                \.fault
+            )
         }
         #expect(try plan("# a\n1s Split 1\n\n1500 ms cut 1 2") == [.split([n1]), .cut(from: n1, to: n2)])
         for (text, message) in [
             ("\n1 s rot 1", "line 2: only a simulation"), ("1 s kill 4", "line 1: there is no server 4"),
+            ("2 s heal\n3 s kill 1", "line 2: the run ends before 3 s"),
         ] {
             #expect(#expect(throws: TextError.self) { try plan(text) }?.description.hasPrefix(message) == true)
         }
+    }
+
+    @Test("a refusal quotes a fault in words that have one meaning")
+    func refusals() throws {
+        #expect(try fault("cut-one-way 1 1").mistake(amongProcesses: 3)?.hasPrefix("'cut-one-way 1 1'") == true)
     }
 
     @Test("a seed repeats its faults, which fit the cluster and the time", arguments: [1, 2, 5])
