@@ -95,14 +95,15 @@ struct FaultProxyTests {
         }
     }
 
-    @Test("a reply arrives whole if the receiver closes after it")
-    func lastReply() async throws {
-        let size = 16 << 20
+    // The kernel's buffers decide at which sizes the relay still has output when its input ends.
+    @Test("a reply arrives whole if the receiver closes after it", arguments: [4500, 5000, 5500, 6000])
+    func lastReply(kilobytes: Int) async throws {
+        let size = kilobytes << 10
         try await Self.withProxy(farewell: [UInt8](repeating: 7, count: size)) { _, connect in
             let client = try connect(Self.link)
             try client.send("a")
             var count = 0
-            while case let piece = client.read(upTo: 512), !piece.isEmpty { count += piece.count }
+            while case let piece = client.read(upTo: 128), !piece.isEmpty { count += piece.count }
             #expect(count == size)
         }
     }
