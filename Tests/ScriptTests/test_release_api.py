@@ -11,11 +11,11 @@ import release_api
 RUN = "World: func run()"
 
 
-def losses(lists):
+def losses(lists, released=RUN):
     with tempfile.TemporaryDirectory() as root:
         folder = Path(root, "Tests/Releases/1/API")
         folder.mkdir(parents=True)
-        (folder / "Old.txt").write_text(RUN + "\n")
+        (folder / "Old.txt").write_text(released + "\n")
         return list(release_api.losses(Path(root), lists))
 
 
@@ -26,6 +26,11 @@ class ReleaseAPITests(unittest.TestCase):
 
     def test_a_result_that_becomes_discardable_is_no_loss(self):
         self.assertEqual(losses({"Old": ["World: @discardableResult func run()"]}), [])
+
+    def test_a_convenience_initializer_is_a_loss_only_for_an_open_class(self):
+        lines = ["World: convenience init()"]
+        self.assertEqual(losses({"Old": lines}, "World: init()"), [])
+        self.assertEqual(len(losses({"Old": [*lines, "World: open class World"]}, "World: init()")), 1)
 
     def test_a_change_a_move_and_a_removed_module_are_losses(self):
         for lists in [{"Old": [RUN + " throws"]}, {"Old": [], "New": [RUN]}, {"New": [RUN]}]:
