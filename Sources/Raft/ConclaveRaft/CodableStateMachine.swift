@@ -83,15 +83,11 @@ extension CodableStateMachine {
 
     /// A machine's own `restoreSnapshot` may read JSON that a plain decoder cannot, for example with `userInfo`.
     private func checkRestore(of data: Data, despite error: any Error) throws {
-        guard Self.self is AnyClass else {
-            var copy = self
-            return try copy.restoreSnapshot { try data.withUnsafeBytes($0) }
-        }
-        // A restore would change the object. So refuse only the JSON that no `userInfo` makes readable.
-        switch error {
-        case DecodingError.keyNotFound, DecodingError.typeMismatch: throw error
-        default: try MachineJSON.checkSyntax(data)
-        }
+        // A restore could change what `userInfo` refers to, and would change an object.
+        if MachineJSON.usesUserInfo(Self.self, data) { return try MachineJSON.checkSyntax(data) }
+        if Self.self is AnyClass { throw error }
+        var copy = self
+        try copy.restoreSnapshot { try data.withUnsafeBytes($0) }
     }
 
     /// Replaces this value with the decoded one.

@@ -60,7 +60,7 @@ public protocol StateMachine: Sendable {
     ///
     /// Called between two batches. Commands and queries wait meanwhile, so it must be fast. By default it returns
     /// `self`. That is a copy if the machine is a value. A struct that keeps its state behind a reference must
-    /// implement this method, or be a class.
+    /// implement this method, or be a class. Several copies may exist at once, so each needs its own storage.
     ///
     /// If a class returns itself, commands wait until the snapshot is written. Once a command is committed meanwhile,
     /// `RaftClient.query` waits too, and health checks can fail.

@@ -106,6 +106,17 @@ private final class ScaledObject: CodableStateMachine, @unchecked Sendable {
     func restoreSnapshot(_ read: (Tally.Write) throws -> Void) throws { scaled = try Scaled.read(read) }
 }
 
+/// Encodes valid JSON that its own decoder refuses.
+private final class ValidatingObject: CodableStateMachine {
+    struct Invalid: Error {}
+
+    init() {}
+    init(from decoder: any Decoder) throws { throw Invalid() }
+
+    func apply(_ command: Int) -> Int { 0 }
+    func answer(_ query: Int) -> Int { 0 }
+}
+
 private final class Tally: StateMachine {
     typealias Write = (UnsafeRawBufferPointer) throws -> Void
 
@@ -394,6 +405,22 @@ private final class Tally: StateMachine {
     func ownRestore() async throws {
         try await MachineFailureTests().checkOwnRestore { ScaledValue() }
         try await MachineFailureTests().checkOwnRestore { ScaledObject() }
+    }
+
+    @Test("a class that refuses its own JSON writes no snapshot", .proves("machine-1"))
+    func validatingClass() {
+        #expect(throws: UnreadableState.self) { try ValidatingObject().writeSnapshot { _ in } }
+    }
+
+    @Test("a joining node counts as removed only after it was a member")
+    func joiningNode() {
+        let core = RaftCore(id: NodeID(1), voters: [NodeID(1)], seed: 1)
+        var status = RaftStatus(id: core.id, configuration: core.configuration)
+        status.follow(core, .removed)
+        #expect(status.isCertainlyRemoved(isJoining: false) && !status.isCertainlyRemoved(isJoining: true))
+        status.follow(core, .learner)
+        status.follow(core, .removed)
+        #expect(status.isCertainlyRemoved(isJoining: true))
     }
 
     private func checkOwnRestore<Machine: CodableStateMachine>(_ make: () -> Machine) async throws

@@ -296,7 +296,7 @@ struct Consensus: Behavior {
         return core.role == .leader && core.appliedIndex == core.lastIndex
     }
 
-    var deadline: UInt64 { now + options.requestTimeout.nanoseconds / options.tick.nanoseconds }
+    var deadline: UInt64 { now + max(1, options.requestTimeout.nanoseconds / options.tick.nanoseconds) }
 
     // MARK: Waiting for a leader
 

@@ -40,6 +40,11 @@ package enum MachineJSON {
         _ = try decode(Ignored.self, data)
     }
 
+    /// Whether the type asks for its decoder's `userInfo` while it decodes the data, or before it fails to.
+    static func usesUserInfo<Value: Decodable>(_ type: Value.Type, _ data: Data) -> Bool {
+        (try? decode(UserInfoUse<Value>.self, data))?.isUsed == true
+    }
+
     /// Decodes marked data whole. Other data may have keys that its type dropped when that was still allowed.
     static func decodeMarked<Value: Codable>(_ type: Value.Type, _ data: Data) throws -> Value {
         try data.last == wholeMark ? decodeWhole(type, data) : decode(type, data)

@@ -17,6 +17,19 @@ struct Watched<Value: Decodable>: Decodable {
     }
 }
 
+/// Whether decoding a value reads `userInfo`, also if it then fails.
+struct UserInfoUse<Value: Decodable>: Decodable {
+    let isUsed: Bool
+
+    init(from decoder: any Decoder) {
+        let watched = WatchedDecoder(decoder)
+        _ = try? watched.decode(Value.self)
+        isUsed = watched.userInfoReads.count > 0
+    }
+}
+
+private final class Counter { var count = 0 }
+
 /// Decodes one JSON value with Foundation's decoder, and notes what the type leaves out: keys that none of its
 /// `CodingKey` types has, and the end of an array.
 private final class WatchedDecoder: Decoder, SingleValueDecodingContainer {
@@ -29,11 +42,19 @@ private final class WatchedDecoder: Decoder, SingleValueDecodingContainer {
     /// Parts that were passed on as containers or decoders. They are complete when this value is.
     private var open: [(name: String, part: WatchedDecoder)] = []
     private var skippedInParts: Set<String> = []
+    /// Shared with all parts.
+    let userInfoReads: Counter
 
-    init(_ base: any Decoder) { self.base = base }
+    init(_ base: any Decoder, userInfoReads: Counter = Counter()) {
+        self.base = base
+        self.userInfoReads = userInfoReads
+    }
 
     var codingPath: [any CodingKey] { base.codingPath }
-    var userInfo: [CodingUserInfoKey: Any] { base.userInfo }
+    var userInfo: [CodingUserInfoKey: Any] {
+        userInfoReads.count += 1
+        return base.userInfo
+    }
 
     /// Call this when the value is decoded.
     var skippedPaths: Set<String> {
@@ -84,7 +105,7 @@ private final class WatchedDecoder: Decoder, SingleValueDecodingContainer {
     }
 
     func decodePart<Value: Decodable>(_ type: Value.Type, named name: String, from base: any Decoder) throws -> Value {
-        let part = WatchedDecoder(base)
+        let part = WatchedDecoder(base, userInfoReads: userInfoReads)
         let value = try Value(from: part)
         for path in part.skippedPaths { skippedInParts.insert("\(name).\(path)") }
         return value
@@ -97,7 +118,7 @@ private final class WatchedDecoder: Decoder, SingleValueDecodingContainer {
         _ body: (WatchedDecoder) throws -> Result
     ) rethrows -> Result {
         let earlier = name == WatchedArray.elementName ? nil : open.first { $0.name == name }?.part
-        let part = earlier ?? WatchedDecoder(base)
+        let part = earlier ?? WatchedDecoder(base, userInfoReads: userInfoReads)
         let result = try body(part)
         if earlier == nil { open.append((name, part)) }
         return result
