@@ -98,7 +98,9 @@ struct FaultQueue {
         let servers = fault.servers(among: all, leader: facts.leader)
         let waits = requests[index].waits
         if case .repair = fault {
-            for other in requests.indices where other != index { requests[other].isCancelled = true }
+            for other in requests.indices where other != index {
+                if requests[other].waits || !requests[other].faults.isEmpty { requests[other].isCancelled = true }
+            }
         }
         if case .replace = fault {
             if waits, facts.isReplacing || all.count < 3 {

@@ -67,14 +67,17 @@ struct ServerReplacement: Sendable {
     /// Gives the stopped server an empty directory. The old data is kept until the server is replaced again.
     func setDataAside() throws(CommandFailure) {
         let names = ServerDirectory.dataFiles(in: server.directory)
+        let old = "\(server.directory).replaced"
+        let looksEmpty = !DataDirectory.hasData(server.directory) && !names.contains { $0.hasPrefix("snapshot-") }
+        let hasOldData = [old, "\(server.directory)/replaced"].contains { FileManager.default.fileExists(atPath: $0) }
         // After an interrupted replacement, an empty log must not displace the data that was set aside.
-        guard DataDirectory.hasData(server.directory) || names.contains(where: { $0.hasPrefix("snapshot-") }) else {
+        // Otherwise the log is kept, because damage can make it look empty.
+        if looksEmpty, names.isEmpty || hasOldData {
             for file in names.map({ "\(server.directory)/\($0)" }) {
                 try attempt("remove \(file)", FileSystem.remove(file))
             }
             return try makeDataDirectory(server.directory)
         }
-        let old = "\(server.directory).replaced"
         try? FileManager.default.removeItem(atPath: old)
         do { try FileSystem.rename(server.directory, to: old) } catch { return try moveDataDown() }
         try makeDataDirectory(server.directory)

@@ -91,6 +91,17 @@ struct FaultQueueTests {
         expect("done")
     }
 
+    @Test("a repair does not fail a plain request whose faults are all injected")
+    mutating func injectedBeforeRepair() {
+        add(.kill(.leader))
+        facts.leader = NodeID(1)
+        expect("inject [1]")
+        add(.repair)
+        expect("inject []")
+        expect("done")
+        expect("wait")
+    }
+
     @Test("a fault for the leader waits for one, and does not hold back other requests")
     mutating func leader() {
         add(.isolate(.leader), .kill(.leader))

@@ -83,6 +83,24 @@ import Testing
         #expect(watch.exitCode == .dataError)
     }
 
+    @Test("a first replacement keeps a log that looks empty")
+    func emptyLookingLog() throws {
+        let (_, plan) = try makeCluster(voters: [1, 2, 3])
+        let server = plan.servers[2]
+        try files.removeItem(atPath: server.directory)
+        let disk = try PosixDisk(directory: server.directory, createIfMissing: true)
+        try WriteAheadLog.openServer(server.id, of: plan.clusterID, on: disk).0.close()
+        try ServerReplacement(server: server, plan: plan).setDataAside()
+        #expect(!ServerDirectory.dataFiles(in: "\(server.directory).replaced").isEmpty)
+    }
+
+    @Test("a server that awaits its promotion is added again as a voter")
+    func futureVoter() {
+        let records = [MemberRecord(NodeID(2), isToBePromoted: true)]
+        let members = Configuration(voters: [NodeID(1)], learners: [NodeID(2), NodeID(3)], records: records)
+        #expect(members.learners.filter(members.staysLearner) == [NodeID(3)])
+    }
+
     @Test("a replacement that is repeated keeps the data that the first one has set aside")
     func repeatedReplacement() throws {
         let (_, plan) = try makeCluster(voters: [1, 2, 3])

@@ -202,6 +202,8 @@ struct ProcessClusterTests {
     func earlyRestart() async throws {
         try await run { cluster in
             try #require(cluster.timeline.contains(/(?s)\[leader in term.*the test begins/))
+            // A node reports its term before it has stored it.
+            _ = try await cluster.ask(n2, "ada", timeout: long)
             try await cluster.kill(n3)
             try await cluster.kill(n2)
             try await cluster.restart(n2)

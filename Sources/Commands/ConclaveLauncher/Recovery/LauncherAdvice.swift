@@ -29,7 +29,7 @@ struct LauncherAdvice {
 
     func replacement(of server: ServerPlan) -> String {
         let others = plan.servers.filter { !lost.contains($0.id) }
-        let isLearner = members.learners.contains(server.id)
+        let isLearner = members.staysLearner(server.id)
         let text = advice.replacement(
             of: server.id,
             in: server.directory,

@@ -59,7 +59,7 @@ extension NodeOptions {
             in: dataDirectory,
             at: "\(address)",
             through: endpoints,
-            isLearner: members?.learners.contains(id) == true
+            isLearner: members?.staysLearner(id) == true
         )
         return caveat + steps
             + (isLaunched ? "\nThen the launcher must start the server with --join." : RepairAdvice.lines(["\(start)"]))

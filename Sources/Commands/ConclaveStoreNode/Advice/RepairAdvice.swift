@@ -56,3 +56,8 @@ package struct RepairAdvice {
             + lines(["\(restoring) --restore \"$BACKUP\""])
     }
 }
+
+extension Configuration {
+    /// False for a server that was added as a voter, and has not caught up yet.
+    package func staysLearner(_ id: NodeID) -> Bool { learners.contains(id) && record(of: id)?.isToBePromoted != true }
+}
