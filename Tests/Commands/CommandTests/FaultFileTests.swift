@@ -45,7 +45,7 @@ struct FaultFileTests {
             ("2 ms heal\n1 ms heal", "line 2: 1 ms is earlier"),
             ("1 ms explode 1", "line 1: 'explode 1' is not a fault"),
             ("kill 1", "line 1: 'kill' is not a time"), ("1 h heal", "line 1: the run ends before"),
-            ("1 ms cut 2 2", "line 1: 'cut 2 2' names one server twice"),
+            ("1 ms cut 2 2", "line 1: 'cut-one-way 2 2' names one server twice"),
             ("> run", "line 1: this is a command of a scenario"),
         ]
     )

@@ -17,7 +17,7 @@ extension RaftNode {
 
     /// The answers to a query as this node's state changes, beginning with an up-to-date one.
     ///
-    ///     for try await answer in node.watch(.oldest) { print(answer.response) }
+    ///     for try await answer in node.watch(.oldest) { show(answer.response) }
     ///
     /// ``QueryAnswers`` has the guarantees.
     public func watch(_ query: Machine.Query) -> QueryAnswers<Machine> { QueryAnswers(node: self, query: query) }
