@@ -1,6 +1,7 @@
 """Starts the process of a server, and ends it."""
 
 import contextlib
+import re
 import subprocess
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -72,4 +73,8 @@ class Server:
         self.process.wait()
 
     def _ending(self) -> str:
-        return f"{self.name} ended with code {self.process.returncode}: {self.output()[-2000:]}"
+        output = self.output()
+        # Swift prints the other threads after the one that has crashed.
+        crash = re.search(r"^Thread .* crashed:$", output, re.MULTILINE)
+        excerpt = output[max(crash.start() - 1000, 0):crash.end() + 4000] if crash else output[-2000:]
+        return f"{self.name} ended with code {self.process.returncode}: {excerpt}"
