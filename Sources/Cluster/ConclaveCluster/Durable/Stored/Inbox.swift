@@ -7,13 +7,20 @@ struct Inbox: Sendable {
         var waitsFor: ActorKey?
     }
 
-    /// In the order of their commits. Only the first can be delivered.
-    private(set) var mail: ArraySlice<InboxItem> = []
+    /// `mail`, behind `handledCount` empty items.
+    ///
+    /// It is no `ArraySlice`, because other threads hold copies. Optimized code may release a shared slice before it
+    /// has copied the elements for a change, and another thread can then free them.
+    private var sends: [InboxItem] = []
+    private var handledCount = 0
     /// Invariant: ascending by time and id, with distinct names.
     private(set) var timers: [InboxItem] = []
     private(set) var setAside: [InboxItem] = []
     private var itemBytes = 0
     private var rare = Boxed<Rare>()
+
+    /// In the order of their commits. Only the first can be delivered.
+    var mail: ArraySlice<InboxItem> { sends[handledCount...] }
 
     /// The sends up to this id have waited closely behind one that was set aside.
     var delayedThrough: UInt64 {
@@ -33,7 +40,7 @@ struct Inbox: Sendable {
         return MemoryCost.slot(Self.self, for: key) + DueQueue.memoryBytes(of: key) + rare.memoryBytes + itemBytes
     }
 
-    var count: Int { mail.count + timers.count + setAside.count }
+    var count: Int { sends.count - handledCount + timers.count + setAside.count }
 
     /// When the next item can be delivered.
     var nextDue: Microseconds? {
@@ -80,7 +87,7 @@ struct Inbox: Sendable {
     mutating func add(_ item: InboxItem) {
         itemBytes += item.memoryBytes
         guard item.reason.isEmpty else { return setAside.append(item) }
-        guard item.timer != nil else { return mail.append(item) }
+        guard item.timer != nil else { return sends.append(item) }
         let earlier = timers.lastIndex { ($0.due, $0.id) < (item.due, item.id) }
         timers.insert(item, at: earlier.map { $0 + 1 } ?? 0)
     }
@@ -89,14 +96,20 @@ struct Inbox: Sendable {
     @discardableResult
     mutating func remove(_ id: UInt64) -> InboxItem? {
         waitsFor = nil
-        guard let index = mail.firstIndex(where: { $0.id == id }) else {
+        guard let index = index(ofSend: id) else {
             return timers.firstIndex { $0.id == id }.map { removed(timers.removeAndShrink(at: $0)) }
         }
-        let item = mail[index]
-        // A slice keeps the elements before its start until it grows.
-        mail[index] = InboxItem(id: id, message: [])
-        if index == mail.startIndex { mail.removeFirst() } else { mail.remove(at: index) }
-        if mail.isEmpty { mail = [] } else if mail.startIndex > mail.count { mail = mail.map { $0 }[...] }
+        let item = sends[index]
+        if index == handledCount {
+            sends[index] = InboxItem(id: id, message: [])
+            handledCount += 1
+        } else {
+            sends.remove(at: index)
+        }
+        if 2 * handledCount > sends.count {
+            sends = mail.map { $0 }
+            handledCount = 0
+        }
         return removed(item)
     }
 
@@ -121,9 +134,9 @@ struct Inbox: Sendable {
         guard var item = item(id) else { return }
         change(&item)
         waitsFor = nil
-        if item.reason.isEmpty, let index = mail.firstIndex(where: { $0.id == id }) {
-            itemBytes += item.memoryBytes - mail[index].memoryBytes
-            return mail[index] = item
+        if item.reason.isEmpty, let index = index(ofSend: id) {
+            itemBytes += item.memoryBytes - sends[index].memoryBytes
+            return sends[index] = item
         }
         remove(id)
         add(item)
@@ -139,6 +152,8 @@ struct Inbox: Sendable {
         }
         timers.sort { ($0.due, $0.id) < ($1.due, $1.id) }
     }
+
+    private func index(ofSend id: UInt64) -> Int? { mail.firstIndex { $0.id == id } }
 
     private mutating func removed(_ item: InboxItem) -> InboxItem {
         itemBytes -= item.memoryBytes
