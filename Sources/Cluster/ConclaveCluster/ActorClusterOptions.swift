@@ -1,5 +1,6 @@
 public import ConclaveNet
 public import ConclaveRaft
+import ConclaveRaftLog
 package import ConclaveRemote
 public import RaftCore
 
@@ -262,9 +263,9 @@ public struct ActorClusterOptions: Sendable {
         raft.heartbeat = .nanoseconds(times.tick)
         raft.requestTimeout = lease
         raft.internals.memberLimit = ClusterState.serverLimit
-        raft.snapshotAfterEntries = 100_000
+        raft.snapshotPolicy.leastEntries = 100_000
         // The log is also in memory. With the defaults, a cluster with little state would keep 200 MB of it.
-        raft.internals.shortLogBytes = runsAlone ? 4 << 20 : 8 << 20
+        raft.snapshotPolicy.shortLogBytes = runsAlone ? 4 << 20 : 8 << 20
         // Only followers need entries that a snapshot covers.
         raft.logTailEntries = runsAlone ? 0 : 10_000
         raft.logTailBytes = 8 << 20

@@ -3,10 +3,11 @@ import ConclaveRaft
 package import ConclaveRaftLog
 import ConclaveText
 
-/// Opens a backup and checks all its checksums. A backup is a copy of a server's snapshot file.
+/// Opens a backup and checks its checksums. A backup has the format of a server's snapshot file.
 ///
+/// - Parameter readsAll: false checks only the header and the trailer. A restore checks the rest while it copies.
 /// - Throws: `.dataError` for a damaged file, `.ioError` if it cannot be read.
-package func openBackup(_ path: String) throws(CommandFailure) -> SnapshotReader {
+package func openBackup(_ path: String, readsAll: Bool = true) throws(CommandFailure) -> SnapshotReader {
     let file = InputFile(path)
     guard !file.isStandardInput else {
         throw CommandFailure(code: .usage, message: "a backup is read more than once. Pass a file, not standard input")
@@ -19,18 +20,29 @@ package func openBackup(_ path: String) throws(CommandFailure) -> SnapshotReader
     do {
         let (disk, name) = try PosixDisk.containing(path, opensReadOnly: true)
         let reader = try SnapshotReader(copy: name, on: disk)
-        try reader.verify()
+        if readsAll { try reader.verify() }
         return reader
     } catch LogError.snapshotDamaged {
-        throw CommandFailure(
-            code: .dataError,
-            message: "\(path) is damaged, incomplete, or not from 'conclave snapshot save'. Use another backup"
-        )
+        throw damagedBackup(path)
     } catch LogError.unknownVersion {
         throw CommandFailure(code: .dataError, message: "\(path) is incompatible. Use the release that saved it")
     } catch {
         throw CommandFailure(code: .ioError, message: "cannot read the backup: \(error)")
     }
+}
+
+/// The failure for an error of a restore. Nil unless the backup at `path` is damaged.
+package func backupDamage(in error: any Error, at path: String) -> CommandFailure? {
+    let cause = (error as? RaftNodeError)?.cause ?? error
+    guard case .snapshotDamaged? = cause as? LogError else { return nil }
+    return damagedBackup(path)
+}
+
+private func damagedBackup(_ path: String) -> CommandFailure {
+    CommandFailure(
+        code: .dataError,
+        message: "\(path) is damaged, incomplete, or not from 'conclave snapshot save'. Use another backup"
+    )
 }
 
 /// Checks a new backup. Unless it is forced, also checks that it does not replace a better one at `path`.

@@ -22,8 +22,14 @@ extension RaftCore {
     /// Removes the entries that a snapshot covers, except for `tail`. The snapshot must be durable. So must the writes
     /// of all outputs up to the one whose `committed` contained the snapshot's last entry. Returns the last removed
     /// index, up to which the disk may remove entries too.
+    ///
+    /// - Parameter keptBytes: replaces `RaftLimits.keptLogBytes`.
     @discardableResult
-    package mutating func snapshotTaken(_ taken: SnapshotMetadata, keeping tail: LogTail) -> LogIndex {
+    package mutating func snapshotTaken(
+        _ taken: SnapshotMetadata,
+        keeping tail: LogTail,
+        keptBytes: ClosedRange<Int>? = nil
+    ) -> LogIndex {
         guard taken.last.index > snapshot?.last.index ?? .zero else { return log.start.index }
         precondition(
             taken.last.index <= handedToApply && log.contains(taken.last),
@@ -33,10 +39,11 @@ extension RaftCore {
         snapshot = taken
         persistedIndex = max(persistedIndex, taken.last.index)
         let tailStart = log.startOfTail(tail, upTo: taken.last.index)
+        let range = keptBytes ?? limits.keptLogBytes
         var end = tailStart
         for peer in peers {
             guard let needed = logStartNeeded(by: peer, before: tailStart) else { continue }
-            if log.memoryBytes(behind: needed, upTo: tailStart) <= keptLogLimit(for: peer) {
+            if log.memoryBytes(behind: needed, upTo: tailStart) <= keptLogLimit(for: peer, in: range) {
                 end = min(end, needed)
             } else {
                 let problem = "\(peer.id) catches up too slowly for the rate of writes, and needs another snapshot"
@@ -72,9 +79,8 @@ extension RaftCore {
     }
 
     /// Grows with the bytes that the peer has stored, because a larger snapshot takes longer to send.
-    private func keptLogLimit(for peer: Progress) -> Int {
-        let range = limits.keptLogBytes
-        return range.lowerBound + min(Int(clamping: peer.snapshotBytes), range.upperBound - range.lowerBound)
+    private func keptLogLimit(for peer: Progress, in range: ClosedRange<Int>) -> Int {
+        range.lowerBound + min(Int(clamping: peer.snapshotBytes), range.upperBound - range.lowerBound)
     }
 
     /// A transfer outlasts a short silence, such as that of a lost connection.

@@ -32,6 +32,7 @@ extension WriteAheadLog {
         if let old = snapshot, !isReplacement { try? disk.remove(old.fileName) }
         snapshot = sealed.info
         bytesAtSnapshot = (files.totalBytes, files.paddingBytes)
+        openedOverheadBytes = 0
     }
 
     /// Removes the segments that the snapshot covers, except the last ones that `tail` asks for. Only whole segments
@@ -57,6 +58,9 @@ extension WriteAheadLog {
 
     /// How much space the files take beyond four segments that suit such a state. May be negative.
     package func surplusBytes(forStateBytes bytes: Int) -> Int { files.surplusBytes(forStateBytes: bytes) }
+
+    /// The space that the log's files take, with spares and unused parts.
+    package var allocatedBytes: Int { files.allocatedBytes }
 
     /// The size of the log when it was opened, plus all bytes written since.
     package var writtenBytes: Int { files.totalBytes }
@@ -93,13 +97,5 @@ extension WriteAheadLog {
         try requireHealthy()
         guard needsSpareSegment else { return }
         do { try files.allocateSpare() } catch { throw stop(after: error) }
-    }
-
-    package func needsSnapshot(_ policy: SnapshotPolicy, appliedUpTo applied: LogIndex) -> Bool {
-        let last = snapshot?.position.index ?? .zero
-        var bytes = files.totalBytes - bytesAtSnapshot.total
-        // Small batches are mostly padding. It must not cause snapshots that are larger than the log that they free.
-        if bytes < Int(clamping: snapshot?.sizeBytes ?? 0) { bytes -= files.paddingBytes - bytesAtSnapshot.padding }
-        return policy.isDue(bytesSince: bytes, entriesSince: applied - last)
     }
 }

@@ -90,6 +90,10 @@ package final class WriteAheadLog {
     var terms: TermRuns
     var damaged: [LogIndex: DamagedEntry]
     var bytesAtSnapshot = (total: 0, padding: 0)
+    /// The bytes of the opened log that are no entries after its snapshot. Zero after the next snapshot.
+    var openedOverheadBytes = 0
+    /// The last known free space of the disk, and the `writtenBytes` at which it is read again.
+    var freeSpace = (bytes: 0, validUpToBytes: 0)
     private var condition = Condition.healthy
     /// Appended but not written. Invariant: the indexes are consecutive and end at `lastIndex`.
     private var pendingEntries: [LogEntry] = []

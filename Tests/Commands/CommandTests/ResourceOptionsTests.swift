@@ -1,5 +1,6 @@
 import ConclaveKeyValue
 import ConclaveRaft
+import ConclaveRaftLog
 import ConclaveTestSupport
 import RaftCore
 import Testing
@@ -32,6 +33,21 @@ struct ResourceOptionsTests {
         let arguments = plan.arguments(for: plan.servers[1]).joined(separator: " ")
         #expect(try self.resources(arguments) == resources)
         #expect(ResourceOptions().arguments.isEmpty)
+    }
+
+    @Test("only a flag fixes the interval between snapshots, also with the default's value")
+    func snapshotInterval() throws {
+        for isSet in [false, true] {
+            let flags = isSet ? "--snapshot-bytes 128mb --snapshot-entries 500000" : ""
+            let resources = try #require(try resources("cluster \(flags)"))
+            let plan = ClusterPlan(ClusterOptions(resources: resources), clusterID: .unnamed)
+            guard case .node(let node) = try CommandLineRequest(arguments: plan.arguments(for: plan.servers[0])) else {
+                throw UsageError(message: "not a server", verb: .node)
+            }
+            let policy = node.raftOptions(cluster: .unnamed).consensus.snapshotPolicy
+            #expect(policy.logBytes == (isSet ? 128 << 20 : nil))
+            #expect(policy.entries == (isSet ? 500_000 : nil))
+        }
     }
 
     @Test("a server waits for its leader, and answers before redis-py resends after 5 s")

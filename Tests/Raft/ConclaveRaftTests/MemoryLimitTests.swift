@@ -168,7 +168,8 @@ struct MemoryLimitTests {
         options.memoryLimit = MemoryLimit(totalBytes: 16 << 30)
         let bounded = options.withinMemory
         #expect(bounded.limits == options.limits)
-        #expect(bounded.snapshotPolicy == options.snapshotPolicy)
+        #expect(bounded.snapshotPolicy.baseLimits(forStateBytes: 0) == (128 << 20, 500_000))
+        #expect(bounded.snapshotPolicy.mostLogBytes == 1 << 30)
         #expect(bounded.logTail == options.logTail)
         #expect(bounded.pendingBytes == options.pendingBytes)
     }

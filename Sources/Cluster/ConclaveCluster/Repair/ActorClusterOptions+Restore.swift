@@ -34,13 +34,12 @@ extension ActorClusterOptions {
         guard FileManager.default.fileExists(atPath: backup) else {
             throw ClusterError(.invalid, "the storage is empty, and the backup \(backup) does not exist")
         }
-        try Self.requireActors(in: backup)
         var isRecorded = recordsName
         do { if recordsName { try record.write(adding: nil) } } catch {
             try unrecorded(error)
             isRecorded = false
         }
-        try storage.restore(backup: backup, cluster: name, id: id)
+        try restoreActors(from: backup)
         if isRecorded { try record.write(adding: name) }
         return true
     }
@@ -54,15 +53,12 @@ extension ActorClusterOptions {
         return (try? WriteAheadLog.identity(on: disk))?.cluster
     }
 
-    private static func requireActors(in backup: String) throws(ClusterError) {
+    /// Refuses a backup that this build could not open.
+    private func restoreActors(from backup: String) throws {
         var splitter = SnapshotSplitter(DurableTable.Settings())
-        do {
-            let (disk, name) = try PosixDisk.containing(backup, opensReadOnly: true)
-            try SnapshotReader(copy: name, on: disk).readState { try splitter.take($0) }
-            _ = try splitter.finish()
-        } catch {
-            // The restore itself reports a damaged file.
-            guard error is UnreadableClusterData else { return }
+        let check = StateCheck(take: { try splitter.take($0) }, finish: { _ = try splitter.finish() })
+        do { try storage.restore(backup: backup, cluster: name, id: id, check: check) } catch {
+            guard error.cause is UnreadableClusterData else { throw error }
             let advice = "Restore the key-value store with 'conclave cluster --restore'"
             throw ClusterError(.invalid, "\(backup) is no backup of actors, or is from a later release. \(advice)")
         }

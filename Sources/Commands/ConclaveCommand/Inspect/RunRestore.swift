@@ -24,7 +24,7 @@ func runRestore(_ repair: InspectRepair, isJSON: Bool) throws(CommandFailure) ->
 }
 
 private func restore(_ file: String, _ options: ActorClusterOptions, isCopy: Bool) throws(CommandFailure) {
-    _ = try openBackup(file)
+    _ = try openBackup(file, readsAll: false)
     var options = options
     options.restoreFrom = file
     let isRestored: Bool
@@ -35,6 +35,7 @@ private func restore(_ file: String, _ options: ActorClusterOptions, isCopy: Boo
             )
         }
     } catch {
+        if let damage = backupDamage(in: error, at: file) { throw damage }
         throw CommandFailure(code: error is ClusterError ? .errorReply : .ioError, message: "\(error)".printable)
     }
     guard isRestored else {

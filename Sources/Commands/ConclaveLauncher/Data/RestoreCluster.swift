@@ -23,7 +23,8 @@ extension DataDirectory {
         throws(CommandFailure) -> LogIndex
     {
         let path = options.dataDirectory
-        let backup = try openBackup(file)
+        let backup = try openBackup(file, readsAll: false)
+        let isNew = !FileManager.default.fileExists(atPath: path)
         try makeDataDirectory(path)
         // Check first, to leave no lock file among other data. Check again under the lock.
         try requireNoData(path)
@@ -33,6 +34,7 @@ extension DataDirectory {
 
         let plan = ClusterPlan(options, clusterID: .random())
         let marker = "\(path)/\(restoreMarker)"
+        let wasMarked = try list(path).contains(restoreMarker)
         do {
             try Data().write(to: URL(filePath: marker))
             try synchronizeDirectory(path)
@@ -45,6 +47,11 @@ extension DataDirectory {
             try FileManager.default.removeItem(atPath: marker)
             try synchronizeDirectory(path)
         } catch {
+            if let damage = backupDamage(in: error, at: file) {
+                // If this fails too, the marker stays, and keeps a cluster from starting.
+                try? undoRestore(path, keepsMarker: wasMarked, removesDirectory: isNew)
+                throw damage
+            }
             let reason = (error as? CommandFailure)?.message ?? "\(error)"
             throw CommandFailure(code: .ioError, message: "the restore is incomplete: \(reason). Run the command again")
         }
@@ -71,6 +78,21 @@ extension DataDirectory {
         )
     }
 
+    /// The marker goes last, so that no cluster starts from the rest after a crash.
+    private static func undoRestore(_ path: String, keepsMarker: Bool, removesDirectory: Bool) throws {
+        try discardServers(path)
+        // Those that remain are mount points.
+        for name in try list(path) where ServerSurvey.serverID(ofDirectory: name) != nil {
+            try synchronizeDirectory("\(path)/\(name)")
+        }
+        try synchronizeDirectory(path)
+        if keepsMarker { return }
+        try FileSystem.remove("\(path)/\(restoreMarker)")
+        guard removesDirectory else { return }
+        try FileSystem.remove("\(path)/\(lockName)")
+        try FileSystem.removeEmptyDirectory(path)
+    }
+
     /// Removes what an interrupted restore has written.
     private static func discardServers(_ path: String) throws {
         for name in try list(path) where ServerSurvey.serverID(ofDirectory: name) != nil {
@@ -94,17 +116,14 @@ extension DataDirectory {
         let members = Configuration(voters: plan.servers.map(\.id), records: records)
         var progress = ProgressLine()
         defer { progress.clear() }
-        for (server, identity) in zip(plan.servers, identities) {
-            progress.show("restoring server \(server.id.rawValue) of \(plan.servers.count)")
-            let disk = try PosixDisk(directory: server.directory, createIfMissing: true)
-            try WriteAheadLog.begin(
-                identity,
-                on: disk,
-                term: backup.info.position.term,
-                snapshot: backup,
-                configuration: members
-            )
-            try onStep()
-        }
+        progress.show("restoring \(backup.info.sizeBytes >> 20) MB")
+        let disks: [any Disk] = try plan.servers.map { try PosixDisk(directory: $0.directory, createIfMissing: true) }
+        try WriteAheadLog.begin(
+            zip(identities, disks).map { (identity: $0, disk: $1) },
+            term: backup.info.position.term,
+            snapshot: backup,
+            configuration: members,
+            serverEnded: onStep
+        )
     }
 }

@@ -11,12 +11,12 @@ extension ResourceOptions {
         OptionSpec(
             name: "--snapshot-bytes",
             placeholder: "SIZE",
-            help: "take a snapshot when the log has grown by SIZE, at least 1mb (default 128mb)"
+            help: "take a snapshot after SIZE of log, at least 1mb (default: 128mb, more with much data)"
         ),
         OptionSpec(
             name: "--snapshot-entries",
             placeholder: "N",
-            help: "or by N entries, at least 1000 (default 500000)"
+            help: "or by N entries, at least 1000 (default: 500000, more with much data)"
         ),
         OptionSpec(
             name: "--max-clients",
@@ -47,9 +47,8 @@ extension ResourceOptions {
     init(_ arguments: ScannedArguments) throws(UsageError) {
         self = .defaults
         memoryBytes = try arguments.size("--memory", in: Self.memoryRange)
-        snapshotBytes = try arguments.size("--snapshot-bytes", in: Self.snapshotBytesRange) ?? snapshotBytes
-        snapshotEntries =
-            try arguments.integer("--snapshot-entries", in: Self.snapshotEntriesRange) ?? snapshotEntries
+        snapshotBytes = try arguments.size("--snapshot-bytes", in: Self.snapshotBytesRange)
+        snapshotEntries = try arguments.integer("--snapshot-entries", in: Self.snapshotEntriesRange)
         clients.maximumClients =
             try arguments.integer("--max-clients", in: Self.clientsRange) ?? clients.maximumClients
         threads = try arguments.integer("--threads", in: Self.threadsRange)

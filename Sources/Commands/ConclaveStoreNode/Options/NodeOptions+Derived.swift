@@ -40,8 +40,8 @@ extension NodeOptions {
         options.requestTimeout = .milliseconds(resources.requestTimeoutMilliseconds)
         options.leaseReadDriftPercent = leaseDriftPercent
         options.memoryLimitBytes = memoryLimit.totalBytes
-        options.snapshotAfterBytes = resources.snapshotBytes
-        options.snapshotAfterEntries = resources.snapshotEntries
+        options.snapshotPolicy.logBytes = resources.snapshotBytes
+        options.snapshotPolicy.entries = resources.snapshotEntries
         options.adoptedTerm = adoptedTerm
         options.encryption = access.encryption
         options.routes = routes

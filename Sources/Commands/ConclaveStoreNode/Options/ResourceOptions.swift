@@ -1,6 +1,5 @@
 package import ConclaveKeyValue
 import ConclaveRaft
-import ConclaveRaftLog
 
 /// The resource limits of one server. `conclave cluster` passes them to each of its servers.
 package struct ResourceOptions: Equatable {
@@ -14,10 +13,10 @@ package struct ResourceOptions: Equatable {
 
     /// The server's memory limit. Nil means its share of the available memory.
     package var memoryBytes: Int?
-    /// Take a snapshot when the log has grown by this many bytes, or by `snapshotEntries`.
-    package var snapshotBytes = SnapshotPolicy().logBytes
-    /// Take a snapshot when the log has grown by this many entries, or by `snapshotBytes`.
-    package var snapshotEntries = SnapshotPolicy().entries
+    /// Take a snapshot when the log has grown by this many bytes, or by `snapshotEntries`. Nil grows with the data.
+    package var snapshotBytes: Int?
+    /// Take a snapshot when the log has grown by this many entries, or by `snapshotBytes`. Nil grows with the data.
+    package var snapshotEntries: Int?
     package var clients = ClientLimits()
     /// The number of threads that run the server's actors. Nil means its share of the processors.
     package var threads: Int?
@@ -30,8 +29,8 @@ package struct ResourceOptions: Equatable {
         let defaults = ResourceOptions()
         var arguments: [String] = []
         if let memoryBytes { arguments += ["--memory", "\(memoryBytes)"] }
-        if snapshotBytes != defaults.snapshotBytes { arguments += ["--snapshot-bytes", "\(snapshotBytes)"] }
-        if snapshotEntries != defaults.snapshotEntries { arguments += ["--snapshot-entries", "\(snapshotEntries)"] }
+        if let snapshotBytes { arguments += ["--snapshot-bytes", "\(snapshotBytes)"] }
+        if let snapshotEntries { arguments += ["--snapshot-entries", "\(snapshotEntries)"] }
         if clients != defaults.clients { arguments += ["--max-clients", "\(clients.maximumClients)"] }
         if let threads { arguments += ["--threads", "\(threads)"] }
         if requestTimeoutMilliseconds != defaults.requestTimeoutMilliseconds {

@@ -39,6 +39,7 @@ final class RaftWorld<Workload: ClusterWorkload>: Sendable {
     let faultPhase: Duration
     let workload: Workload
     private let leaseDriftPercent: Int?
+    private let snapshotPolicy: SnapshotPolicy
     private let state: Mutex<State>
 
     convenience init(_ simulation: Simulation, _ options: RaftRunOptions) throws where Workload == RegisterWorkload {
@@ -66,6 +67,7 @@ final class RaftWorld<Workload: ClusterWorkload>: Sendable {
             )
         )
         leaseDriftPercent = options.leaseDriftPercent
+        snapshotPolicy = Self.snapshotPolicy(grows: options.growsSnapshotInterval)
         let ids = (1...options.nodes).map { NodeID(UInt64($0)) }
         let founders = Configuration(
             voters: ids,
@@ -89,6 +91,18 @@ final class RaftWorld<Workload: ClusterWorkload>: Sendable {
 
     // MARK: Servers
 
+    /// Short runs should take and send snapshots too.
+    private static func snapshotPolicy(grows: Bool) -> SnapshotPolicy {
+        var policy = SnapshotPolicy()
+        if grows {
+            policy.leastEntries = 10
+            policy.entryBytes = 4
+        } else {
+            policy.entries = 40
+        }
+        return policy
+    }
+
     func startServer(_ id: NodeID, founders: Configuration, clockPartsPerMillion: Int = 0) throws {
         let incarnation = site.draw { $0.next() }
         let host = try Host(
@@ -98,10 +112,10 @@ final class RaftWorld<Workload: ClusterWorkload>: Sendable {
             at: site,
             on: "server-\(id.rawValue)",
             clockPartsPerMillion: clockPartsPerMillion,
-            configure: { [weak self, leaseDriftPercent] configuration in
+            configure: { [weak self, leaseDriftPercent, snapshotPolicy] configuration in
                 configuration.own = MemberRecord(id, peerAddress: Self.address(of: id))
                 configuration.options.timing.leaseDriftPercent = leaseDriftPercent
-                configuration.options.snapshotPolicy.entries = 40
+                configuration.options.snapshotPolicy = snapshotPolicy
                 configuration.options.logTail.entries = 10
                 // Commands are tiny here. Every third server treats a few of them as bulk.
                 if id.rawValue.isMultiple(of: 3) { configuration.options.limits.bulkBytes = 200 }

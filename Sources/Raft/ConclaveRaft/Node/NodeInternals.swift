@@ -17,8 +17,6 @@ package struct NodeInternals: Sendable {
     package var waitsForLeader = false
     /// See `ConsensusOptions.memberLimit`.
     package var memberLimit = Int.max
-    /// See `SnapshotPolicy.shortLogBytes`.
-    package var shortLogBytes: Int?
     /// See `ConsensusOptions.forwardsWithFullDisk`.
     package var forwardsWithFullDisk = false
     /// See `ConsensusOptions.ignoresUnseenFounders`.

@@ -2,6 +2,7 @@ package import ConclaveRaftLog
 import ConclaveSystem
 import Dispatch
 public import RaftCore
+import Synchronization
 
 #if canImport(FoundationEssentials)
     import FoundationEssentials
@@ -83,7 +84,44 @@ extension RaftServer {
     }
 
     private func save(to file: PartialBackup, until deadline: ContinuousClock.Instant) async throws -> LogIndex {
-        let export = try await exportSnapshot(until: deadline)
+        try await confirmState(until: deadline)
+        if try await !writeState(to: file) { try await copyNewSnapshot(to: file) }
+        return try await offWorkers { try file.finish() }
+    }
+
+    /// Returns when this server has applied every command that any server acknowledged before the call.
+    private func confirmState(until deadline: ContinuousClock.Instant) async throws {
+        while true {
+            let result: Result<Void, RaftError> = await withCheckedContinuation { continuation in
+                read(ReadBarrier { continuation.resume(returning: $0) })
+            }
+            guard case .failure(let error) = result else { return }
+            guard error != .serverStopped, .now < deadline else { throw explain(.request(error)) }
+            try await Task.sleep(for: .milliseconds(50))
+        }
+    }
+
+    /// Returns false, and writes nothing, if the server declines. See `BackupTarget`.
+    private func writeState(to file: PartialBackup) async throws -> Bool {
+        let result: Result<Result<Void, any Error>?, RaftError> = await withTaskCancellationHandler {
+            await withCheckedContinuation { continuation in
+                let saved = BackupTarget.Saved { continuation.resume(returning: $0) }
+                applier.send(.copyState(.file({ try file.append($0) }, saved)))
+            }
+        } onCancel: {
+            file.cancel()
+        }
+        try Task.checkCancellation()
+        guard let written = try result.mapError({ explain(.request($0)) }).get() else { return false }
+        try written.mapError { RaftNodeError(.storage, $0) }.get()
+        return true
+    }
+
+    private func copyNewSnapshot(to file: PartialBackup) async throws {
+        let opened: Result<SnapshotExport, AdminError> = await withCheckedContinuation { continuation in
+            exportFile(including: status.appliedIndex) { continuation.resume(returning: $0) }
+        }
+        let export = try opened.mapError(explain).get()
         var offset = 0
         while offset < export.sizeBytes {
             try Task.checkCancellation()
@@ -93,21 +131,8 @@ extension RaftServer {
             guard case .success(let chunk?) = read, !chunk.isEmpty else {
                 throw RaftNodeError(.storage, Unusable("the node cannot read its snapshot any more. Try again"))
             }
-            try await offWorkers { [offset] in try file.write(chunk, at: offset) }
+            try await offWorkers { try chunk.withUnsafeBytes { try file.append($0) } }
             offset += chunk.count
-        }
-        return try await offWorkers { try file.finish() }
-    }
-
-    private func exportSnapshot(until deadline: ContinuousClock.Instant) async throws -> SnapshotExport {
-        while true {
-            let result: Result<SnapshotExport, AdminError> = await withCheckedContinuation { continuation in
-                exportSnapshot { continuation.resume(returning: $0) }
-            }
-            guard case .failure(.request(let error)) = result, error != .serverStopped, .now < deadline else {
-                return try result.mapError(explain).get()
-            }
-            try await Task.sleep(for: .milliseconds(50))
         }
     }
 
@@ -140,6 +165,10 @@ private final class PartialBackup: Sendable {
     private let path: String
     private let name: String
     private let isForced: Bool
+    /// Relaxed: each call of `append` ends before the next one begins.
+    private let sizeBytes = Atomic(0)
+    /// Relaxed: an older value only lets more bytes be written.
+    private let isCancelled = Atomic(false)
 
     init(replacing path: String, isForced: Bool) throws {
         let kind = (try? FileManager.default.attributesOfItem(atPath: path))?[.type] as? FileAttributeType
@@ -154,8 +183,13 @@ private final class PartialBackup: Sendable {
 
     func discard() { file.discard() }
 
-    func write(_ chunk: [UInt8], at offset: Int) throws {
-        do { try chunk.withUnsafeBytes { try file.descriptor.writeAll($0, at: offset) } } catch {
+    /// Makes the next `append` fail.
+    func cancel() { isCancelled.store(true, ordering: .relaxed) }
+
+    func append(_ bytes: UnsafeRawBufferPointer) throws {
+        if isCancelled.load(ordering: .relaxed) { throw CancellationError() }
+        let offset = sizeBytes.add(bytes.count, ordering: .relaxed).oldValue
+        do { try file.descriptor.writeAll(bytes, at: offset) } catch {
             throw Unusable("\(path) cannot be written: \(error)")
         }
     }

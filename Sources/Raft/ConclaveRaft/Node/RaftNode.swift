@@ -45,9 +45,20 @@ public struct RaftNodeOptions: Sendable {
     /// its new options while others still rely on the old ones.
     public var leaseReadDriftPercent: Int?
     /// A snapshot is taken when the log has grown by this many bytes, or by `snapshotAfterEntries`.
-    public var snapshotAfterBytes = 128 << 20
+    ///
+    /// Unless you set it, this limit begins at 128 MiB and grows to about half the size of a snapshot. A value that you
+    /// set does not grow, even if it equals the default.
+    public var snapshotAfterBytes: Int {
+        get { snapshotPolicy.logBytes ?? snapshotPolicy.leastLogBytes }
+        set { snapshotPolicy.logBytes = newValue }
+    }
     /// A snapshot is taken when the log has grown by this many entries, or by `snapshotAfterBytes`.
-    public var snapshotAfterEntries = 500_000
+    ///
+    /// Unless you set it, this limit begins at 500,000 and grows to about one entry for each 512 bytes of a snapshot.
+    public var snapshotAfterEntries: Int {
+        get { snapshotPolicy.entries ?? snapshotPolicy.leastEntries }
+        set { snapshotPolicy.entries = newValue }
+    }
     /// The maximum number of entries that the log keeps before a snapshot; 0 or more. A follower that needs older
     /// entries receives the whole snapshot.
     public var logTailEntries = LogTail().entries
@@ -75,6 +86,7 @@ public struct RaftNodeOptions: Sendable {
     /// the address that the peer announces, and the log warns if the transport was given another one. Routes are not
     /// stored, and may differ between nodes. A network in memory ignores them.
     public var routes: [NodeID: HostAddress] = [:]
+    package var snapshotPolicy = SnapshotPolicy()
     package var internals = NodeInternals()
 
     /// Settings for a founder of a cluster.
@@ -115,9 +127,7 @@ public struct RaftNodeOptions: Sendable {
         consensus.timesOutWithLink = internals.timesOutWithLink
         consensus.expiresOnlyWaitingReads = internals.expiresOnlyWaitingReads
         consensus.ignoresUnseenFounders = internals.ignoresUnseenFounders
-        consensus.snapshotPolicy.shortLogBytes = internals.shortLogBytes
-        consensus.snapshotPolicy.logBytes = snapshotAfterBytes
-        consensus.snapshotPolicy.entries = snapshotAfterEntries
+        consensus.snapshotPolicy = snapshotPolicy
         consensus.logTail = LogTail(entries: logTailEntries, bytes: logTailBytes)
         return consensus
     }

@@ -1,4 +1,5 @@
-import ConclaveRaftLog
+package import ConclaveRaftLog
+import ConclaveSystem
 public import RaftCore
 
 /// Both methods fill empty storage with a new cluster that has one member, and block until it is synced. Start that
@@ -29,13 +30,17 @@ extension RaftStorage {
     /// - id: the only member of the new cluster.
     /// - Throws: `RaftNodeError` if the backup is damaged, or this storage is not empty or cannot be written.
     public func restore(backup path: String, cluster: String, id: NodeID) throws(RaftNodeError) {
+        try restore(backup: path, cluster: cluster, id: id, check: nil)
+    }
+
+    /// Reads the backup once. If it is damaged or `check` throws, the storage keeps nothing of it.
+    package func restore(backup path: String, cluster: String, id: NodeID, check: StateCheck?) throws(RaftNodeError) {
         do {
             let (source, name) = try PosixDisk.containing(path, opensReadOnly: true)
             let backup = try SnapshotReader(copy: name, on: source)
-            try backup.verify()
             let term = backup.info.position.term
             let new = ClusterID(name: cluster)
-            try begin(new, of: MemberRecord(id), term: term, snapshot: backup, entries: [], storesTime: true)
+            try begin(new, of: MemberRecord(id), term: term, snapshot: backup, check: check, storesTime: true)
         } catch {
             throw RaftNodeError(.storage, error)
         }
@@ -74,7 +79,8 @@ extension RaftStorage {
         of member: MemberRecord,
         term: Term,
         snapshot: SnapshotReader?,
-        entries: [LogEntry],
+        check: StateCheck? = nil,
+        entries: [LogEntry] = [],
         storesTime: Bool
     ) throws -> LogIdentity {
         let identity = LogIdentity(cluster: cluster, node: member.id, incarnation: .random(in: .min ... .max))
@@ -85,17 +91,24 @@ extension RaftStorage {
         // A log may have no configuration yet. With this entry, the membership never depends on the node's options.
         let last = max(entries.last?.index ?? .zero, snapshot?.info.position.index ?? .zero)
         let members = LogEntry(term: term, index: last.next, kind: .configuration, payload: alone.encoded())
+        let isNew = (try? disk(createIfMissing: false)) == nil
         let disk = try disk(createIfMissing: true)
-        try Self.markIncomplete(disk)
-        try WriteAheadLog.begin(
-            identity,
-            on: disk,
-            term: term,
-            snapshot: snapshot,
-            entries: entries + [members],
-            configuration: alone,
-            options: logOptions
-        )
+        let wasMarked = try Self.markIncomplete(disk)
+        do {
+            try WriteAheadLog.begin(
+                [(identity, disk)],
+                term: term,
+                snapshot: snapshot,
+                check: check,
+                entries: entries + [members],
+                configuration: alone,
+                options: logOptions
+            )
+        } catch {
+            // If this fails too, the mark stays, and keeps nodes from starting.
+            if Self.refusesSnapshot(error) { try? Self.undo(on: disk, keepsMark: wasMarked, removesDirectory: isNew) }
+            throw error
+        }
         if storesTime {
             let digits = String(max(AgreedClock().now, 1), radix: 16)
             disk.close(try disk.create(Self.restoredPrefix + String(repeating: "0", count: 16 - digits.count) + digits))
@@ -106,8 +119,31 @@ extension RaftStorage {
         return identity
     }
 
-    /// Leaves only the mark on a disk that is empty or already has the mark.
-    private static func markIncomplete(_ disk: any Disk) throws {
+    /// Whether an error of `WriteAheadLog.begin` is about the snapshot's content, so that a retry would not help.
+    private static func refusesSnapshot(_ error: any Error) -> Bool {
+        if case .snapshotDamaged? = error as? LogError { return true }
+        return !(error is LogError)
+    }
+
+    /// Removes what `begin` has written. The mark goes last, so that no node starts from the rest after a crash.
+    private static func undo(on disk: any Disk, keepsMark: Bool, removesDirectory: Bool) throws {
+        let lock = try disk.lock()
+        defer { disk.close(lock) }
+        // Another restore may have ended since the log was closed.
+        let names = try disk.list()
+        guard names.contains(incompleteName) else { return }
+        for name in names where WriteAheadLog.isDataFile(name) { try disk.remove(name) }
+        try disk.syncDirectory()
+        if keepsMark { return }
+        try disk.remove(incompleteName)
+        try disk.syncDirectory()
+        guard removesDirectory else { return }
+        try disk.remove(lock.name)
+        try FileSystem.removeEmptyDirectory(disk.location)
+    }
+
+    /// Leaves only the mark on a disk that is empty or already has the mark. Returns whether it had the mark.
+    private static func markIncomplete(_ disk: any Disk) throws -> Bool {
         let lock = try disk.lock()
         defer { disk.close(lock) }
         let names = try disk.list().filter { $0 != lock.name && $0 != "lost+found" }
@@ -117,5 +153,6 @@ extension RaftStorage {
         for name in names where name != incompleteName { try disk.remove(name) }
         disk.close(try disk.create(incompleteName))
         try disk.syncDirectory()
+        return names.contains(incompleteName)
     }
 }

@@ -14,6 +14,8 @@ enum ApplierMessage: Sendable {
     case discardAbandonedReads
     case takeSnapshot(writer: ActorRef<LogWriterMessage>)
     case hashState(StateHashCompletion)
+    /// Pass a copy of the state to `snapshots`, for a backup.
+    case copyState(BackupTarget)
     /// `snapshots` no longer reads the state machine that was lent to it.
     case machineReturned
     /// A leader's snapshot will replace the state. Later messages wait for `restore`.
@@ -25,7 +27,7 @@ enum ApplierMessage: Sendable {
     fileprivate var onlyReads: Bool {
         switch self {
         case .read, .expireReads, .discardAbandonedReads: true
-        case .apply, .takeSnapshot, .hashState, .machineReturned, .awaitRestore, .restore: false
+        case .apply, .takeSnapshot, .hashState, .copyState, .machineReturned, .awaitRestore, .restore: false
         }
     }
 }
@@ -201,6 +203,7 @@ struct Applier<Machine: StateMachine>: Behavior {
         case .discardAbandonedReads: waiting.removeAll { $0.completions.allSatisfy(\.isAbandoned) }
         case .takeSnapshot(let writer): takeSnapshot(writer, context.myself)
         case .hashState(let completion): hashState(completion, context.myself)
+        case .copyState(let target): copyState(to: target, context.myself)
         case .machineReturned: preconditionFailure("a state machine was returned that was not lent")
         case .awaitRestore: restoresDue = 1
         case .restore(let info): preconditionFailure("a snapshot at \(info.position) that was not announced")
@@ -220,23 +223,38 @@ struct Applier<Machine: StateMachine>: Behavior {
         return (copy, { myself.send(.machineReturned) })
     }
 
+    private mutating func prepareJob(_ myself: ActorRef<ApplierMessage>) throws -> SnapshotJob {
+        let (machine, release) = try prepare(myself)
+        onState?(machine, applied, .prepared)
+        return SnapshotJob(
+            metadata: SnapshotMetadata(last: state.last, configuration: state.configuration),
+            sessions: state.sessions.encoded(),
+            writeState: { [onState, applied] write in
+                onState?(machine, applied, .writing)
+                try machine.writeSnapshot(write)
+            },
+            release: release
+        )
+    }
+
     private mutating func takeSnapshot(_ writer: ActorRef<LogWriterMessage>, _ myself: ActorRef<ApplierMessage>) {
         do {
-            let (machine, release) = try prepare(myself)
-            onState?(machine, applied, .prepared)
-            let job = SnapshotJob(
-                metadata: SnapshotMetadata(last: state.last, configuration: state.configuration),
-                sessions: state.sessions.encoded(),
-                writeState: { [onState, applied] write in
-                    onState?(machine, applied, .writing)
-                    try machine.writeSnapshot(write)
-                },
-                release: release
-            )
+            let job = try prepareJob(myself)
             snapshots.send(.take(job, writer: writer))
         } catch {
             writer.send(.snapshotFailed(SnapshotFailure(error)))
         }
+    }
+
+    private mutating func copyState(to target: BackupTarget, _ myself: ActorRef<ApplierMessage>) {
+        let reportedBytes = state.machine.memoryBytes
+        let sizeBytes = reportedBytes > 0 ? reportedBytes : status.storedBytes
+        guard sizeBytes >= BackupTarget.leastBytes else { return target.decline() }
+        // Commands may have to wait until a class is written, and a client sets the pace of a download.
+        if case .download = target, Machine.self is AnyClass { return target.decline() }
+        // The caller takes a snapshot instead, which reports such an error.
+        guard let job = try? prepareJob(myself) else { return target.decline() }
+        snapshots.send(.backUp(job, target))
     }
 
     private mutating func hashState(_ completion: StateHashCompletion, _ myself: ActorRef<ApplierMessage>) {
@@ -271,6 +289,7 @@ struct Applier<Machine: StateMachine>: Behavior {
 
     private func publish() {
         status.setApplied(applied, sizeBytes: state.memoryBytes)
+        status.setStateBytesAtSnapshot(state.memoryBytes)
         status.setLogTime(state.sessions.time)
         status.setVersionInUse(state.sessions.versionInUse)
         onChange?()

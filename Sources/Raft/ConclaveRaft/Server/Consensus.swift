@@ -140,8 +140,8 @@ struct Consensus: Behavior {
         // The applied index is read at the end of the batch.
         case .applied: break
         case .announceCommit: core.announceCommit()
-        case .snapshotTaken(let snapshot):
-            core.snapshotTaken(snapshot, keeping: options.logTail)
+        case .snapshotTaken(let snapshot, let growth):
+            core.snapshotTaken(snapshot, keeping: options.logTail, keptBytes: options.keptLogBytes(after: growth))
             space.hasAskedForSnapshot = false
             if isHoldingBack { submitWaiting() }
         case .chunkStored(let chunk, let sealed): chunkStored(chunk, sealed)

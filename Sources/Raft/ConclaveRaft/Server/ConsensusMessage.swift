@@ -24,7 +24,7 @@ enum ConsensusMessage: RoutineMessage, Sendable {
     case hardStatePersisted(Term)
     case applied
     case announceCommit
-    case snapshotTaken(SnapshotMetadata)
+    case snapshotTaken(SnapshotMetadata, after: LogGrowth)
     /// A chunk of a leader's snapshot is stored. After the last chunk, the message carries the complete snapshot.
     case chunkStored(ReceivedChunk, SealedSnapshot?)
     case chunkRefused(ReceivedChunk, lacksSpace: Bool)

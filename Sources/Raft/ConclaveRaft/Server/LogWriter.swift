@@ -92,6 +92,8 @@ struct LogWriter: Behavior {
     /// snapshot is adopted.
     private var snapshotLackedSpaceAt: UInt64?
     private var unfinishedSnapshotBytes = 0
+    /// The state's memory when the last snapshot of this server began.
+    private var stateBytesAtAttempt = 0
     private var reclamation: Reclamation
 
     init(
@@ -252,6 +254,7 @@ struct LogWriter: Behavior {
         guard fits else { return false }
         announce(snapshot.info)
         note(nil)
+        status.setStateBytesAtSnapshot(0)
         snapshots.applier.send(.restore(snapshot.info))
         try log.append(entries: write.entries)
         return true
@@ -291,7 +294,15 @@ struct LogWriter: Behavior {
     private var isSnapshotDue: Bool {
         let applied = status.appliedIndex
         if isSnapshotNeeded, applied > log.snapshot?.position.index ?? .zero { return true }
-        return log.needsSnapshot(snapshots.policy.fitted(toStateBytes: status.stateBytes), appliedUpTo: applied)
+        return log.needsSnapshot(snapshots.policy, appliedUpTo: applied, state: stateSize)
+    }
+
+    private var stateSize: StateSize {
+        StateSize(
+            snapshotBytes: log.snapshot?.sizeBytes ?? 0,
+            memoryBytesAtSnapshot: status.stateBytesAtSnapshot,
+            memoryBytes: status.stateBytes
+        )
     }
 
     /// Schedules a retry on a timer. There may be no next batch, because commands may be waiting for the snapshot.
@@ -313,7 +324,8 @@ struct LogWriter: Behavior {
     private mutating func takeSnapshot(_ context: borrowing Context<LogWriterMessage>) {
         guard !isSnapshotUnderWay, !failures.isPausing || !snapshotWaiters.isEmpty else { return }
         isSnapshotUnderWay = true
-        reclamation.peakStateBytes = status.stateBytes
+        stateBytesAtAttempt = status.stateBytes
+        reclamation.peakStateBytes = stateBytesAtAttempt
         snapshots.applier.send(.takeSnapshot(writer: context.myself))
     }
 
@@ -326,6 +338,7 @@ struct LogWriter: Behavior {
             log.discard(sealed)
             return snapshotEnded(nil)
         }
+        let growth = log.growth(appliedUpTo: sealed.info.position.index)
         let fits = try unlessDiskIsFull { () throws(LogError) in
             if log.hasPending { try log.sync() }
             try log.adopt(sealed, replacingLog: false)
@@ -336,7 +349,8 @@ struct LogWriter: Behavior {
         }
         announce(sealed.info)
         isSnapshotNeeded = false
-        consensus?.send(.snapshotTaken(metadata))
+        status.setStateBytesAtSnapshot(stateBytesAtAttempt)
+        consensus?.send(.snapshotTaken(metadata, after: growth))
         try log.removeOldSegments(keeping: gauge.space == .ample && !reclamation.isUnderWay ? snapshots.tail : .none)
         publish()
         snapshotEnded(nil)
@@ -366,7 +380,8 @@ struct LogWriter: Behavior {
     }
 
     private func publish() {
-        status.setLog(sizeBytes: log.sizeBytes, snapshot: log.snapshot?.position.index ?? .zero)
+        let index = log.snapshot?.position.index ?? .zero
+        status.setLog(sizeBytes: log.sizeBytes, snapshot: index, snapshotBytes: log.snapshot?.sizeBytes ?? 0)
     }
 
     private mutating func announce(_ info: SnapshotInfo) {
@@ -454,7 +469,7 @@ struct LogWriter: Behavior {
         }
         if !reclamation.isUnderWay {
             log.stateBytes = status.stateBytes
-            guard reclamation.isDue(in: log) else { return reclamation.end() }
+            guard reclamation.isDue(in: log, stateSize) else { return reclamation.end() }
             guard try unlessDiskIsFull({ () throws(LogError) in try log.startFittedSegment() }) else {
                 retryReclamation(context)
                 // The attempt has removed the spare segments.

@@ -29,18 +29,35 @@ package struct MemoryLimit: Hashable, Sendable {
 }
 
 extension ConsensusOptions {
-    /// The same options with smaller limits if the memory limit requires them. With 16 GiB or more, nothing changes.
+    /// Small entries take more memory than their payload, see `EntryLog.memoryBytes`.
+    private static let entryOverheadBytes = 128
+
+    /// The memory for the entries that a snapshot spares for a follower, if the log had grown this much before it.
+    ///
+    /// A follower that receives the previous snapshot needs all of them, however fast it is. So the part of a long
+    /// interval that exceeds the usual one does not count against it.
+    func keptLogBytes(after growth: LogGrowth) -> ClosedRange<Int> {
+        let memoryBytes = growth.contentBytes + growth.appliedEntries * Self.entryOverheadBytes
+        let extra = max(memoryBytes - snapshotPolicy.leastLogBytes, 0)
+        let range = limits.keptLogBytes
+        guard extra > 0 else { return range }
+        let most = memoryLimit?.keptLogBytes ?? .max
+        return (range.lowerBound + extra...range.upperBound + extra).clamped(to: 1...most)
+    }
+
+    /// The same options with smaller limits if the memory limit requires them.
+    ///
+    /// With 16 GiB or more, it limits only how far the interval between snapshots grows.
     var withinMemory: ConsensusOptions {
         guard let limit = memoryLimit else { return self }
-        // Small entries take more memory than their payload, see `EntryLog.memoryBytes`.
-        let entryBytes = 128
+        let entryBytes = Self.entryOverheadBytes
         func fit(_ tail: LogTail, _ bytes: Int) -> LogTail {
             LogTail(entries: min(tail.entries, bytes / entryBytes), bytes: min(tail.bytes, bytes))
         }
         var options = self
         let log = limit.logBytes
-        options.snapshotPolicy.logBytes = min(snapshotPolicy.logBytes, log / 2)
-        options.snapshotPolicy.entries = min(snapshotPolicy.entries, log / 2 / entryBytes)
+        options.snapshotPolicy.mostLogBytes = log / 2
+        options.snapshotPolicy.mostEntries = log / 2 / entryBytes
         options.logTail = fit(logTail, log / 8)
         options.limits.keptLogBytes = limits.keptLogBytes.clamped(to: 1...limit.keptLogBytes)
         options.limits.uncommittedBytes = min(limits.uncommittedBytes, log)

@@ -1,15 +1,45 @@
 import Conclave
 import RaftCore
 
+/// Where a copy of the state goes without becoming the server's snapshot, so that a backup is written only once.
+///
+/// If the server declines, the completion gets nil. The caller then copies a new snapshot.
+enum BackupTarget: Sendable {
+    typealias Output = @Sendable (UnsafeRawBufferPointer) throws -> Void
+    /// Gets the error of the output or of the state machine.
+    typealias Saved = EntryCompletion<Result<Void, any Error>?>
+
+    /// A smaller state is declined. Its snapshot costs little, and may free a much longer log.
+    static let leastBytes = 16 << 20
+
+    case file(Output, Saved)
+    case download(EntryCompletion<SnapshotExport?>)
+
+    func decline() {
+        switch self {
+        case .file(_, let completion): completion.succeed(nil)
+        case .download(let completion): completion.succeed(nil)
+        }
+    }
+}
+
 extension RaftServer {
     package typealias ExportHandler = @Sendable (Result<SnapshotExport, AdminError>) -> Void
 
-    /// Takes a snapshot that has every command that any server acknowledged before this call, and opens its file.
+    /// Opens a snapshot that has every command that any server acknowledged before this call.
     package func exportSnapshot(_ finish: @escaping ExportHandler) {
         read(
             ReadBarrier { [self] result in
                 if case .failure(let error) = result { return finish(.failure(.request(error))) }
-                exportSnapshot(including: status.appliedIndex, attempts: 3, finish)
+                let index = status.appliedIndex
+                let opened = EntryCompletion<SnapshotExport?> { [self] result in
+                    switch result {
+                    case .success(let export?): finish(.success(export))
+                    case .success(nil): exportFile(including: index, finish)
+                    case .failure(let error): finish(.failure(.request(error)))
+                    }
+                }
+                applier.send(.copyState(.download(opened)))
             }
         )
     }
@@ -19,8 +49,10 @@ extension RaftServer {
         snapshots.send(.readExport(id, offset: offset, completion))
     }
 
+    /// Takes a snapshot that has this applied entry, and opens its file.
+    ///
     /// An attempt fails if it joins an older snapshot in progress, or if the next snapshot has replaced its file.
-    private func exportSnapshot(including index: LogIndex, attempts: Int, _ finish: @escaping ExportHandler) {
+    func exportFile(including index: LogIndex, attempts: Int = 3, _ finish: @escaping ExportHandler) {
         guard attempts > 0 else { return finish(.failure(.refused(.snapshotFailed))) }
         takeSnapshot(
             AdminCompletion { [self] taken in
@@ -28,7 +60,7 @@ extension RaftServer {
                 let opened = EntryCompletion<SnapshotExport?> { [self] result in
                     switch result {
                     case .success(let export?): finish(.success(export))
-                    case .success(nil): exportSnapshot(including: index, attempts: attempts - 1, finish)
+                    case .success(nil): exportFile(including: index, attempts: attempts - 1, finish)
                     case .failure(let error): finish(.failure(.request(error)))
                     }
                 }

@@ -13,7 +13,7 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
     /// The supervisor of the server's actors. Stop it to stop the server.
     package let node: ActorRef<Never>
     private let writer: ActorRef<LogWriterMessage>
-    private let applier: ActorRef<ApplierMessage>
+    let applier: ActorRef<ApplierMessage>
     let snapshots: ActorRef<SnapshotMessage>
     private let reachesOtherHosts: Bool
     package let status: StatusBoard

@@ -44,9 +44,11 @@ struct Reclamation {
 
     func isQuiet(writtenBytes: Int) -> Bool { writtenBytes - (waitingSinceBytes ?? 0) < Self.quietBytes }
 
-    func isDue(in log: WriteAheadLog) -> Bool {
+    func isDue(in log: WriteAheadLog, _ state: StateSize) -> Bool {
         let stateBytes = log.stateBytes
-        if log.surplusBytes(forStateBytes: stateBytes) >= Self.leastBytes { return true }
+        let hasSurplus = log.surplusBytes(forStateBytes: stateBytes) >= Self.leastBytes
+        // The log of one slow caller is always quiet. It must become as long as a busy one.
+        if hasSurplus, log.allocatedBytes >= state.paddedLogBytes { return true }
         let hasHalved = peakStateBytes - stateBytes >= max(stateBytes, Self.leastBytes)
         return hasHalved && log.snapshot?.sizeBytes ?? 0 >= Self.leastBytes
     }

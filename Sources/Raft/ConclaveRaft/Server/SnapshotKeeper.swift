@@ -11,6 +11,7 @@ enum SnapshotMessage: Sendable {
     /// Run a long task with a copy of the state.
     case run(@Sendable () -> Void)
     case adopted(SnapshotInfo)
+    case backUp(SnapshotJob, BackupTarget)
     /// Open the current snapshot for a download. The answer is nil if it lacks this entry or cannot be opened.
     case openExport(including: LogIndex, EntryCompletion<SnapshotExport?>)
     case readExport(Int, offset: Int, EntryCompletion<[UInt8]?>)
@@ -24,6 +25,14 @@ struct SnapshotJob: Sendable {
     var writeState: @Sendable (_ write: (UnsafeRawBufferPointer) throws -> Void) throws -> Void
     /// Called when the state is no longer needed, unless the server stops.
     var release: @Sendable () -> Void
+
+    /// Calls `release` after `body`, which reads the state.
+    fileprivate func releasing<Value>(_ body: () throws -> Value) throws -> Value {
+        let result = Result(catching: body)
+        if case .failure(let error) = result, error is SnapshotThread.Abandoned { throw error }
+        release()
+        return try result.get()
+    }
 }
 
 /// Writes and receives snapshot files. Runs on its own thread so that file I/O does not block the log or consensus. I/O
@@ -69,23 +78,21 @@ struct SnapshotKeeper: Behavior {
             guard let current, current.position.index >= index, let reader = try? files.read(current) else {
                 return completion.succeed(nil)
             }
-            let export = exports.open(reader)
-            context.after(SnapshotExports.idleInterval, send: .checkExport(export.id))
-            completion.succeed(export)
+            announce(exports.open(reader), to: completion, context)
+        case .backUp(let job, .file(let output, let completion)):
+            moveStreamToDisk()
+            save(job, to: output, completion)
+        case .backUp(let job, .download(let completion)): offer(job, to: completion, context)
         case .readExport(let id, let offset, let completion): completion.succeed(exports.read(id, at: offset))
         case .checkExport(let id):
             if exports.survivesIdleCheck(id) { context.after(SnapshotExports.idleInterval, send: .checkExport(id)) }
         }
     }
 
-    private func write(_ job: SnapshotJob, _ writer: ActorRef<LogWriterMessage>) {
+    private mutating func write(_ job: SnapshotJob, _ writer: ActorRef<LogWriterMessage>) {
+        moveStreamToDisk()
         do {
-            let file = try writeState(of: job)
-            let sealed = try file.finish(
-                configuration: job.metadata.configuration.encoded(),
-                sessions: job.sessions
-            )
-            writer.send(.adopt(sealed, job.metadata))
+            writer.send(.adopt(try Self.write(job, to: files.write(at:), on: thread), job.metadata))
         } catch is SnapshotThread.Abandoned {
             // The server is stopping, and keeps its log.
         } catch {
@@ -93,16 +100,60 @@ struct SnapshotKeeper: Behavior {
         }
     }
 
-    private func writeState(of job: SnapshotJob) throws -> SnapshotWriter {
-        do {
-            let file = try files.write(at: job.metadata.last)
-            try thread.write(job, to: file)
-            job.release()
+    private static func write(
+        _ job: SnapshotJob,
+        to create: (LogPosition) throws -> SnapshotWriter,
+        on thread: SnapshotThread
+    ) throws -> SealedSnapshot {
+        let file = try job.releasing {
+            let file = try create(job.metadata.last)
+            try thread.write(job) { try file.write($0) }
             return file
-        } catch {
-            if !(error is SnapshotThread.Abandoned) { job.release() }
-            throw error
         }
+        return try file.finish(configuration: job.metadata.configuration.encoded(), sessions: job.sessions)
+    }
+
+    // MARK: Backups
+
+    /// A download's copy of the state keeps replaced values in memory. The memory limit has room for one copy.
+    private mutating func moveStreamToDisk() {
+        exports.replaceStream { [files, thread] job in
+            try files.readAndDiscard(Self.write(job, to: files.writeForDownload(at:), on: thread))
+        }
+    }
+
+    private func save(_ job: SnapshotJob, to output: @escaping BackupTarget.Output, _ completion: BackupTarget.Saved) {
+        do {
+            try job.releasing { _ = try thread.encode(job, of: files.cluster, to: output) }
+            completion.succeed(.success(()))
+        } catch is SnapshotThread.Abandoned {
+            completion.fail(.serverStopped)
+        } catch {
+            completion.succeed(.failure(error))
+        }
+    }
+
+    /// A client needs the size first, so the state is encoded once without being stored. After an error, the caller
+    /// takes a snapshot instead, which reports it.
+    private mutating func offer(
+        _ job: SnapshotJob,
+        to completion: EntryCompletion<SnapshotExport?>,
+        _ context: borrowing Context<SnapshotMessage>
+    ) {
+        guard !exports.hasStream, let info = try? thread.encode(job, of: files.cluster, to: { _ in }) else {
+            return completion.succeed(nil)
+        }
+        let stream = StreamedSnapshot(job, of: files.cluster, info: info)
+        announce(exports.open(stream), to: completion, context)
+    }
+
+    private func announce(
+        _ export: SnapshotExport,
+        to completion: EntryCompletion<SnapshotExport?>,
+        _ context: borrowing Context<SnapshotMessage>
+    ) {
+        context.after(SnapshotExports.idleInterval, send: .checkExport(export.id))
+        completion.succeed(export)
     }
 
     // MARK: Receiving

@@ -11,7 +11,7 @@ final class SnapshotThread: Sendable {
     /// The server has stopped.
     struct Abandoned: Error {}
 
-    private static let stackBytes = 8 << 20
+    static let stackBytes = 8 << 20
 
     private let runsInline: Bool
     /// Relaxed: the semaphore orders it with the end of the wait, and `SharedFile` has its own lock.
@@ -27,11 +27,21 @@ final class SnapshotThread: Sendable {
         wake.signal()
     }
 
+    /// Passes all bytes of the job's file to `output`. Throws like `write`.
+    @discardableResult
+    func encode(_ job: SnapshotJob, of cluster: ClusterID, to output: @escaping SnapshotEncoder.Output) throws
+        -> SnapshotInfo
+    {
+        let encoder = try SnapshotEncoder(at: job.metadata.last, of: cluster, output: output)
+        try write(job) { try encoder.write($0) }
+        return try encoder.finish(configuration: job.metadata.configuration.encoded(), sessions: job.sessions)
+    }
+
     /// Blocks until the job has written its state.
     /// - Throws: `Abandoned`; the first error of a write, even if the machine ignores it; errors of the machine.
-    func write(_ job: SnapshotJob, to file: SnapshotWriter) throws {
+    func write(_ job: SnapshotJob, to output: @escaping SnapshotEncoder.Output) throws {
         guard !isAbandoned.load(ordering: .relaxed) else { throw Abandoned() }
-        let shared = SharedFile(file)
+        let shared = SharedFile(output)
         let work: @Sendable () -> Void = { shared.end(Result { try job.writeState(shared.write) }) }
         if runsInline {
             work()
@@ -50,20 +60,20 @@ final class SnapshotThread: Sendable {
 private final class SharedFile: Sendable {
     private struct State: @unchecked Sendable {
         // SAFETY: until `close`, the file is used only under the lock. After it, only its owner has it.
-        var file: SnapshotWriter?
+        var file: SnapshotEncoder.Output?
         /// The first failed write, or else the end of the job.
         var result: Result<Void, any Error>?
     }
 
     private let state: Mutex<State>
 
-    init(_ file: SnapshotWriter) { state = Mutex(State(file: file)) }
+    init(_ file: @escaping SnapshotEncoder.Output) { state = Mutex(State(file: file)) }
 
     func write(_ bytes: UnsafeRawBufferPointer) throws {
         try state.withLock { state in
             try state.result?.get()
             guard let file = state.file else { throw SnapshotThread.Abandoned() }
-            do { try file.write(bytes) } catch {
+            do { try file(bytes) } catch {
                 state.result = .failure(error)
                 throw error
             }

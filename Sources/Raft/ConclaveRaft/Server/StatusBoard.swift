@@ -110,6 +110,8 @@ package final class StatusBoard: Sendable {
     private let logSize = Atomic<Int>(0)
     private let snapshot = Atomic<UInt64>(0)
     private let memory = Atomic<Int>(0)
+    private let memoryAtSnapshot = Atomic<Int>(0)
+    private let snapshotSize = Atomic<Int>(0)
     private let version = Atomic<UInt32>(0)
     private let plausibleTerm = Atomic<UInt64>(0)
     private let clock = Atomic<UInt64>(0)
@@ -150,10 +152,21 @@ package final class StatusBoard: Sendable {
     func setTicks(_ ticks: UInt64) { clock.store(ticks, ordering: .relaxed) }
 
     /// Only the log writer calls this.
-    func setLog(sizeBytes: Int, snapshot index: LogIndex) {
+    func setLog(sizeBytes: Int, snapshot index: LogIndex, snapshotBytes: Int) {
         logSize.store(sizeBytes, ordering: .relaxed)
         snapshot.store(index.rawValue, ordering: .relaxed)
+        snapshotSize.store(snapshotBytes, ordering: .relaxed)
     }
+
+    /// The size of the log and the snapshot. Relaxed: it is only an estimate of the state's size.
+    var storedBytes: Int { logSize.load(ordering: .relaxed) + snapshotSize.load(ordering: .relaxed) }
+
+    /// The `stateBytes` of the state in the server's snapshot. Zero until that snapshot has been restored.
+    ///
+    /// Acquire and release: a thread that reads this and then `stateBytes` gets no size from before that snapshot.
+    var stateBytesAtSnapshot: Int { memoryAtSnapshot.load(ordering: .acquiring) }
+
+    func setStateBytesAtSnapshot(_ bytes: Int) { memoryAtSnapshot.store(bytes, ordering: .releasing) }
 
     var appliedIndex: LogIndex { LogIndex(applied.load(ordering: .acquiring)) }
 

@@ -11,6 +11,8 @@ package protocol Disk: AnyObject, Sendable {
     /// False if the directory was moved, deleted or unmounted since it was opened.
     var isAtLocation: Bool { get }
     var medium: DiskMedium { get }
+    /// The space that this process could still use. Nil if it is unknown or has no limit.
+    var freeBytes: Int? { get }
 
     /// Identifies the file that has this name now. No other file gets the number while this one is open.
     func inode(of name: String) throws(DiskError) -> UInt64
@@ -41,6 +43,10 @@ package protocol Disk: AnyObject, Sendable {
     func remove(_ name: String) throws(DiskError)
     /// Returns once all directory changes are on stable storage.
     func syncDirectory() throws(DiskError)
+}
+
+extension Disk {
+    package var freeBytes: Int? { nil }
 }
 
 /// How a disk stores what is written.

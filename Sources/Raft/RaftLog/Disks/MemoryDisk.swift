@@ -27,6 +27,8 @@ package final class MemoryDisk: Disk {
 
     package var isAtLocation: Bool { true }
 
+    package var freeBytes: Int? { state.withLock { state in state.capacityBytes.map { $0 - state.usedBytes } } }
+
     /// Does not count as an operation, and no fault applies.
     package func inode(of name: String) throws(DiskError) -> UInt64 {
         guard let number = state.withLock({ $0.names[name] }) else {
@@ -78,7 +80,9 @@ package final class MemoryDisk: Disk {
         at offset: Int,
         into buffer: UnsafeMutableRawBufferPointer
     ) throws(DiskError) -> Int {
-        try onInode(.read, file) { $0.current.read(at: offset, into: buffer) }
+        let count = try onInode(.read, file) { $0.current.read(at: offset, into: buffer) }
+        state.withLock { $0.traffic.readBytes += count }
+        return count
     }
 
     package func write(_ file: DiskFile, at offset: Int, _ bytes: UnsafeRawBufferPointer) throws(DiskError) {
@@ -86,6 +90,7 @@ package final class MemoryDisk: Disk {
             try state.requireSpace(for: file, sizeBytes: offset + bytes.count)
             if medium.copiesOnWrite { try state.requireSpace(toOverwrite: offset..<offset + bytes.count, of: file) }
             try state.onInode(of: file) { $0.write(at: offset, bytes) }
+            state.traffic.writtenBytes += bytes.count
         }
     }
 
@@ -185,6 +190,9 @@ extension MemoryDisk {
 
     /// The number of operations so far, without closes.
     package var operationCount: Int { state.withLock { $0.operationCount } }
+
+    /// The bytes of all reads and writes so far.
+    package var traffic: (readBytes: Int, writtenBytes: Int) { state.withLock { $0.traffic } }
 
     package func setFaults(_ rule: FaultRule?) { state.withLock { $0.faults = rule } }
 

@@ -141,11 +141,12 @@ struct MemoryDiskState: Sendable {
     /// Never reused, so that files opened before a crash stay invalid.
     var nextHandle: Int32 = 1
     var operationCount = 0
+    var traffic = (readBytes: 0, writtenBytes: 0)
     var capacityBytes: Int?
     var faults: MemoryDisk.FaultRule?
     var powerCutAt: Int?
 
-    private var usedBytes: Int {
+    var usedBytes: Int {
         let reachable = Set(names.values).union(handles.values.compactMap { $0 })
         return reachable.reduce(0) { $0 + (inodes[$1]?.current.sizeBytes ?? 0) }
     }

@@ -46,6 +46,8 @@ package final class PosixDisk: Disk {
         }
     }
 
+    package var freeBytes: Int? { DiskSpace.freeBytes(around: directory) }
+
     package func inode(of name: String) throws(DiskError) -> UInt64 {
         try perform(.open, name, FileSystem.inode(of: name, in: directory))
     }

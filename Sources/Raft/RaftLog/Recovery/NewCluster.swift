@@ -1,38 +1,74 @@
 package import RaftCore
 
+/// Examines the state in a snapshot while it is copied. An error of either function keeps the copy from being used.
+package struct StateCheck {
+    let take: (UnsafeRawBufferPointer) throws -> Void
+    let finish: () throws -> Void
+
+    /// - Parameter take: gets the state in order, in chunks whose checksums are right.
+    package init(take: @escaping (UnsafeRawBufferPointer) throws -> Void, finish: @escaping () throws -> Void) {
+        self.take = take
+        self.finish = finish
+    }
+}
+
 extension WriteAheadLog {
-    /// Writes a snapshot and entries of one cluster to an empty disk, as the data of a server of a new cluster.
+    /// Writes a snapshot and entries of one cluster to empty disks, as the data of the servers of a new cluster.
+    ///
+    /// Reads the snapshot once. No server adopts its copy before the whole snapshot is checked.
     ///
     /// Every configuration in the log is replaced by `configuration`. Otherwise a server that receives the log could
     /// mistake servers of the old cluster for voters.
     ///
-    /// - Parameter term: at least the term of the snapshot and of each entry.
+    /// - Parameters:
+    ///   - term: at least the term of the snapshot and of each entry.
+    ///   - serverEnded: called when the data of one more server is complete.
+    /// - Throws: `LogError`, and the errors of `check` and `serverEnded`.
     package static func begin(
-        _ identity: LogIdentity,
-        on disk: any Disk,
+        _ servers: [(identity: LogIdentity, disk: any Disk)],
         term: Term,
         snapshot reader: SnapshotReader?,
+        check: StateCheck? = nil,
         entries: [LogEntry] = [],
         configuration: Configuration,
-        options: Options = Options()
+        options: Options = Options(),
+        serverEnded: () throws -> Void = {}
     ) throws {
-        let (log, _) = try open(disk: disk, identity: identity, ifMissing: .create, options: options)
-        defer { log.markEndAndClose() }
-        try log.append(hardState: RaftHardState(term: term))
-        var first = LogIndex(1)
-        if let reader {
-            let writer = try log.snapshotFiles.write(at: reader.info.position)
-            try reader.readState { try writer.write($0) }
-            let sealed = try writer.finish(configuration: configuration.encoded(), sessions: try reader.sessions())
-            try log.sync()
-            try log.adopt(sealed, replacingLog: true)
-            first = reader.info.position.index.next
+        var logs: [WriteAheadLog] = []
+        defer { for log in logs { log.markEndAndClose() } }
+        for (identity, disk) in servers {
+            logs.append(try open(disk: disk, identity: identity, ifMissing: .create, options: options).log)
         }
+        let copies = try reader.map { try copy($0, to: logs, configuration, check) }
+        let first = reader?.info.position.index.next ?? LogIndex(1)
         let entries = entries.filter { $0.index >= first }.map { entry in
             guard entry.kind == .configuration else { return entry }
             return LogEntry(term: entry.term, index: entry.index, kind: entry.kind, payload: configuration.encoded())
         }
-        try log.append(entries: entries)
-        try log.sync()
+        for (place, log) in logs.enumerated() {
+            try log.append(hardState: RaftHardState(term: term))
+            if let copies {
+                try log.sync()
+                try log.adopt(copies[place], replacingLog: true)
+            }
+            try log.append(entries: entries)
+            try log.sync()
+            try serverEnded()
+        }
+    }
+
+    private static func copy(
+        _ reader: SnapshotReader,
+        to logs: [WriteAheadLog],
+        _ configuration: Configuration,
+        _ check: StateCheck?
+    ) throws -> [SealedSnapshot] {
+        let writers = try logs.map { try $0.snapshotFiles.write(at: reader.info.position) }
+        let sessions = try reader.readWhole { chunk in
+            try check?.take(chunk)
+            for writer in writers { try writer.write(chunk) }
+        }
+        try check?.finish()
+        return try writers.map { try $0.finish(configuration: configuration.encoded(), sessions: sessions) }
     }
 }

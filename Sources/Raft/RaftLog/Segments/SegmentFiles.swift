@@ -113,6 +113,10 @@ struct SegmentFiles {
     var names: [String] { sealed.map { SegmentHeader.fileName($0.id) } + [active.file.name] }
     /// Excludes allocated but unused space.
     var usedBytes: Int { sealedBytes + active.end }
+    var allocatedBytes: Int {
+        sealed.reduce(active.sizeBytes) { $0 + $1.sizeBytes } + spares.names.count * sizes.nextBytes
+    }
+    var nextSegmentBytes: Int { sizes.nextBytes }
     /// The position before the first segment.
     var base: LogPosition { sealed.first?.base ?? active.base }
 }
@@ -495,8 +499,7 @@ extension SegmentFiles {
     /// By how much the files exceed four segments that suit the state. Zero if all segments have one size.
     func surplusBytes(forStateBytes stateBytes: Int) -> Int {
         guard options.smallestSegmentBytes != nil else { return 0 }
-        let bytes = sealed.reduce(active.sizeBytes) { $0 + $1.sizeBytes } + spares.names.count * sizes.nextBytes
-        return bytes - 4 * fittedSizes(stateBytes).activeBytes
+        return allocatedBytes - 4 * fittedSizes(stateBytes).activeBytes
     }
 
     /// Removes the spares, and starts a segment that suits the state.

@@ -3,7 +3,7 @@ package import RaftCore
 /// One server's snapshot files. Thread-safe, but its writers, receivers and readers are not.
 package struct SnapshotFiles: Sendable {
     let disk: any Disk
-    let cluster: ClusterID
+    package let cluster: ClusterID
 
     package init(disk: any Disk, cluster: ClusterID) {
         self.disk = disk
@@ -11,7 +11,12 @@ package struct SnapshotFiles: Sendable {
     }
 
     package func write(at position: LogPosition) throws(LogError) -> SnapshotWriter {
-        try SnapshotWriter(disk, cluster, position)
+        try SnapshotWriter(disk, cluster, position, name: SnapshotFormat.temporaryName(position))
+    }
+
+    /// For `readAndDiscard`. The name differs from that of a snapshot of the same entry that waits for its adoption.
+    package func writeForDownload(at position: LogPosition) throws(LogError) -> SnapshotWriter {
+        try SnapshotWriter(disk, cluster, position, name: SnapshotFormat.fileName(position) + ".download.tmp")
     }
 
     package func receive(_ info: SnapshotInfo) throws(LogError) -> SnapshotReceiver {
@@ -33,6 +38,12 @@ package struct SnapshotFiles: Sendable {
 
     package func read(_ info: SnapshotInfo) throws(LogError) -> SnapshotReader {
         try SnapshotReader(disk, cluster, name: info.fileName, expected: info)
+    }
+
+    /// Opens a snapshot that will not be adopted, and removes its name. The file takes space until the reader ends.
+    package func readAndDiscard(_ sealed: SealedSnapshot) throws(LogError) -> SnapshotReader {
+        defer { discard(sealed) }
+        return try SnapshotReader(disk, cluster, name: sealed.temporaryName, expected: sealed.info)
     }
 }
 

@@ -85,6 +85,24 @@ package final class SnapshotReader {
         try read(.state, at: SnapshotFormat.headerSizeBytes, body)
     }
 
+    /// Like `readState`, but reads the whole file once, and then also checks what `verify` does. Returns the sessions.
+    func readWhole(state body: (UnsafeRawBufferPointer) throws -> Void) throws -> [UInt8] {
+        var total = CRC32C.checksum(UnsafeRawBufferPointer(ends.bytes).part(0, SnapshotFormat.headerSizeBytes))
+        var sessions: [UInt8] = []
+        var offset = SnapshotFormat.headerSizeBytes
+        while let chunk = trailer.chunk(at: offset) {
+            let stored = try load(chunk)
+            total = CRC32C.checksum(stored, continuing: total)
+            let payload = stored.part(SnapshotFormat.chunkHeaderSizeBytes, chunk.sizeBytes)
+            if chunk.section == .state { try body(payload) }
+            if chunk.section == .sessions { sessions += payload }
+            offset += chunk.storedBytes
+        }
+        // Only this checksum exposes a chunk from another server's snapshot of the same entry.
+        guard total == trailer.totalChecksum else { throw LogError.snapshotDamaged(file: path, offset: 0) }
+        return sessions
+    }
+
     package func configuration() throws -> [UInt8] {
         try collect(.configuration, at: trailer.offsets.configuration)
     }

@@ -278,8 +278,9 @@ import Testing
     @Test("a small state has a short log, and a large one has few snapshots")
     func shortLog() throws {
         let policy = try ActorClusterOptions(directory: "", isNewCluster: true).raftOptions().consensus.snapshotPolicy
-        let limits = [0, 10 << 20, 1 << 30].map { policy.fitted(toStateBytes: $0).logBytes >> 20 }
+        let limits = [0, 10 << 20, 1 << 30].map { policy.baseLimits(forStateBytes: $0).bytes >> 20 }
         #expect(limits == [8, 40, 128])
+        #expect(policy.logBytes == nil && policy.entries == nil)
     }
 
     @Test("a snapshot has small chunks, and sizes grow in proportion to the actors")

@@ -30,12 +30,12 @@ import Testing
 
         /// Commits these commands with `n2`, and takes a snapshot. Returns the warnings.
         @discardableResult
-        mutating func compact(commands: Int = 0) -> [RaftEvent] {
+        mutating func compact(commands: Int = 0, kept: ClosedRange<Int>? = nil) -> [RaftEvent] {
             for _ in 0..<commands { _ = leader.propose([]) }
             leader.sync()
             leader.hear(accepted(leader.lastIndex.rawValue), from: n2)
             leader.sync()
-            leader.snapshotTaken(leader.snapshotMetadata(at: leader.lastIndex), keeping: .none)
+            leader.snapshotTaken(leader.snapshotMetadata(at: leader.lastIndex), keeping: .none, keptBytes: kept)
             return leader.sync().events
         }
 
@@ -218,6 +218,14 @@ import Testing
     // MARK: The kept log
 
     private static let entryBytes = EntryLog.entryOverheadBytes
+
+    @Test("P42: a snapshot may bring its own limit for the kept log")
+    func keptLimitOfSnapshot() {
+        var transfer = Transfer(chunks: 500, kept: Self.entryBytes...Self.entryBytes)
+        for _ in 0..<12 { transfer.roundTrip() }
+        #expect(transfer.compact(commands: 5, kept: (5 * Self.entryBytes)...(5 * Self.entryBytes)).isEmpty)
+        #expect(transfer.leader.logStart.index == LogIndex(4))
+    }
 
     @Test("P42: the kept log has a limit that grows with the transfer", arguments: [0, 1])
     func keptLimit(earnedEntries: Int) {
