@@ -92,7 +92,7 @@ import Testing
         #expect(try await firstValueBytes(in: "\(folder)/backup") == 77)
     }
 
-    @Test("a download continues from a file when a second one begins, and each has its own state")
+    @Test("a download keeps its state, and continues from a file when another begins")
     func twoDownloads() async throws {
         let server = try await filled()
         try await server.set([0], toBytes: 77)

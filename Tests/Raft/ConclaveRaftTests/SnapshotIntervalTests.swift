@@ -140,7 +140,7 @@ import Testing
         #expect(answers == [true, false, true])
     }
 
-    @Test("a long interval does not count against a follower that catches up, but the memory limit does")
+    @Test("a follower that catches up is spared a long interval, within the memory limit")
     func keptLog() {
         var options = ConsensusOptions()
         var growth = LogGrowth()

@@ -6,7 +6,7 @@ import Testing
     /// The sizes of a server that stores orders, with an actor cluster's policy.
     private struct Shop {
         /// Of one order: as JSON, in the log, in a snapshot and in memory.
-        static let bytes = (json: 1_100, entry: 1_460, stored: 1_400, memory: 1_640)
+        static let bytes = (json: 1_100, entry: 1_440, stored: 1_440, memory: 1_640)
 
         var policy = SnapshotPolicy()
         var log = LogGrowth()
@@ -58,7 +58,7 @@ import Testing
     func changes(orders: Int) {
         var shop = Shop(orders: orders)
         #expect(shop.run(400_000).all <= 4)
-        #expect(shop.run(20 * orders).all <= 4.1)
+        #expect(shop.run(20 * orders).all <= 4)
         #expect(shop.longestLogBytes <= orders * Shop.bytes.stored)
     }
 
@@ -73,7 +73,7 @@ import Testing
         #expect(shop.run(20 * orders, isSlow: true).snapshots <= 2.8)
     }
 
-    @Test("each fixed limit, each share of the memory, and a lack of space end a long interval")
+    @Test("a fixed limit, a memory limit or a lack of space ends a long interval")
     func limits() {
         var shop = Shop(orders: 1_000_000)
         shop.run(200_000)
@@ -89,7 +89,7 @@ import Testing
         }
     }
 
-    @Test("the interval shrinks with the state, but not with the sessions of a machine that reports no size")
+    @Test("the interval shrinks with the state, but does not follow sessions alone")
     func shrinking() {
         var shop = Shop(orders: 1_000_000)
         shop.run(100_000)
