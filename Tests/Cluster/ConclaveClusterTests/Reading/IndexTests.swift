@@ -8,7 +8,7 @@ import Testing
 private struct OldBill: DurableBehavior {
     static let kind = "bill"
     enum Message: Codable { case set(OldBill, Reply<Done>) }
-    struct Line: Codable { let weight: Double }
+    struct Line: Codable { var weight = 0.0, note = "" }
     var name = "", total = 0, lines = [Line]()
 
     mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) {

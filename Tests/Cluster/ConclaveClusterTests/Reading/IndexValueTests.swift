@@ -10,7 +10,7 @@ private struct Parcel: DurableBehavior {
     enum Step: Codable { case new, failed(code: Int) }
     enum Size: String, Codable { case small, large }
     struct Line: Codable { var item: String, due: Date? }
-    struct Address: Codable { var city = "Oslo" }
+    struct Address: Codable { var city = "Oslo", street = "" }
 
     var name = "", count = 0, price = Decimal(0), weight = 0.0, isPaid = false, patience = Duration.zero
     var step = Step.new, address = Address(), tags = Set<String>(), lines = [Line](), fees = [String: Decimal]()
@@ -43,7 +43,7 @@ private struct Parcel: DurableBehavior {
             "sent": [Date.distantPast, Date(timeIntervalSince1970: 0), Date.distantFuture],
         ]
         for (path, values) in ascending {
-            let keys = try values.map { try field(path).key(of: $0, needsOrder: true) }
+            let keys = try values.flatMap { try field(path).keys(of: $0, needsOrder: true) }
             #expect(zip(keys, keys.dropFirst()).allSatisfy { $0.end < $1 }, "\(path)")
         }
         #expect(SortKey(.double(-0.0)) == SortKey(.double(0)))
@@ -73,14 +73,14 @@ private struct Parcel: DurableBehavior {
             ("step", "nwe"), ("size", "smal"), ("id", "17"), ("tags", ["a"]), ("patience", 90), ("isPaid", 1),
         ]
         for (path, value) in wrong {
-            #expect(throws: ClusterError.self, "\(path)") { try field(path).key(of: value, needsOrder: false) }
+            #expect(throws: ClusterError.self, "\(path)") { try field(path).keys(of: value, needsOrder: false) }
         }
         let step = try field("step")
         #expect(
-            try step.key(of: "failed", needsOrder: false)
-                == step.key(of: Parcel.Step.failed(code: 2), needsOrder: false)
+            try step.keys(of: "failed", needsOrder: false)
+                == step.keys(of: Parcel.Step.failed(code: 2), needsOrder: false)
         )
-        #expect(throws: ClusterError.self) { try step.key(of: "new", needsOrder: true) }
+        #expect(throws: ClusterError.self) { try step.keys(of: "new", needsOrder: true) }
     }
 
     @Test("what this build writes needs no decoding, even with a nil or another case")
@@ -209,10 +209,9 @@ private struct Parcel: DurableBehavior {
             #expect(throws: ClusterError.self) { try definition.position(String(decoding: bytes, as: UTF8.self)) }
             let forged = SortKey(bytes: random.bytes(random.below(9)))
             let bob = SortKey(.text, text: "bob".utf8)
-            #expect(
-                set.page(of: SortRange(.equal, bob...bob), descending: random.below(2) == 0, after: forged, limit: 1)
-                    .isEmpty
-            )
+            let selection = IndexSelection(definition.converter.fields, values: [[bob]], range: nil)
+            #expect(selection.page(of: set, descending: random.below(2) == 0, after: forged, limit: 1) == [])
+            #expect(!selection.owns(forged, descending: false))
         }
     }
 

@@ -16,8 +16,7 @@ extension ActorCluster {
         key: String,
         timeout: Duration = .seconds(10)
     ) async throws -> Actor {
-        let actor = try ActorKey(kind: Actor.kind, key: key)
-        return try decoded(await storedStates(of: [actor], timeout: timeout)[0], of: actor)
+        try await storedState(of: type, key: key, timeout: timeout) ?? Actor()
     }
 
     /// The states of up to 1,000 keys at one moment, in the order of `keys`. Otherwise like ``state(of:key:timeout:)``.
@@ -26,6 +25,27 @@ extension ActorCluster {
         keys: [String],
         timeout: Duration = .seconds(10)
     ) async throws -> [Actor] {
+        try await storedState(of: type, keys: keys, timeout: timeout).map { $0 ?? Actor() }
+    }
+
+    /// Like ``state(of:key:timeout:)``, but nil for a key without state.
+    ///
+    /// A key has a state from the first turn that changes it until its deletion, even if it equals `init()` again.
+    public func storedState<Actor: DurableBehavior & Sendable>(
+        of type: Actor.Type,
+        key: String,
+        timeout: Duration = .seconds(10)
+    ) async throws -> Actor? {
+        let actor = try ActorKey(kind: Actor.kind, key: key)
+        return try decoded(await storedStates(of: [actor], timeout: timeout)[0], of: actor)
+    }
+
+    /// Like ``state(of:keys:timeout:)``, but with nil for each key without state.
+    public func storedState<Actor: DurableBehavior & Sendable>(
+        of type: Actor.Type,
+        keys: [String],
+        timeout: Duration = .seconds(10)
+    ) async throws -> [Actor?] {
         guard keys.count <= ReadLimit.keys else {
             throw ClusterError(.limit, "a read has at most \(ReadLimit.keys) keys, not \(keys.count). Split it")
         }
@@ -78,10 +98,10 @@ extension ActorCluster {
         return try await call.look { table, _ in actors.map { table.state(of: $0) } }
     }
 
-    private func decoded<Actor: DurableBehavior & Sendable>(_ stored: StoredState?, of actor: ActorKey) throws -> Actor
+    private func decoded<Actor: DurableBehavior & Sendable>(_ stored: StoredState?, of actor: ActorKey) throws -> Actor?
     {
-        guard let stored else { return Actor() }
-        return try parts.decodedStates.value(of: actor, stored) {
+        guard let stored else { return nil }
+        return try parts.decodedStates.value(of: actor, stored) { () -> Actor in
             let recorded = parts.recordedFields(of: actor.kind, version: UInt64(clamping: Actor.version))
             return try Actor.read(stored, of: actor, recorded: recorded)
         }

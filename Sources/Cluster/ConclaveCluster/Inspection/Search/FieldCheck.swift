@@ -17,7 +17,7 @@ struct FieldCheck {
         func isConfirmed(by content: WireValue.Content, isPlain: Bool) -> Bool {
             guard let condition else { return Literal.text(of: content) != nil }
             guard condition.misfit != nil else { return condition.isComparable(with: content) }
-            if field.hasCase != nil, condition.relation == .equal { return condition.admits(content) }
+            if field.hasCase != nil, condition.relation == .equal { return condition.admits(SortKey(content)) }
             return !isPlain && condition.isComparable(with: content)
         }
     }

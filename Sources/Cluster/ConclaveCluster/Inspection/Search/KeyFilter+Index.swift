@@ -21,22 +21,34 @@ extension KeyFilter {
     private func range(in index: StateIndex) -> SortRange? {
         var prefix = SortKey()
         var range = SortRange()
-        for path in index.definition.paths {
-            let fitting = conditions.filter {
-                $0.path.steps == path.steps && $0.field.type.isKnown && !$0.isNegated
-                    && !$0.readsStoredForm && $0.forms.first == $0.forms.last
-                    && $0.forms.first.map { IndexEntry.admits($0.upperBound) } == true
+        let paths = index.definition.paths
+        // Such conditions may be met by different elements, whose values are in no common entry.
+        let repeatsField = Set(conditions.map(\.path.digest)).count < conditions.count
+        for (number, path) in paths.enumerated() {
+            if repeatsField, index.hasRepeatedKeys, paths[..<number].contains(where: { $0.topName == path.topName }) {
+                break
             }
-            if let equal = fitting.first(where: { $0.relation == .equal && $0.field.type != .date }) {
-                prefix.bytes += equal.forms[0].lowerBound.bytes
+            let fitting = conditions.filter { $0.path.steps == path.steps }.compactMap(\.indexedValues)
+            if let equal = fitting.first(where: { $0.relation == .equal && $0.keys.lowerBound == $0.keys.upperBound }) {
+                prefix.bytes += equal.keys.lowerBound.bytes
                 continue
             }
             // Different elements of a collection may meet different conditions.
-            for condition in fitting.prefix(index.hasRepeatedKeys ? 1 : .max) {
-                range.narrow(to: SortRange(condition.relation, condition.forms[0]))
+            for (relation, keys) in fitting.prefix(index.hasRepeatedKeys ? 1 : .max) {
+                range.narrow(to: SortRange(relation, keys))
             }
             break
         }
         return prefix.bytes.isEmpty && range == SortRange() ? nil : range.following(prefix)
+    }
+}
+
+extension StateCondition {
+    /// Its relation, and a range with all stored values that count as equal. Nil if an index cannot help.
+    fileprivate var indexedValues: (relation: SortRange.Relation, keys: ClosedRange<SortKey>)? {
+        guard field.type.isKnown, !isNegated, !readsStoredForm, let first = forms.first, let last = forms.last,
+            first == last || field.type == .decimal, IndexEntry.admits(last.upperBound)
+        else { return nil }
+        return (relation, first.lowerBound...last.upperBound)
     }
 }

@@ -18,6 +18,8 @@ package struct KeyFilter: Equatable, Sendable {
     /// That of this server's type, if the type has one of the fields.
     private var version: UInt64?
     private var topNames: [[UInt8]] = []
+    /// Whether two conditions may be about the same list.
+    private var needsPairing = false
 
     /// - Parameter idle: a time such as `90s`, `1.5h` or `7d`. A bare number means seconds.
     /// - Throws: with `invalid` for text that is no condition or no time.
@@ -38,6 +40,7 @@ package struct KeyFilter: Equatable, Sendable {
         self.conditions = try conditions.map { text throws(ClusterError) in try StateCondition(text) }
         self.idle = try idle.map { text throws(ClusterError) in try Self.time(text) }
         topNames = self.conditions.map(\.path.topName)
+        needsPairing = self.conditions.mayShareList
     }
 
     /// Those of the conditions, and then `counted`.
@@ -52,6 +55,7 @@ package struct KeyFilter: Equatable, Sendable {
     mutating func bind(to converter: StateConverter) {
         let typed = converter.fields
         for index in conditions.indices { conditions[index].bind(to: typed[index]) }
+        needsPairing = conditions.mayShareList
         if counted != nil { counted = typed.last }
         version = typed.contains { $0.type != .untyped } ? converter.version : nil
     }
@@ -92,13 +96,24 @@ package struct KeyFilter: Equatable, Sendable {
             }
             return counted?.forEachValue(in: value) { _ in } == false ? nil : true
         }
-        return result ?? false
+        guard result == .some(true) else { return result ?? false }
+        return holdsForOneElement(state, converted: state.bytes)
     }
 
     private func matches(_ state: StoredState, converted: [UInt8]) -> Bool {
-        conditions.allSatisfy { condition in
+        let isEachMet = conditions.allSatisfy { condition in
             let bytes = condition.readsStoredForm ? state.bytes : converted
             return WireValue.read(bytes, fields: topNames) { condition.test($0).isMet } == true
+        }
+        return isEachMet && holdsForOneElement(state, converted: converted)
+    }
+
+    /// The elements of the two forms of a state may differ, so their conditions are not paired.
+    private func holdsForOneElement(_ state: StoredState, converted: [UInt8]) -> Bool {
+        guard needsPairing else { return true }
+        return [true, false].allSatisfy { isStored in
+            let own = conditions.filter { $0.readsStoredForm == isStored }
+            return WireValue.read(isStored ? state.bytes : converted, fields: topNames, own.holdForOneElement) == true
         }
     }
 

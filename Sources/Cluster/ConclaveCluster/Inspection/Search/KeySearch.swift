@@ -148,7 +148,7 @@ package struct KeySearch {
     private static func add(_ state: [UInt8], at field: StateField, to counts: inout [[UInt8]: Int]) throws {
         var values = [[UInt8]]()
         WireValue.read(state, fields: [field.path.topName]) { state -> Void in
-            field.forEachValue(in: state) { values.append(Array(field.text(of: $0).utf8)) }
+            field.forEachValue(in: state, includingNil: true) { values.append(Array(field.text(of: $0).utf8)) }
         }
         if values.count != 1 { values = values.isEmpty ? [Array("null".utf8)] : Array(Set(values)) }
         for value in values {

@@ -14,7 +14,7 @@ struct StateCondition: Equatable, Sendable {
     let isNegated: Bool
     /// What the value stands for. Without the field's type it has several forms, and the stored value chooses.
     private(set) var forms: [ClosedRange<SortKey>] = []
-    private var ranges: [SortRange] = []
+    private(set) var ranges: [SortRange] = []
     /// Why this server's type cannot hold the value. A state of another build may still have it.
     private(set) var misfit: ClusterError?
 
@@ -42,7 +42,10 @@ struct StateCondition: Equatable, Sendable {
     mutating func bind(to field: StateField) {
         self.field = field
         misfit = nil
-        guard !value.isNull else { return }
+        guard !value.isNull else {
+            ranges = [SortRange(.equal, .null ... .null)]
+            return
+        }
         // A UUID is ordered as its text, and text may hold a UUID.
         let alsoText = field.type == .uuid && relation != .equal && value.keys(as: .uuid) == nil
         let uuid: [FieldType] = relation == .equal ? [.uuid] : []
@@ -58,7 +61,11 @@ struct StateCondition: Equatable, Sendable {
     }
 
     private func keys(as types: [FieldType]) -> [ClosedRange<SortKey>] {
-        types.filter { $0 != .enumCase || relation == .equal }.compactMap(value.keys)
+        types.filter { $0 != .enumCase || relation == .equal }.flatMap { type -> [ClosedRange<SortKey>] in
+            let decimals = type == .decimal ? value.decimals : []
+            guard decimals.count > 1 else { return value.keys(as: type).map { [$0] } ?? [] }
+            return relation == .equal ? decimals.map { $0...$0 } : [decimals[0]...decimals[1]]
+        }
     }
 
     /// Any value at the path may meet the condition, except that `!=` is the opposite of `=`. No value counts as null.
@@ -67,17 +74,14 @@ struct StateCondition: Equatable, Sendable {
     func test(_ state: WireValue) -> (isMet: Bool, isPlain: Bool) {
         var hasValue = false
         var isMet = false
-        let isPlain = field.forEachValue(in: state) { content in
+        let isPlain = field.forEachValue(in: state, includingNil: value.isNull) { content in
             hasValue = true
-            if !isMet { isMet = admits(content) }
+            if !isMet { isMet = admits(SortKey(content)) }
         }
-        return ((value.isNull ? !hasValue : isMet) != isNegated, isPlain)
+        return ((isMet || value.isNull && !hasValue) != isNegated, isPlain)
     }
 
-    func admits(_ content: WireValue.Content) -> Bool {
-        let key = SortKey(content)
-        return ranges.contains { $0.contains(key) }
-    }
+    func admits(_ key: SortKey) -> Bool { ranges.contains { $0.contains(key) } }
 
     func isComparable(with content: WireValue.Content) -> Bool {
         let family = SortKey(content).bytes[0]

@@ -11,6 +11,8 @@ import ConclaveText
 struct Literal: Equatable, Sendable {
     /// Dates are shown in milliseconds, and one that is copied from there must equal the stored one.
     private static let dateTolerance = 0.001
+    /// A date without a time, such as `2026-01-31`, stands for that whole day in UTC.
+    private static let dayBytes = 10
 
     let text: String
     /// Quoted text is no number, Boolean or null.
@@ -53,6 +55,9 @@ struct Literal: Equatable, Sendable {
     func keys(as type: FieldType) -> ClosedRange<SortKey>? {
         guard type == .date else { return key(as: type).map { $0...$0 } }
         guard let seconds = Date(searchText: text)?.timeIntervalSinceReferenceDate else { return nil }
+        if text.utf8.count == Self.dayBytes {
+            return SortKey(.double(seconds))...SortKey(.double((seconds + 86_400).nextDown))
+        }
         // The margin keeps rounding from reaching the next millisecond.
         let reach = Self.dateTolerance - 5e-7
         return SortKey(.double(seconds - reach))...SortKey(.double(seconds + reach))
@@ -97,29 +102,5 @@ extension StateField {
             return text
         }
         return Literal.text(of: content) ?? "{…}"
-    }
-
-    /// The key of a program's value. A number fits each numeric field, and a string may name a UUID or a case.
-    ///
-    /// - Throws: with `invalid` if the field cannot hold the value.
-    func key<Value: Encodable>(of value: Value, needsOrder: Bool) throws(ClusterError) -> SortKey {
-        let given = FieldType(Value.self)
-        let key: SortKey?
-        if given == .text, let text = value as? String, [.text, .uuid, .enumCase].contains(type) {
-            key = Literal(plain: text).keys(as: type)?.lowerBound
-        } else if given?.isNumber == true, type.isNumber {
-            key = Literal(plain: "\(value)").keys(as: type)?.lowerBound
-        } else {
-            let read = WireValue.read(try encodeDurable(value, as: "a value")) { encoded -> SortKey? in
-                let content = type.content(of: encoded)
-                if case .null = content { return needsOrder ? nil : .null }
-                let fits = type == .unseen || (given ?? type) == type && type.writes(content, as: encoded)
-                return fits ? SortKey(content) : nil
-            }
-            key = read.flatMap { $0 }
-        }
-        guard let key, !needsOrder || type != .enumCase else { throw refusal(of: "\(value)") }
-        if given != nil, !needsOrder, hasCase?("\(value)") == false { throw unknownCase("\(value)") }
-        return key
     }
 }

@@ -49,6 +49,9 @@ struct SortKey: Hashable, Comparable, Sendable {
         withUnsafeBytes(of: bits.bigEndian) { bytes.append(contentsOf: $0) }
     }
 
+    /// Of the first value.
+    var family: Family? { bytes.first.flatMap { Family(rawValue: $0) } }
+
     /// Above this key, whatever values follow it, and below all higher ones.
     var end: SortKey { SortKey(bytes: bytes + CollectionOfOne(0xFF)) }
 
@@ -96,6 +99,13 @@ struct SortRange: Equatable, Sendable {
         case .below: upper = value.lowerBound
         case .above, .atLeast: upper = SortKey(bytes: [family + 1])
         }
+    }
+
+    /// The texts that begin with these bytes.
+    init(textPrefix prefix: String) {
+        lower = SortKey(SortKey.Family.text)
+        lower.append(text: prefix.utf8)
+        upper = lower.end
     }
 
     func contains(_ key: SortKey) -> Bool { lower <= key && key < upper }

@@ -20,7 +20,7 @@ private struct TypeSearch {
     /// A type may wrap itself.
     var remainingLevels = 4 * WireFormat.maximumDepth
 
-    private var step: StatePath.Step? { field.path.steps.dropFirst(field.absences.count).first }
+    private var step: StatePath.Step? { field.steps.dropFirst(field.absences.count).first }
 
     mutating func type(in shape: ValueShape) -> FieldType {
         remainingLevels -= 1
@@ -33,10 +33,12 @@ private struct TypeSearch {
         if shape.elements != nil || shape.type is any AnyList.Type { return type(inList: shape) }
         if let dictionary = shape.type as? any AnyDictionary.Type {
             guard let step else { return .composite }
+            guard dictionary.hasNamedKeys else { return .untyped }
             field.absences.append(.always)
             trail.append(nil)
             return type(in: shape.fields[step.text] ?? ValueShape(type: dictionary.valueType))
         }
+        if step == nil, let own = shape.type { field.ownTypes.append(ObjectIdentifier(own)) }
         if step == nil, let raw = shape.type as? any RawRepresentable.Type {
             field.hasCase = { [type = raw as Any.Type] in (type as? any RawRepresentable.Type)?.takes($0) != false }
         }
@@ -56,6 +58,7 @@ private struct TypeSearch {
         }
         if index != nil { field.absences.append(.never) }
         field.listDepth += 1
+        field.ownTypes = []
         trail.append(nil)
         let start = self
         for element in elements {
@@ -76,6 +79,7 @@ private struct TypeSearch {
         }
         guard let step else {
             guard opening.listsKeys else {
+                if keys.hasOnlyOneValue, let wrapped = type(inWrapper: shape) { return wrapped }
                 field.hint = Self.list(Array(shape.fields.keys), as: "Its fields are")
                 return opening.wrapped.isEmpty ? .composite : .unseen
             }
@@ -89,6 +93,20 @@ private struct TypeSearch {
         field.absences.append(opening.listsKeys ? .always : isRequired ? .never : .ifNoted(trail))
         neighbours = Array(shape.fields.keys)
         return child.map { type(in: $0) } ?? .unseen
+    }
+
+    /// A struct with one field stands for that field's value. Nil if that is optional, a list, or not simple.
+    private mutating func type(inWrapper shape: ValueShape) -> FieldType? {
+        guard shape.keys != nil else { return .unseen }
+        guard shape.fields.count == 1, let (name, child) = shape.fields.first, !(child.type is any AnyOptional.Type)
+        else { return nil }
+        var inner = self
+        inner.field.steps.append(StatePath.Step(name: Array(name.utf8), index: nil))
+        inner.field.absences.append(.never)
+        let found = inner.type(in: child)
+        guard found.isKnown, found != .composite, inner.field.listDepth == field.listDepth else { return nil }
+        self = inner
+        return found
     }
 
     private mutating func missing(in shape: ValueShape) -> FieldType {
@@ -108,13 +126,27 @@ private struct TypeSearch {
 
 private protocol AnyOptional { static var wrappedType: Any.Type { get } }
 private protocol AnyList { static var elementType: Any.Type { get } }
-private protocol AnyDictionary { static var valueType: Any.Type { get } }
+
+private protocol AnyDictionary {
+    static var valueType: Any.Type { get }
+    /// If not, it is stored as a list in which keys and values alternate.
+    static var hasNamedKeys: Bool { get }
+}
 
 extension Optional: AnyOptional { fileprivate static var wrappedType: Any.Type { Wrapped.self } }
 extension Array: AnyList { fileprivate static var elementType: Any.Type { Element.self } }
 extension ContiguousArray: AnyList { fileprivate static var elementType: Any.Type { Element.self } }
 extension Set: AnyList { fileprivate static var elementType: Any.Type { Element.self } }
-extension Dictionary: AnyDictionary { fileprivate static var valueType: Any.Type { Value.self } }
+
+extension Dictionary: AnyDictionary {
+    fileprivate static var valueType: Any.Type { Value.self }
+    fileprivate static var hasNamedKeys: Bool { Key.self is any CodingKeyRepresentable.Type }
+}
+
+extension CodingKey {
+    /// A type without a size cannot have two values. So no state can have a second field, even one that is nil now.
+    fileprivate static var hasOnlyOneValue: Bool { MemoryLayout<Self>.size == 0 }
+}
 
 extension RawRepresentable {
     /// False only if the text is a raw value, and the type refuses that.

@@ -13,6 +13,10 @@ struct StateField: Sendable {
     }
 
     let path: StatePath
+    /// Those of `path`, and then the name of the only field in each struct that wraps the value.
+    var steps: [StatePath.Step]
+    /// The program's types that stand for the value: an enum, or the wrappers around it.
+    var ownTypes: [ObjectIdentifier] = []
     var type = FieldType.untyped
     /// How many lists lie on the way to a value.
     var listDepth = 0
@@ -23,14 +27,18 @@ struct StateField: Sendable {
     /// Names the fields that exist, if the type lacks this one, or if it is `composite`.
     var hint = ""
 
-    init(_ path: StatePath) { self.path = path }
+    init(_ path: StatePath) {
+        self.path = path
+        steps = path.steps
+    }
 
-    /// Calls `body` with each value that is not nil.
+    /// Calls `body` with each value.
     ///
+    /// - Parameter includingNil: whether nil counts too, and with it each empty list and each missing field.
     /// - Returns: whether the field is *plain*: stored as this build writes it. If not, the state must be decoded.
     @discardableResult
-    func forEachValue(in state: WireValue, _ body: (WireValue.Content) -> Void) -> Bool {
-        visit(state, depth: 0, lists: 0, of: state, body) || type == .untyped
+    func forEachValue(in state: WireValue, includingNil: Bool = false, _ body: (WireValue.Content) -> Void) -> Bool {
+        visit(state, depth: 0, lists: 0, of: state, withNil: includingNil, body) || type == .untyped
     }
 
     /// Compares the whole field of the state in which the path begins.
@@ -61,35 +69,46 @@ struct StateField: Sendable {
         ClusterError(.invalid, "the field '\(path.text.excerpt)' has no case '\(name.excerpt)'. Check the spelling")
     }
 
+    /// Whether the value is a list of the program. A `Duration` is stored as a list too.
+    func isList(_ value: WireValue, depth: Int, lists: Int) -> Bool {
+        value.isList && !(depth == steps.count && type == .duration && lists == listDepth)
+    }
+
     private func visit(
         _ value: WireValue,
         depth: Int,
         lists: Int,
         of state: WireValue,
+        withNil: Bool = false,
         _ body: (WireValue.Content) -> Void
     ) -> Bool {
-        let isAtEnd = depth == path.steps.count
-        if value.isList, !(isAtEnd && type == .duration && lists == listDepth) {
-            let index = isAtEnd ? nil : path.steps[depth].index
+        let isAtEnd = depth == steps.count
+        if isList(value, depth: depth, lists: lists) {
+            let index = isAtEnd ? nil : steps[depth].index
             let next = index == nil ? depth : depth + 1
             var isPlain = lists < listDepth
             var position = 0
             value.forEachElement { element in
                 defer { position += 1 }
                 guard index == nil || index == position else { return }
-                if !visit(element, depth: next, lists: lists + 1, of: state, body) { isPlain = false }
+                if !visit(element, depth: next, lists: lists + 1, of: state, withNil: withNil, body) { isPlain = false }
             }
+            if withNil, !(0..<position).contains(index ?? 0) { body(.null) }
             return isPlain
         }
         guard !isAtEnd, value.isRecord else {
             let content = type.content(of: value)
-            if case .null = content { return true }
+            if case .null = content {
+                if withNil { body(.null) }
+                return true
+            }
             if isAtEnd { body(content) }
             return isAtEnd && lists == listDepth && type.writes(content, as: value)
         }
-        if let inner = value.field(path.steps[depth].name) {
-            return visit(inner, depth: depth + 1, lists: lists, of: state, body)
+        if let inner = value.field(steps[depth].name) {
+            return visit(inner, depth: depth + 1, lists: lists, of: state, withNil: withNil, body)
         }
+        if withNil { body(.null) }
         switch depth < absences.count ? absences[depth] : .never {
         case .never: return false
         case .always: return true

@@ -1,3 +1,9 @@
+#if canImport(FoundationEssentials)
+    public import FoundationEssentials
+#else
+    public import Foundation
+#endif
+
 /// Finds durable actors by their stored fields: see ``ActorCluster/index(_:by:)`` and <doc:ReadsAndIndexes>.
 ///
 ///     let page = try await byCustomer.find("ann", descending: true, limit: 20)
@@ -7,8 +13,8 @@
 ///
 /// | error | when |
 /// |---|---|
-/// | `ClusterError` with `invalid` | a value does not fit its field, or a position is not of this index |
-/// | `limit` | the query or the index exceeds a limit |
+/// | `ClusterError` with `invalid` | a value does not fit its field, or a position is not of this query |
+/// | `limit` | the query, its sum or the index exceeds a limit |
 /// | `incompatible` | this build cannot use a state that may belong to the answer, or decodes it to other values |
 /// | `timeout` | the index is still being built, or an awaited send is not handled |
 /// | `noMajority`, `stopped` | this server reaches no majority; it has stopped |
@@ -22,14 +28,10 @@ public struct DurableIndex<Actor: DurableBehavior>: Sendable {
         ///
         /// It has only digits and letters. It reveals the key and the indexed values of the last entry.
         public let end: String?
-    }
-
-    private struct Rows: Sendable {
-        var rows: [(entry: SortKey, actor: ActorKey, state: StoredState)]
-        let time: LogTime
-        let recorded: Set<UInt64>
-        /// Replaces `rows` if the walk is too long for the lock. The states are by shard.
-        var unwalked: (entries: PackedSet, states: [[ClusterName: StoredState]])?
+        /// The keys that `skippingUnreadable` has left out, with the error of each.
+        ///
+        /// If the index cannot read a key's fields, each page has that key.
+        public let unreadable: [String: ClusterError]
     }
 
     let directory: DurableDirectory
@@ -41,14 +43,15 @@ public struct DurableIndex<Actor: DurableBehavior>: Sendable {
     /// Over all pages, a key whose indexed fields do not change appears exactly once. The calling task decodes.
     ///
     /// - Parameters:
-    ///   - values: one for each of the first fields, or none. `nil` finds a nil or an empty collection.
+    ///   - values: one for each of the first fields, or none. `nil` finds a nil, also as an element, or an empty
+    ///     collection.
     ///   - from: the lowest value of the next field. A range never includes nil.
     ///   - above: like `from`, but without that value.
     ///   - through: the highest value of the next field.
     ///   - below: like `through`, but without that value.
     ///   - descending: whether the highest values come first.
     ///   - limit: 1 to 1,000 keys.
-    ///   - after: the ``Page/end`` of the previous page of the same query.
+    ///   - after: the ``Page/end`` of the previous page, which had the same values, bounds and direction.
     ///   - awaitingSends: whether to wait first for the sends that turns have committed to this kind.
     ///   - timeout: of the whole call.
     /// - Returns: the page.
@@ -65,57 +68,57 @@ public struct DurableIndex<Actor: DurableBehavior>: Sendable {
         awaitingSends: Bool = false,
         timeout: Duration = .seconds(10)
     ) async throws -> Page {
-        guard (1...ReadLimit.keys).contains(limit) else {
-            throw ClusterError(.limit, "a page has 1 to \(ReadLimit.keys) keys, not \(limit)")
-        }
-        let position = try after.map { try definition.position($0) }
-        let kind = definition.kind
-        // One more than fits, to learn whether a key follows.
-        func page(_ entries: PackedSet, _ range: SortRange) -> [SortKey] {
-            entries.page(of: range, descending: descending, after: position, limit: limit + 1)
-        }
-        let query = query(values, [from, above, through, below])
-        let moment = try await query.run(awaitingSends: awaitingSends, timeout: timeout) { table, index, range in
-            let listed = index.entries.page(
-                of: range,
-                descending: descending,
-                after: position,
-                limit: limit + 1,
-                skippingAtMost: ReadLimit.skippedEntries
-            )
-            let rows = (listed ?? []).compactMap { entry in
-                let actor = ActorKey(kind: kind, key: entry.listedKey)
-                return table.state(of: actor).map { (entry: entry, actor: actor, state: $0) }
-            }
-            let recorded = table.map.kinds[kind]?.fields[index.definition.converter.version]
-            var found = Rows(rows: rows, time: table.time, recorded: recorded ?? [])
-            if listed == nil {
-                let states = (0..<ShardID.count).map { table.shards[ShardID(kind: kind, index: $0)]?.states ?? [:] }
-                found.unwalked = (index.entries.covering(range), states)
-            }
-            return found
-        }
-        var found = moment.found
-        if let (entries, states) = found.unwalked {
-            found.rows = page(entries, moment.range).compactMap { entry in
-                let actor = ActorKey(kind: kind, key: entry.listedKey)
-                return states[actor.shard.index][actor.key].map { (entry, actor, $0) }
-            }
-        }
-        if !moment.pending.isEmpty {
-            let states = Dictionary(uniqueKeysWithValues: moment.pending.map { ($0.key, $0.state) })
-            found.rows += page(moment.lateEntries, moment.range).compactMap { entry in
-                states[entry.listedKey].map { (entry, ActorKey(kind: kind, key: entry.listedKey), $0) }
-            }
-            found.rows.sort { descending ? $0.entry > $1.entry : $0.entry < $1.entry }
-        }
-        let entries = try found.rows.prefix(limit).map { listed, actor, state in
-            let entry = try DurableDirectory.Entry<Actor>(state, of: actor, recorded: found.recorded, time: found.time)
-            try definition.confirm(listed, of: (actor.key, state), decoded: entry.state)
-            return entry
-        }
-        let end = found.rows.count > limit ? definition.text(ofPosition: found.rows[limit - 1].entry) : nil
-        return Page(entries: entries, end: end)
+        let query = query(values, [from, above, through, below], nil, awaitingSends, timeout)
+        return try await page(of: query, descending: descending, limit: limit, after: after)
+    }
+
+    /// Like the other `find`, but for a prefix of text, or past states that this build cannot use.
+    ///
+    /// With `prefix`, the text of the field after `values` must begin with its bytes.
+    ///
+    /// With `skippingUnreadable`, such a state goes to ``Page/unreadable`` and does not fail the call. A page may then
+    /// have no entries although it has an ``Page/end``.
+    @_disfavoredOverload
+    nonisolated(nonsending) public func find(
+        _ values: (any Encodable & Sendable)?...,
+        from: (any Encodable & Sendable)? = nil,
+        above: (any Encodable & Sendable)? = nil,
+        through: (any Encodable & Sendable)? = nil,
+        below: (any Encodable & Sendable)? = nil,
+        prefix: String? = nil,
+        descending: Bool = false,
+        limit: Int = 100,
+        after: String? = nil,
+        skippingUnreadable: Bool = false,
+        awaitingSends: Bool = false,
+        timeout: Duration = .seconds(10)
+    ) async throws -> Page {
+        var query = query(values, [from, above, through, below], prefix, awaitingSends, timeout)
+        query.skipsUnlisted = skippingUnreadable
+        return try await page(of: query, descending: descending, limit: limit, after: after)
+    }
+
+    /// The entries of all pages of the same `find`. The iterating task reads one page at a time, and decodes.
+    ///
+    ///     for try await order in byCustomer.matches("ann") { total += order.state.cents }
+    ///
+    /// A key whose indexed fields do not change arrives exactly once. Two entries may be from different moments.
+    /// `timeout` limits the wait for each page. After a timeout, a further call of `next` continues at the same place.
+    ///
+    /// For each state that this build cannot use, `next` throws once, and a further call continues behind it.
+    public func matches(
+        _ values: (any Encodable & Sendable)?...,
+        from: (any Encodable & Sendable)? = nil,
+        above: (any Encodable & Sendable)? = nil,
+        through: (any Encodable & Sendable)? = nil,
+        below: (any Encodable & Sendable)? = nil,
+        prefix: String? = nil,
+        descending: Bool = false,
+        awaitingSends: Bool = false,
+        timeout: Duration = .seconds(10)
+    ) -> some AsyncSequence<DurableDirectory.Entry<Actor>, any Error> & Sendable {
+        let query = query(values, [from, above, through, below], prefix, awaitingSends, timeout)
+        return IndexMatches<Actor>(query: query, descending: descending)
     }
 
     /// How many keys all pages of the same `find` would have, at one moment.
@@ -128,18 +131,95 @@ public struct DurableIndex<Actor: DurableBehavior>: Sendable {
         awaitingSends: Bool = false,
         timeout: Duration = .seconds(10)
     ) async throws -> Int {
-        let query = query(values, [from, above, through, below])
-        let moment = try await query.run(awaitingSends: awaitingSends, timeout: timeout) { _, index, range in
-            (index.entries.covering(range), index.hasRepeatedKeys)
-        }
-        let (entries, hasRepeatedKeys) = moment.found
-        let entered = hasRepeatedKeys ? entries.keyCount(in: moment.range) : entries.count(in: moment.range)
-        return entered + moment.lateEntries.keyCount(in: moment.range)
+        try await count(of: query(values, [from, above, through, below], nil, awaitingSends, timeout))
     }
 
-    private func query(_ values: [IndexQuery.Value], _ bounds: [IndexQuery.Value]) -> IndexQuery {
-        let bounds = Array(zip([SortRange.Relation.atLeast, .above, .atMost, .below], bounds))
-        return IndexQuery(directory: directory, number: number, definition: definition, values: values, bounds: bounds)
+    /// How many keys have `values` in the first fields, and text that begins with `prefix` in the next, at one moment.
+    public func count(
+        _ values: (any Encodable & Sendable)?...,
+        prefix: String,
+        awaitingSends: Bool = false,
+        timeout: Duration = .seconds(10)
+    ) async throws -> Int {
+        try await count(of: query(values, [], prefix, awaitingSends, timeout))
+    }
+
+    /// The sum of one of the index's fields over the matches of the same `find`, at one moment.
+    ///
+    ///     let takings = try await byDate.sum(of: "total", from: morning, below: evening)
+    ///
+    /// Each stored number counts once if it is in a matching entry. So a key with several entries adds its `total`
+    /// once, and the `lines.price` of each matching line. Nil adds nothing.
+    ///
+    /// The sum of integers or decimals is exact. A `Float` or a `Double` counts as it prints, and a `Duration` in
+    /// seconds.
+    ///
+    /// - Throws: see ``DurableIndex``. Also `ClusterError`, with `invalid` if `field` is no number of this index, or
+    ///   with `limit` if no `Decimal` holds the sum.
+    public func sum(
+        of field: String,
+        for values: (any Encodable & Sendable)?...,
+        from: (any Encodable & Sendable)? = nil,
+        above: (any Encodable & Sendable)? = nil,
+        through: (any Encodable & Sendable)? = nil,
+        below: (any Encodable & Sendable)? = nil,
+        prefix: String? = nil,
+        awaitingSends: Bool = false,
+        timeout: Duration = .seconds(10)
+    ) async throws -> Decimal {
+        try await query(values, [from, above, through, below], prefix, awaitingSends, timeout).sum(of: field)
+    }
+
+    nonisolated(nonsending) func page(of query: IndexQuery, descending: Bool, limit: Int, after: String?)
+        async throws -> Page
+    {
+        guard (1...ReadLimit.keys).contains(limit) else {
+            throw ClusterError(.limit, "a page has 1 to \(ReadLimit.keys) keys, not \(limit)")
+        }
+        let position = try after.map { try definition.position($0) }
+        let stored = try await query.page(descending: descending, after: position, limit: limit)
+        if let position, !stored.selection.owns(position, descending: descending) {
+            let advice = "Keep the values, the bounds and the direction for all pages, or begin with the first page"
+            throw ClusterError(.invalid, "the position is the end of a page of another query. \(advice)")
+        }
+        var entries: [DurableDirectory.Entry<Actor>] = []
+        var unreadable: [String: ClusterError] = [:]
+        for (key, error) in stored.unlisted { unreadable[key.text] = error }
+        for row in stored.rows {
+            do { entries.append(try stored.decoded(row)) } catch let error as ClusterError where query.skipsUnlisted {
+                unreadable[row.actor.key.text] = error
+            }
+        }
+        let end = stored.end.map { stored.selection.position(of: $0, descending: descending) }
+        return Page(entries: entries, end: end.map(definition.text(ofPosition:)), unreadable: unreadable)
+    }
+
+    func count(of query: IndexQuery) async throws -> Int {
+        let moment = try await query.run { _, index, selection in
+            (index.entries.covering(selection.span), index.hasRepeatedKeys)
+        }
+        let (entries, hasRepeatedKeys) = moment.found
+        let entered = moment.selection.keyCount(in: entries, hasRepeatedKeys: hasRepeatedKeys)
+        return entered + moment.selection.keyCount(in: moment.lateEntries)
+    }
+
+    private func query(
+        _ values: [IndexQuery.Value],
+        _ bounds: [IndexQuery.Value],
+        _ prefix: String?,
+        _ awaitingSends: Bool,
+        _ timeout: Duration
+    ) -> IndexQuery {
+        IndexQuery(
+            directory: directory,
+            number: number,
+            definition: definition,
+            values: values,
+            bounds: Array(zip([SortRange.Relation.atLeast, .above, .atMost, .below], bounds)),
+            prefix: prefix,
+            awaitsSends: awaitingSends,
+            timeout: timeout
+        )
     }
 }
 

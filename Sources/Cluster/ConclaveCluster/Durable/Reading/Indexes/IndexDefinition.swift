@@ -58,22 +58,22 @@ final class IndexDefinition: Sendable, CustomStringConvertible {
         guard found.state.version == converter.version else { return nil }
         if let entry = onlyEntry(of: found) { return Listing(entries: .success([entry])) }
         let (values, isPlain) = Self.values(of: converter.fields, in: found.state.bytes, topNames)
-        return isPlain ? Listing(entries: entries(for: found.key, values)) : nil
+        return isPlain ? Listing(entries: entries(for: found.key, values, in: found.state.bytes)) : nil
     }
 
     /// A state that this build cannot decode is listed under its stored values, if those have the right types.
     func listing(of found: KeyedState, converted: StateConverter.Outcome) -> Listing {
         switch converted {
         case .success(let bytes):
-            let entries = entries(for: found.key, Self.values(of: converter.fields, in: bytes, topNames).values)
+            let (values, _) = Self.values(of: converter.fields, in: bytes, topNames)
+            let entries = entries(for: found.key, values, in: bytes)
             return Listing(entries: entries, isDerivable: entries == storedEntries(of: found))
         case .failure(let error):
             let (values, isPlain) = Self.values(of: converter.fields, in: found.state.bytes, topNames)
             let refusal = ClusterError(error.reason, "\(self) is incomplete, because \(error)")
             // After `limit`, the state may be sound, and have other values than the stored ones.
-            return Listing(
-                entries: isPlain && error.reason != .limit ? entries(for: found.key, values) : .failure(refusal)
-            )
+            guard isPlain, error.reason != .limit else { return Listing(entries: .failure(refusal)) }
+            return Listing(entries: entries(for: found.key, values, in: found.state.bytes))
         }
     }
 
@@ -82,7 +82,7 @@ final class IndexDefinition: Sendable, CustomStringConvertible {
         guard found.state.version == converter.version else { return }
         let bytes = try encodeDurable(decoded, as: "a durable actor's state", limit: .max)
         guard bytes != found.state.bytes else { return }
-        let own = entries(for: found.key, Self.values(of: converter.fields, in: bytes, topNames).values)
+        let own = entries(for: found.key, Self.values(of: converter.fields, in: bytes, topNames).values, in: bytes)
         guard (try? own.get())?.contains(entry) != true else { return }
         let problem = "decoding changes an indexed value of the key \(found.key)"
         let advice = """
@@ -96,7 +96,7 @@ final class IndexDefinition: Sendable, CustomStringConvertible {
     func storedEntries(of found: KeyedState) -> Entries {
         if let entry = onlyEntry(of: found) { return .success([entry]) }
         let (values, _) = Self.values(of: converter.fields, in: found.state.bytes, topNames, defaults)
-        return entries(for: found.key, values)
+        return entries(for: found.key, values, in: found.state.bytes)
     }
 
     /// Nil unless each field is plain and has at most one value. That usual case needs no lists of values.
@@ -119,8 +119,12 @@ final class IndexDefinition: Sendable, CustomStringConvertible {
         return entry
     }
 
-    private func entries(for key: ClusterName, _ values: [[SortKey]]) -> Entries {
-        if let entries = IndexEntry.all(for: key, values: values) { return .success(entries) }
+    private func entries(for key: ClusterName, _ values: [[SortKey]], in state: [UInt8]) -> Entries {
+        let fields = converter.fields
+        let entries =
+            IndexEntry.needsPairing(fields)
+            ? IndexEntry.all(for: key, pairing: fields, in: state) : IndexEntry.all(for: key, values: values)
+        if let entries { return .success(entries) }
         let problem = "the key \(key) has more than \(ReadLimit.entries) entries. Split its data"
         return .failure(ClusterError(.limit, "\(self) is incomplete, because \(problem)"))
     }
@@ -135,9 +139,11 @@ final class IndexDefinition: Sendable, CustomStringConvertible {
         let isPlain = WireValue.holds(in: bytes, fields: topNames) { state in
             var isPlain = true
             for index in fields.indices {
-                if fields[index].forEachValue(in: state, { values[index].append(SortKey($0)) }) { continue }
+                if fields[index].forEachValue(in: state, includingNil: true, { values[index].append(SortKey($0)) }) {
+                    continue
+                }
                 isPlain = false
-                if let defaults, values[index].isEmpty { values[index] = defaults[index] }
+                if let defaults, values[index].allSatisfy({ $0 == .null }) { values[index] = defaults[index] }
             }
             return isPlain
         }

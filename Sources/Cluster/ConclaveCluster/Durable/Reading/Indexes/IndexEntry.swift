@@ -37,6 +37,11 @@ struct IndexEntry {
             guard tuples.count * distinct.count <= ReadLimit.entries else { return nil }
             tuples = tuples.flatMap { tuple in distinct.map { tuple + $0 } }
         }
+        return all(for: key, tuples: tuples)
+    }
+
+    /// - Parameter tuples: the joined values of each entry, ascending.
+    static func all(for key: ClusterName, tuples: consuming [SortKey]) -> [SortKey] {
         for index in tuples.indices.reversed() {
             let previous = index > 0 ? tuples[index - 1].bytes : []
             complete(&tuples[index], for: key, previous: previous)

@@ -1,17 +1,19 @@
 import ConclaveText
 
 /// The values of one query, and its way to one moment of an index.
-struct IndexQuery {
+struct IndexQuery: Sendable {
     typealias Value = (any Encodable & Sendable)?
 
     /// What a query has taken from one moment.
     struct Moment<Found: Sendable>: Sendable {
         let found: Found
-        let range: SortRange
+        let selection: IndexSelection
         /// The states that the builder had not entered yet.
-        let pending: [KeyedState]
+        let pending: [ClusterName: StoredState]
         /// Their entries.
         var lateEntries = PackedSet()
+        /// The keys that cannot have entries. Empty without `skipsUnlisted`.
+        var unlisted: [ClusterName: ClusterError]
     }
 
     /// A query decodes this many pending states itself. Otherwise steady writes of another build could starve it.
@@ -24,41 +26,44 @@ struct IndexQuery {
     let definition: IndexDefinition
     let values: [Value]
     let bounds: [(SortRange.Relation, Value)]
+    /// Of the text in the field after `values`.
+    let prefix: String?
+    var awaitsSends: Bool
+    let timeout: Duration
+    /// Whether keys without entries are reported, and do not fail the query.
+    var skipsUnlisted = false
 
-    func run<Found: Sendable>(
-        awaitingSends: Bool,
-        timeout: Duration,
-        _ take: @escaping @Sendable (DurableTable, StateIndex, SortRange) -> Found
-    ) async throws -> Moment<Found> {
+    func run<Found: Sendable>(_ take: @escaping @Sendable (DurableTable, StateIndex, IndexSelection) -> Found)
+        async throws -> Moment<Found>
+    {
         var call = ReadCall(directory, timeout: timeout)
-        if awaitingSends { try await call.awaitSends(toKind: definition.kind) }
+        if awaitsSends { try await call.awaitSends(toKind: definition.kind) }
         var mayDecode = true
         // Repeats once for each field whose type becomes known meanwhile, and once if it may not decode.
         while true {
             let fields = try definition.checkedFields()
-            let range = try range(over: fields)
+            let selection = try selection(over: fields)
             let result = try await call.look(unless: "\(definition) is still being built") {
-                [number, mayDecode] table, indexes -> Result<Moment<Found>, ClusterError>? in
+                [number, mayDecode, skipsUnlisted] table, indexes -> Result<Moment<Found>, ClusterError>? in
                 let index = indexes[number]
-                if let failure = index.failure { return .failure(failure) }
+                if let failure = index.failure(skippingUnlisted: skipsUnlisted) { return .failure(failure) }
                 guard index.isReady, mayDecode || index.pending.isEmpty else { return nil }
-                return .success(Moment(found: take(table, index, range), range: range, pending: index.pendingStates))
+                let pending = Dictionary(uniqueKeysWithValues: index.pendingStates.map { ($0.key, $0.state) })
+                let found = take(table, index, selection)
+                return .success(Moment(found: found, selection: selection, pending: pending, unlisted: index.unlisted))
             }
             var moment = try result.get()
-            if !moment.pending.isEmpty {
-                guard let late = try await entries(of: moment.pending) else {
-                    mayDecode = false
-                    continue
-                }
-                moment.lateEntries = late
+            if !moment.pending.isEmpty, try await !enterPending(of: &moment) {
+                mayDecode = false
+                continue
             }
             if definition.converter.fields.elementsEqual(fields, by: { $0.type == $1.type }) { return moment }
         }
     }
 
-    /// Nil beyond `decoderLimit`.
-    private func entries(of pending: [KeyedState]) async throws -> PackedSet? {
-        let states = pending.sorted { $0.key < $1.key }
+    /// Returns false beyond `decoderLimit`.
+    private func enterPending<Found>(of moment: inout Moment<Found>) async throws -> Bool {
+        let states: [KeyedState] = moment.pending.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
         let outcomes: [StateConverter.Outcome]
         do {
             outcomes = try await definition.converter.convert(
@@ -68,43 +73,65 @@ struct IndexQuery {
                 directory.parts
             )
         } catch let error as ClusterError where error.reason == .limit {
-            return nil
+            return false
         }
-        var entries = PackedSet()
         for (found, converted) in zip(states, outcomes) {
-            for entry in try definition.listing(of: found, converted: converted).entries.get() { entries.insert(entry) }
+            switch definition.listing(of: found, converted: converted).entries {
+            case .success(let entries): for entry in entries { moment.lateEntries.insert(entry) }
+            case .failure(let error) where skipsUnlisted: moment.unlisted[found.key] = error
+            case .failure(let error): throw error
+            }
         }
-        return entries
+        return true
     }
 
-    private func range(over fields: [StateField]) throws -> SortRange {
-        guard values.count + (bounds.contains { $0.1 != nil } ? 1 : 0) <= fields.count else {
+    private func selection(over fields: [StateField]) throws -> IndexSelection {
+        let hasRange = prefix != nil || bounds.contains { $0.1 != nil }
+        guard values.count + (hasRange ? 1 : 0) <= fields.count else {
             let advice = "Give at most one value for each field. A range is for the field after the last value"
             throw ClusterError(.invalid, "the query needs more fields than \(definition) has. \(advice)")
         }
-        var prefix = SortKey()
-        for (value, field) in zip(values, fields) {
-            prefix.bytes += try (value.map { try key(of: $0, in: field, needsOrder: false) } ?? .null).bytes
+        let equal = try zip(values, fields).map { value, field in
+            try value.map { try keys(of: $0, in: field, needsOrder: false) } ?? [SortKey.null]
         }
-        var range = SortRange()
-        for case (let relation, let value?) in bounds {
-            let key = try key(of: value, in: fields[values.count], needsOrder: true)
-            range.narrow(to: SortRange(relation, key...key))
-        }
-        return range.following(prefix)
+        return IndexSelection(fields, values: equal, range: hasRange ? try range(in: fields[values.count]) : nil)
     }
 
-    private func key(of value: any Encodable, in field: StateField, needsOrder: Bool) throws -> SortKey {
-        let key = try field.key(of: value, needsOrder: needsOrder)
-        guard IndexEntry.admits(key) else {
+    private func range(in field: StateField) throws -> SortRange {
+        var range = SortRange()
+        if let prefix {
+            guard field.type == .text || field.type == .unseen else {
+                let problem = "a prefix needs text, but the field '\(field.path.text.excerpt)' holds"
+                throw ClusterError(.invalid, "\(problem) \(field.type.phrase)")
+            }
+            _ = try keys(of: prefix, in: field, needsOrder: true)
+            range = SortRange(textPrefix: prefix)
+        }
+        for case (let relation, let value?) in bounds {
+            let keys = try keys(of: value, in: field, needsOrder: true)
+            range.narrow(to: SortRange(relation, keys[0]...keys[keys.count - 1]))
+        }
+        return range
+    }
+
+    private func keys(of value: any Encodable, in field: StateField, needsOrder: Bool) throws -> [SortKey] {
+        let keys = try field.keys(of: value, needsOrder: needsOrder)
+        guard keys.allSatisfy(IndexEntry.admits) else {
             throw ClusterError(.limit, "text for '\(field.path.text.excerpt)' has at most \(ReadLimit.textBytes) bytes")
         }
-        return key
+        return keys
     }
 }
 
 extension StateIndex {
     var isReady: Bool { phase == .built && pendingCount <= IndexQuery.pendingLimit }
+
+    /// Why a query fails that may be able to do without the unlisted keys.
+    fileprivate func failure(skippingUnlisted: Bool) -> ClusterError? {
+        guard skippingUnlisted, phase == .built else { return failure }
+        guard unlisted.count > ReadLimit.keys, let failure else { return nil }
+        return ClusterError(.limit, "a query skips at most \(ReadLimit.keys) keys without entries, but \(failure)")
+    }
 
     /// Why all queries fail.
     var failure: ClusterError? {

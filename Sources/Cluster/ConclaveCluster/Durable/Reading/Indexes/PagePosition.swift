@@ -3,6 +3,9 @@ import ConclaveBytes
 // The end of a page as text, in hexadecimal digits: the format, the last entry, and four bytes of a digest.
 //
 // The digest includes the kind and the fields. So a damaged position, or one of another index, is refused.
+//
+// A mark of the query stands in place of the values of the key's previous entry. Release 0.5.0 ignores these, so its
+// servers and newer ones accept each other's positions.
 extension IndexDefinition {
     private static let positionFormat: UInt8 = 1
     private static let positionLimitBytes = 8192
@@ -34,5 +37,33 @@ extension IndexDefinition {
             throw ClusterError(.invalid, "the position is not the end of a page of \(self). Begin with the first page")
         }
         return entry
+    }
+}
+
+extension IndexSelection {
+    /// No value begins with this byte.
+    private static let markStart: UInt8 = 0xFF
+
+    /// The position of an entry, with the mark of this query.
+    func position(of entry: SortKey, descending: Bool) -> SortKey {
+        SortKey(bytes: entry.place.bytes + mark(descending: descending) + entry.bytes.suffix(2))
+    }
+
+    /// Whether a position is of this query. One of release 0.5.0 has no mark, and need only lie in a range.
+    func owns(_ position: SortKey, descending: Bool) -> Bool {
+        guard !isProvisional else { return true }
+        let rest = position.bytes.dropFirst(position.place.bytes.count).dropLast(2)
+        guard rest.first == Self.markStart else { return ranges.contains { $0.contains(position) } }
+        return rest.elementsEqual(mark(descending: descending))
+    }
+
+    private func mark(descending: Bool) -> [UInt8] {
+        var hash = FNV1a()
+        hash.add([descending ? 1 : 0] as [UInt8])
+        for bound in ranges.flatMap({ [$0.lower, $0.upper] }) {
+            withUnsafeBytes(of: UInt16(bound.bytes.count).bigEndian) { hash.add($0) }
+            hash.add(bound.bytes)
+        }
+        return withUnsafeBytes(of: hash.value.mixed.bigEndian) { [Self.markStart] + $0.prefix(4) }
     }
 }

@@ -145,10 +145,7 @@ struct StateIndex: Sendable {
 
 extension PackedSet {
     /// The entries of the first `limit` keys of a range that come after `position`.
-    func page(of range: SortRange, descending: Bool, after position: SortKey?, limit: Int) -> [SortKey] {
-        page(of: range, descending: descending, after: position, limit: limit, skippingAtMost: .max) ?? []
-    }
-
+    ///
     /// Nil if more than `skipLimit` entries on the way repeat a key.
     func page(
         of range: SortRange,
@@ -173,16 +170,6 @@ extension PackedSet {
         }
         return skipped <= skipLimit ? page : nil
     }
-
-    /// The number of keys that have an entry in a range. It reads each entry.
-    func keyCount(in range: SortRange) -> Int {
-        var count = 0
-        forEach(in: range) { bytes in
-            if IndexEntry(bytes: bytes).isFirst(in: range) { count += 1 }
-            return true
-        }
-        return count
-    }
 }
 
 extension SortKey {
@@ -192,7 +179,7 @@ extension SortKey {
     /// The values and the actor's key of an entry, without the rest, which changes with the key's other entries.
     ///
     /// The bytes may be those of a forged position.
-    fileprivate var place: SortKey {
+    var place: SortKey {
         let length = bytes.suffix(2).reduce(0) { $0 << 8 | Int($1) }
         return bytes.dropFirst(length).firstIndex(of: 0).map { SortKey(bytes: Array(bytes[...$0])) } ?? self
     }
