@@ -29,7 +29,7 @@ final class TicketLoad: Sendable {
             callers.call(on: program) { try await self.read(places, $0, timeout: $1) }
         } else if choice == 6 {
             let query = TicketQuery.random(&random)
-            callers.call(on: program) { try await self.count(query, $0, timeout: $1) }
+            callers.call(on: program) { try await self.countAndSum(query, $0, timeout: $1) }
         } else {
             let query = TicketQuery.random(&random)
             callers.call(on: program) { try await self.page(query, after: nil, $0, timeout: $1) }
@@ -42,7 +42,7 @@ final class TicketLoad: Sendable {
         for program in programs {
             if program.build == .old { try await read(Array(TicketModel.keys.indices), program, timeout: timeout) }
             try await page(TicketQuery(), after: nil, program, timeout: timeout)
-            try await count(TicketQuery(), program, timeout: timeout)
+            try await countAndSum(TicketQuery(), program, timeout: timeout)
         }
     }
 
@@ -112,10 +112,13 @@ final class TicketLoad: Sendable {
         }
     }
 
-    private func count(_ query: TicketQuery, _ program: DurableProgram, timeout: Duration) async throws {
+    private func countAndSum(_ query: TicketQuery, _ program: DurableProgram, timeout: Duration) async throws {
         guard case .new(_, let index) = program.tickets else { return }
         try await check("the count of \(query)", program, expected: query.count(among:)) {
             try await query.count(in: index, timeout: timeout)
+        }
+        try await check("the sum of \(query)", program, expected: query.sum(among:)) {
+            try await query.sum(in: index, timeout: timeout)
         }
     }
 

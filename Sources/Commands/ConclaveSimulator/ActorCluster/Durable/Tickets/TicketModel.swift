@@ -7,7 +7,10 @@ struct TicketModel {
     /// The key of such a step has a state.
     static func deletes(_ step: Int) -> Bool { step > keys.count && step % 6 == 3 }
 
-    static func tags(after step: Int) -> [Int] { Array([1, 2, 3].dropFirst(variant(of: step) % 4).prefix(2)) }
+    /// Ascending.
+    static func tags(after step: Int) -> [Int] {
+        [[1, 2], [2, 3], [TicketQuery.noTag, 3], []][variant(of: step) % 4]
+    }
 
     static func size(after step: Int) -> Int { variant(of: step) % 5 }
 

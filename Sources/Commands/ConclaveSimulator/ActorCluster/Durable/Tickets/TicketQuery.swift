@@ -16,7 +16,7 @@ struct TicketQuery: Sendable {
 
     private typealias Value = (any Encodable & Sendable)?
 
-    /// Stands for an empty `tags`.
+    /// Stands for a nil among the `tags`, and for an empty `tags`.
     static let noTag = 0
 
     /// With a tag, the bounds are for `size`. Without one, they are for `tags`.
@@ -41,6 +41,9 @@ struct TicketQuery: Sendable {
     // MARK: By a filter
 
     func count(among steps: [Int]) -> Int { steps.count { place(of: $0) != nil } }
+
+    /// Of `size`. A ticket with two matching tags counts once.
+    func sum(among steps: [Int]) -> String { String(steps.compactMap { place(of: $0)?.size }.reduce(0, +)) }
 
     /// - Parameter end: the step of the previous page's last ticket, which may have changed since.
     func page(among steps: [Int], after end: Int?) -> Page {
@@ -81,6 +84,31 @@ struct TicketQuery: Sendable {
             return try await index.count(from: from, above: above, through: through, below: below, timeout: timeout)
         }
         return try await index.count(value, from: from, above: above, through: through, below: below, timeout: timeout)
+    }
+
+    func sum(in index: DurableIndex<NewTicket>, timeout: Duration) async throws -> String {
+        let (from, above, through, below) = bounds
+        guard tag != nil else {
+            let sum = try await index.sum(
+                of: "size",
+                from: from,
+                above: above,
+                through: through,
+                below: below,
+                timeout: timeout
+            )
+            return "\(sum)"
+        }
+        let sum = try await index.sum(
+            of: "size",
+            for: value,
+            from: from,
+            above: above,
+            through: through,
+            below: below,
+            timeout: timeout
+        )
+        return "\(sum)"
     }
 
     func page(in index: DurableIndex<NewTicket>, after end: String?, timeout: Duration) async throws
