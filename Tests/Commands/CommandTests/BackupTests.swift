@@ -55,7 +55,7 @@ import Testing
         #expect(failure { try DataDirectory.restore(file, options) }?.message.contains("never replaces") == true)
     }
 
-    @Test("any changed byte and any truncation is refused before data is written")
+    @Test("any changed byte and any truncation is refused, and leaves no directory")
     func damage() throws {
         let intact = try Data(contentsOf: URL(filePath: file))
         for place in intact.indices {

@@ -2,6 +2,7 @@ import ConclaveRaftLog
 import ConclaveTestSupport
 import Foundation
 import RaftCore
+import Synchronization
 import Testing
 
 @testable import ConclaveRaft
@@ -71,6 +72,49 @@ import Testing
         await server.stop()
         #expect(try FileManager.default.contentsOfDirectory(atPath: folder) == ["backup"])
         #expect(try await firstValueBytes(in: "\(folder)/backup") == 77)
+    }
+
+    /// Runs `body` while the second write of a backup hangs. Returns the backup.
+    private func copy(from server: BlobNode, during body: () async throws -> Void) async throws -> [UInt8] {
+        let (arrivals, arrival) = AsyncStream.makeStream(of: Void.self)
+        let gate = DispatchSemaphore(value: 0)
+        let copying = Task { [node = server.node] in
+            defer { arrival.finish() }
+            let file = Mutex<[UInt8]>([])
+            let sizeBytes = try await node.server.copyState { chunk, offset in
+                if offset > 0 {
+                    arrival.yield()
+                    gate.wait()
+                    gate.signal()
+                }
+                file.withLock { $0.replaceSubrange(offset..., with: chunk) }
+            }
+            return file.withLock { Array($0[..<sizeBytes]) }
+        }
+        for await _ in arrivals { break }
+        do {
+            defer { gate.signal() }
+            try await body()
+        }
+        return try await copying.value
+    }
+
+    @Test("a destination that hangs delays no snapshot, which it then copies", .proves("machine-10"))
+    func slowDestination() async throws {
+        let server = try await filled()
+        let bytes = try await copy(from: server) {
+            try await server.set([0], toBytes: 88)
+            try await server.compact()
+        }
+        await server.stop()
+        try Data(bytes).write(to: URL(filePath: "\(folder)/backup"))
+        #expect(try await firstValueBytes(in: "\(folder)/backup") == 88)
+    }
+
+    @Test("a destination that hangs delays no stop, and its backup fails", .proves("machine-10"))
+    func stopDuringBackup() async throws {
+        let server = try await filled()
+        await #expect(throws: NotDone.self) { _ = try await self.copy(from: server) { await server.stop() } }
     }
 
     @Test("a download writes nothing on its server, and may repeat any part", .proves("machine-10"))

@@ -2,7 +2,6 @@ package import ConclaveRaftLog
 import ConclaveSystem
 import Dispatch
 public import RaftCore
-import Synchronization
 
 #if canImport(FoundationEssentials)
     import FoundationEssentials
@@ -85,8 +84,16 @@ extension RaftServer {
 
     private func save(to file: PartialBackup, until deadline: ContinuousClock.Instant) async throws -> LogIndex {
         try await confirmState(until: deadline)
-        if try await !writeState(to: file) { try await copyNewSnapshot(to: file) }
-        return try await offWorkers { try file.finish() }
+        let sizeBytes = try await copyState { try file.write($0, at: $1) }
+        return try await offWorkers { try file.finish(sizeBytes: sizeBytes) }
+    }
+
+    /// Writes a snapshot file with all applied entries, and returns its size. The server never waits for `write`.
+    ///
+    /// - Parameter write: takes a chunk and its offset. It may start again at zero, with a file of another size.
+    func copyState(_ write: @escaping @Sendable ([UInt8], Int) throws -> Void) async throws -> Int {
+        if let sizeBytes = try await copyFromMemory(write) { return sizeBytes }
+        return try await copyNewSnapshot(write)
     }
 
     /// Returns when this server has applied every command that any server acknowledged before the call.
@@ -101,23 +108,26 @@ extension RaftServer {
         }
     }
 
-    /// Returns false, and writes nothing, if the server declines. See `BackupTarget`.
-    private func writeState(to file: PartialBackup) async throws -> Bool {
-        let result: Result<Result<Void, any Error>?, RaftError> = await withTaskCancellationHandler {
-            await withCheckedContinuation { continuation in
-                let saved = BackupTarget.Saved { continuation.resume(returning: $0) }
-                applier.send(.copyState(.file({ try file.append($0) }, saved)))
-            }
-        } onCancel: {
-            file.cancel()
-        }
+    /// Returns nil if the server declines or cancels the copy, or the machine fails. A snapshot then reports any error.
+    private func copyFromMemory(_ write: @escaping @Sendable ([UInt8], Int) throws -> Void) async throws -> Int? {
         try Task.checkCancellation()
-        guard let written = try result.mapError({ explain(.request($0)) }).get() else { return false }
-        try written.mapError { RaftNodeError(.storage, $0) }.get()
-        return true
+        let opened: Result<EncodingPass?, RaftError> = await withCheckedContinuation { continuation in
+            applier.send(.copyState(.file(EntryCompletion { continuation.resume(returning: $0) })))
+        }
+        guard case .success(let pass?) = opened else { return nil }
+        defer { pass.cancel() }
+        var offset = 0
+        while true {
+            try Task.checkCancellation()
+            let next: Result<[UInt8]?, any Error> = try await offWorkers { Result { try pass.next() } }
+            guard case .success(let chunk) = next else { return nil }
+            guard let chunk else { return offset }
+            try await offWorkers { [offset] in try write(chunk, offset) }
+            offset += chunk.count
+        }
     }
 
-    private func copyNewSnapshot(to file: PartialBackup) async throws {
+    private func copyNewSnapshot(_ write: @escaping @Sendable ([UInt8], Int) throws -> Void) async throws -> Int {
         let opened: Result<SnapshotExport, AdminError> = await withCheckedContinuation { continuation in
             exportFile(including: status.appliedIndex) { continuation.resume(returning: $0) }
         }
@@ -131,9 +141,10 @@ extension RaftServer {
             guard case .success(let chunk?) = read, !chunk.isEmpty else {
                 throw RaftNodeError(.storage, Unusable("the node cannot read its snapshot any more. Try again"))
             }
-            try await offWorkers { try chunk.withUnsafeBytes { try file.append($0) } }
+            try await offWorkers { [offset] in try write(chunk, offset) }
             offset += chunk.count
         }
+        return offset
     }
 
     /// Runs file operations on a thread that may block.
@@ -165,10 +176,6 @@ private final class PartialBackup: Sendable {
     private let path: String
     private let name: String
     private let isForced: Bool
-    /// Relaxed: each call of `append` ends before the next one begins.
-    private let sizeBytes = Atomic(0)
-    /// Relaxed: an older value only lets more bytes be written.
-    private let isCancelled = Atomic(false)
 
     init(replacing path: String, isForced: Bool) throws {
         let kind = (try? FileManager.default.attributesOfItem(atPath: path))?[.type] as? FileAttributeType
@@ -183,18 +190,15 @@ private final class PartialBackup: Sendable {
 
     func discard() { file.discard() }
 
-    /// Makes the next `append` fail.
-    func cancel() { isCancelled.store(true, ordering: .relaxed) }
-
-    func append(_ bytes: UnsafeRawBufferPointer) throws {
-        if isCancelled.load(ordering: .relaxed) { throw CancellationError() }
-        let offset = sizeBytes.add(bytes.count, ordering: .relaxed).oldValue
-        do { try file.descriptor.writeAll(bytes, at: offset) } catch {
+    func write(_ chunk: [UInt8], at offset: Int) throws {
+        do { try chunk.withUnsafeBytes { try file.descriptor.writeAll($0, at: offset) } } catch {
             throw Unusable("\(path) cannot be written: \(error)")
         }
     }
 
-    func finish() throws -> LogIndex {
+    func finish(sizeBytes: Int) throws -> LogIndex {
+        // A first attempt may have written more.
+        try file.descriptor.resize(to: sizeBytes)
         try file.descriptor.sync()
         let (readOnlyDisk, partialName) = try PosixDisk.containing(file.path, opensReadOnly: true)
         let reader = try SnapshotReader(copy: partialName, on: disk)

@@ -250,8 +250,8 @@ struct Applier<Machine: StateMachine>: Behavior {
         let reportedBytes = state.machine.memoryBytes
         let sizeBytes = reportedBytes > 0 ? reportedBytes : status.storedBytes
         guard sizeBytes >= BackupTarget.leastBytes else { return target.decline() }
-        // Commands may have to wait until a class is written, and a client sets the pace of a download.
-        if case .download = target, Machine.self is AnyClass { return target.decline() }
+        // Commands may have to wait until a class is written, and the destination would set that pace.
+        if Machine.self is AnyClass { return target.decline() }
         // The caller takes a snapshot instead, which reports such an error.
         guard let job = try? prepareJob(myself) else { return target.decline() }
         snapshots.send(.backUp(job, target))

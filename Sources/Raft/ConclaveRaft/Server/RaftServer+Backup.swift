@@ -5,19 +5,15 @@ import RaftCore
 ///
 /// If the server declines, the completion gets nil. The caller then copies a new snapshot.
 enum BackupTarget: Sendable {
-    typealias Output = @Sendable (UnsafeRawBufferPointer) throws -> Void
-    /// Gets the error of the output or of the state machine.
-    typealias Saved = EntryCompletion<Result<Void, any Error>?>
-
     /// A smaller state is declined. Its snapshot costs little, and may free a much longer log.
     static let leastBytes = 16 << 20
 
-    case file(Output, Saved)
+    case file(EntryCompletion<EncodingPass?>)
     case download(EntryCompletion<SnapshotExport?>)
 
     func decline() {
         switch self {
-        case .file(_, let completion): completion.succeed(nil)
+        case .file(let completion): completion.succeed(nil)
         case .download(let completion): completion.succeed(nil)
         }
     }

@@ -49,6 +49,8 @@ struct SnapshotKeeper: Behavior {
     private var current: SnapshotInfo?
     private var receiver: SnapshotReceiver?
     private var exports = SnapshotExports()
+    /// The last backup to a file. It may have ended.
+    private var saving: EncodingPass?
 
     /// For `delay`, see `RaftServerConfiguration.snapshotDelay`.
     init(
@@ -70,7 +72,9 @@ struct SnapshotKeeper: Behavior {
         case .take(let job, let writer):
             if let delay { context.after(delay(), send: .write(job, writer: writer)) } else { write(job, writer) }
         case .write(let job, let writer): write(job, writer)
-        case .store(let chunk, let consensus): store(chunk, consensus)
+        case .store(let chunk, let consensus):
+            releaseCopies()
+            store(chunk, consensus)
         case .discard(let sealed): files.discard(sealed)
         case .run(let body): body()
         case .adopted(let info): current = info
@@ -79,9 +83,10 @@ struct SnapshotKeeper: Behavior {
                 return completion.succeed(nil)
             }
             announce(exports.open(reader), to: completion, context)
-        case .backUp(let job, .file(let output, let completion)):
-            moveStreamToDisk()
-            save(job, to: output, completion)
+        case .backUp(let job, .file(let completion)):
+            releaseCopies()
+            saving = try? EncodingPass(job, of: files.cluster)
+            completion.succeed(saving)
         case .backUp(let job, .download(let completion)): offer(job, to: completion, context)
         case .readExport(let id, let offset, let completion): completion.succeed(exports.read(id, at: offset))
         case .checkExport(let id):
@@ -89,8 +94,10 @@ struct SnapshotKeeper: Behavior {
         }
     }
 
+    mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<SnapshotMessage>) { saving?.cancel() }
+
     private mutating func write(_ job: SnapshotJob, _ writer: ActorRef<LogWriterMessage>) {
-        moveStreamToDisk()
+        releaseCopies()
         do {
             writer.send(.adopt(try Self.write(job, to: files.write(at:), on: thread), job.metadata))
         } catch is SnapshotThread.Abandoned {
@@ -115,21 +122,12 @@ struct SnapshotKeeper: Behavior {
 
     // MARK: Backups
 
-    /// A download's copy of the state keeps replaced values in memory. The memory limit has room for one copy.
-    private mutating func moveStreamToDisk() {
+    /// A backup's copy of the state keeps replaced values in memory, and all old ones after a leader's snapshot. The
+    /// memory limit has room for one copy. So a download moves to disk, and a backup to a file copies a snapshot.
+    private mutating func releaseCopies() {
+        saving.take()?.cancel()
         exports.replaceStream { [files, thread] job in
             try files.readAndDiscard(Self.write(job, to: files.writeForDownload(at:), on: thread))
-        }
-    }
-
-    private func save(_ job: SnapshotJob, to output: @escaping BackupTarget.Output, _ completion: BackupTarget.Saved) {
-        do {
-            try job.releasing { _ = try thread.encode(job, of: files.cluster, to: output) }
-            completion.succeed(.success(()))
-        } catch is SnapshotThread.Abandoned {
-            completion.fail(.serverStopped)
-        } catch {
-            completion.succeed(.failure(error))
         }
     }
 
@@ -140,6 +138,7 @@ struct SnapshotKeeper: Behavior {
         to completion: EntryCompletion<SnapshotExport?>,
         _ context: borrowing Context<SnapshotMessage>
     ) {
+        saving.take()?.cancel()
         guard !exports.hasStream, let info = try? thread.encode(job, of: files.cluster, to: { _ in }) else {
             return completion.succeed(nil)
         }

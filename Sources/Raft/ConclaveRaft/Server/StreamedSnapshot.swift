@@ -1,7 +1,4 @@
 import ConclaveRaftLog
-import ConclaveSystem
-import Dispatch
-import Synchronization
 
 /// The bytes of a snapshot file that is never stored. They are encoded from a copy of the state while a client reads.
 ///
@@ -38,66 +35,9 @@ final class StreamedSnapshot {
         self.pass = pass
         while offset >= last.offset + last.bytes.count {
             last.offset += last.bytes.count
-            last.bytes = try pass.next()
+            guard let bytes = try pass.next() else { throw EndedEarly() }
+            last.bytes = bytes
         }
         return Array(last.bytes[(offset - last.offset)...])
-    }
-}
-
-/// A thread that encodes a job once, and waits after each chunk until that has been taken.
-private final class EncodingPass: Sendable {
-    /// Set before each signal of `isReady`.
-    private let output = Mutex<Result<[UInt8], any Error>>(.success([]))
-    private let isReady = DispatchSemaphore(value: 0)
-    private let isTaken = DispatchSemaphore(value: 0)
-    /// Relaxed: `isTaken` orders it.
-    private let isCancelled = Atomic(false)
-
-    init(_ job: SnapshotJob, of cluster: ClusterID) throws {
-        try SystemThread.start(stackBytes: SnapshotThread.stackBytes) { [self] in
-            do {
-                try encode(job, of: cluster)
-                publish(.failure(StreamedSnapshot.EndedEarly()))
-            } catch {
-                publish(.failure(error))
-            }
-        }
-    }
-
-    /// Blocks until the next chunk is encoded. After an error or `cancel`, this must not be called again.
-    func next() throws -> [UInt8] {
-        isReady.wait()
-        defer { isTaken.signal() }
-        return try output.withLock { $0 }.get()
-    }
-
-    /// Ends the thread at its next chunk.
-    func cancel() {
-        isCancelled.store(true, ordering: .relaxed)
-        isTaken.signal()
-    }
-
-    private func encode(_ job: SnapshotJob, of cluster: ClusterID) throws {
-        let limit = SnapshotExports.chunkSizeBytes
-        var pending: [UInt8] = []
-        try SnapshotThread(runsInline: true).encode(job, of: cluster) { bytes in
-            pending += bytes
-            while pending.count >= limit {
-                try self.hand(Array(pending[..<limit]))
-                pending.removeFirst(limit)
-            }
-        }
-        if !pending.isEmpty { try hand(pending) }
-    }
-
-    private func hand(_ chunk: [UInt8]) throws {
-        publish(.success(chunk))
-        isTaken.wait()
-        if isCancelled.load(ordering: .relaxed) { throw CancellationError() }
-    }
-
-    private func publish(_ result: Result<[UInt8], any Error>) {
-        output.withLock { $0 = result }
-        isReady.signal()
     }
 }

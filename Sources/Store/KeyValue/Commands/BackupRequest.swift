@@ -2,7 +2,7 @@ import ConclaveRaft
 
 /// A step of `conclave snapshot save`.
 package enum BackupRequest: Hashable, Sendable {
-    /// `RAFT.SNAPSHOT OPEN` takes a snapshot with all acknowledged writes, and replies with its `id` and `size`.
+    /// `RAFT.SNAPSHOT OPEN` opens a snapshot with all acknowledged writes, and replies with its `id` and `size`.
     case open
     /// `RAFT.SNAPSHOT READ id offset` replies with at most 1 MB of its file.
     case read(id: Int, offset: Int)
