@@ -148,8 +148,8 @@ private typealias Line = Purchase.Line
             let end = try await index.find("ann", from: 1, limit: 1).end
             let reasons = await [
                 shop.reason { try await index.find("bob", from: 1, after: end) },
-                shop.reason { try await index.find("ann", after: end) },
-                shop.reason { try await index.find("ann", above: 1, after: end) },
+                shop.reason { try await index.find("ann", 2, after: end) },
+                shop.reason { try await index.find(after: end) },
                 shop.reason { try await index.find("ann", from: 1, descending: true, after: end) },
                 shop.reason { try await cluster.index(Purchase.self, by: "name").find("ann", after: end) },
                 shop.reason { try await cluster.index(Journal.self, by: "entries").find(after: end) },
@@ -157,6 +157,31 @@ private typealias Line = Purchase.Line
             #expect(reasons == Array(repeating: .invalid, count: 6))
             let other = try shop.world.cluster(NodeID(2)).index(Purchase.self, by: "name", "weight")
             #expect(try await other.find("ann", from: 1.0, limit: 5, after: end).joinedKeys == "bc")
+        }
+    }
+
+    @Test("the end of a page is accepted under other bounds if it lies within them", .proves("read-7"))
+    func changedBounds() throws {
+        try shop.run {
+            let start = Date(timeIntervalSince1970: 0)
+            for (key, offset) in zip(["a", "b", "c"], [1.0, 2, 3]) {
+                try await shop.set(key, Purchase(name: "ann", placed: start + offset))
+            }
+            let index = try cluster.index(Purchase.self, by: "name", "placed")
+            let second = start + 2
+            let now = start + 3
+            let later = start + 4
+            let end = try await index.find("ann", below: later, descending: true, limit: 2).end
+            #expect(try await index.find("ann", below: now, descending: true, after: end).joinedKeys == "a")
+            #expect(try await index.find("ann", through: second, descending: true, after: end).joinedKeys == "a")
+            #expect(try await index.find("ann", descending: true, after: end).joinedKeys == "a")
+            let reasons = await [
+                shop.reason { try await index.find("ann", below: second, descending: true, after: end) },
+                shop.reason { try await index.find("ann", above: second, descending: true, after: end) },
+            ]
+            #expect(reasons == [.invalid, .invalid])
+            let first = try await index.find("ann", below: now, limit: 1).end
+            #expect(try await index.find("ann", below: later, after: first).joinedKeys == "bc")
         }
     }
 

@@ -51,7 +51,8 @@ public struct DurableIndex<Actor: DurableBehavior>: Sendable {
     ///   - below: like `through`, but without that value.
     ///   - descending: whether the highest values come first.
     ///   - limit: 1 to 1,000 keys.
-    ///   - after: the ``Page/end`` of the previous page, which had the same values, bounds and direction.
+    ///   - after: the ``Page/end`` of the previous page, which had the same values and direction. It must lie within
+    ///     the bounds.
     ///   - awaitingSends: whether to wait first for the sends that turns have committed to this kind.
     ///   - timeout: of the whole call.
     /// - Returns: the page.
@@ -179,8 +180,8 @@ public struct DurableIndex<Actor: DurableBehavior>: Sendable {
         let position = try after.map { try definition.position($0) }
         let stored = try await query.page(descending: descending, after: position, limit: limit)
         if let position, !stored.selection.owns(position, descending: descending) {
-            let advice = "Keep the values, the bounds and the direction for all pages, or begin with the first page"
-            throw ClusterError(.invalid, "the position is the end of a page of another query. \(advice)")
+            let problem = "the position is of a query with other values or another direction, or is outside the bounds"
+            throw ClusterError(.invalid, "\(problem). Repeat the previous page's query, or begin with the first page")
         }
         var entries: [DurableDirectory.Entry<Actor>] = []
         var unreadable: [String: ClusterError] = [:]

@@ -2,6 +2,8 @@
 struct IndexSelection: Sendable {
     /// With the types that were known when the values were read.
     let fields: [StateField]
+    /// The joined values of the first fields, one for each of `ranges`.
+    let prefixes: [SortKey]
     /// Ascending, and not overlapping. A value that equals several stored ones has one range for each.
     let ranges: [SortRange]
     /// For each of the first fields, the values that match.
@@ -14,8 +16,8 @@ struct IndexSelection: Sendable {
     ///   - range: of the next field.
     init(_ fields: [StateField], values: [[SortKey]], range: SortRange?) {
         self.fields = fields
-        let prefixes = values.reduce([SortKey()]) { prefixes, keys in
-            prefixes.flatMap { prefix in keys.map { prefix + $0 } }
+        prefixes = values.reduce([SortKey()]) { shorter, keys in
+            shorter.flatMap { prefix in keys.map { prefix + $0 } }
         }
         ranges = prefixes.map((range ?? SortRange()).following)
         let equal = values.map { keys in keys.map { SortRange(.equal, $0...$0) } }

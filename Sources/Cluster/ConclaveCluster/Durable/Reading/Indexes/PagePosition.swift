@@ -49,20 +49,23 @@ extension IndexSelection {
         SortKey(bytes: entry.place.bytes + mark(descending: descending) + entry.bytes.suffix(2))
     }
 
-    /// Whether a position is of this query. One of release 0.5.0 has no mark, and need only lie in a range.
+    /// Whether this query may continue at a position. Its bounds may have changed, as with `below: Date()`.
+    ///
+    /// A position of release 0.5.0 has no mark, and need only lie in a range.
     func owns(_ position: SortKey, descending: Bool) -> Bool {
         guard !isProvisional else { return true }
+        guard ranges.contains(where: { $0.contains(position) }) else { return false }
         let rest = position.bytes.dropFirst(position.place.bytes.count).dropLast(2)
-        guard rest.first == Self.markStart else { return ranges.contains { $0.contains(position) } }
-        return rest.elementsEqual(mark(descending: descending))
+        return rest.first != Self.markStart || rest.elementsEqual(mark(descending: descending))
     }
 
+    /// A digest of the direction and the equal values.
     private func mark(descending: Bool) -> [UInt8] {
         var hash = FNV1a()
         hash.add([descending ? 1 : 0] as [UInt8])
-        for bound in ranges.flatMap({ [$0.lower, $0.upper] }) {
-            withUnsafeBytes(of: UInt16(bound.bytes.count).bigEndian) { hash.add($0) }
-            hash.add(bound.bytes)
+        for prefix in prefixes {
+            withUnsafeBytes(of: UInt16(prefix.bytes.count).bigEndian) { hash.add($0) }
+            hash.add(prefix.bytes)
         }
         return withUnsafeBytes(of: hash.value.mixed.bigEndian) { [Self.markStart] + $0.prefix(4) }
     }
