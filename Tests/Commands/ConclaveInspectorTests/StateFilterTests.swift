@@ -57,7 +57,7 @@ struct StateFilterTests {
             #"name="Ann Lee""#, "name<B", "zip=01234", "empty=", #"word="null""#, "word!=null",
             "big=18446744073709551615", "big>18446744073709551614", "debt=-300", "debt<-299.5", "debt=-3e2",
             "isPaid=false", "weight=0.1", "share=0.1", "total=19.990", "total>19.989999999999999999", "total<1e300",
-            "placed=1970-01-02", "placed<1970-01-02T00:01", "placed=1970-01-02T00:00:00.123Z",
+            "placed>1970-01-02", "placed<1970-01-02T00:01", "placed=1970-01-02T00:00:00.123Z",
             "placed=1970-01-02T01:00:00.123+01:00", "id=e621e1f8-c36c-495a-93fc-0c247a3e6e5f",
             "link=https://example.test/a", "note=null", "note!=x", "lines.item=pot", "lines[0].item=tea",
             "lines.1.count=3", "tags=gift", "none=null", #"prices["a.b"]=7"#,
@@ -65,8 +65,7 @@ struct StateFilterTests {
         let unmet = [
             "step=new", "step=charg", "step!=charging", "name=ann lee", "zip=1234", "word=null", #"debt="-300""#,
             "big<18446744073709551615", "debt>-300", "isPaid=true", "total=19.9", "total<=-20", "placed<1970-01-02",
-            "placed>1970-01-02", "placed>1970-02-31", "note!=null", "note<1", "lines[0].item=pot", "lines.item!=pot",
-            "lines.2.count>0",
+            "placed>1970-02-31", "note!=null", "note<1", "lines[0].item=pot", "lines.item!=pot", "lines.2.count>0",
             "fee>100", "fee=amount", "fee.amount>100", "step>a",
         ]
         for text in met { #expect(try matches(text) == true, "\(text)") }

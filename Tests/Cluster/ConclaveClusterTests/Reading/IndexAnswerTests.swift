@@ -200,20 +200,20 @@ private typealias Line = Purchase.Line
         }
     }
 
-    @Test("a date without a time means that day in each comparison", .proves("read-6"), arguments: [false, true])
+    @Test("a date alone equals its day, and is midnight as a bound", .proves("read-6"), arguments: [false, true])
     func days(hasIndex: Bool) throws {
         try shop.run {
             let start = Date(timeIntervalSince1970: 1_767_398_400)
-            for (key, offset) in zip(["a", "b", "c", "d", "e"], [-0.0002, 0, 43_200, 86_399.9998, 86_400]) {
+            for (key, offset) in zip(["a", "b", "c", "d", "e", "f"], [-1, -0.0002, 0, 43_200, 86_399.9998, 86_400]) {
                 try await shop.set(key, Purchase(placed: start + offset))
             }
             if hasIndex { _ = try await cluster.index(Purchase.self, by: "placed").count() }
-            for (sign, keys) in ["=": "bcd", "!=": "ae", "<": "a", "<=": "abcd", ">": "e", ">=": "bcde"] {
+            for (sign, keys) in ["=": "cde", "!=": "abf", "<": "a", "<=": "abc", ">": "def", ">=": "bcdef"] {
                 for server: UInt64 in [1, 2] {
                     #expect(try await shop.filter("placed\(sign)2026-01-03", on: server) == keys, "\(sign)")
                 }
             }
-            #expect(try await shop.filter("placed>2026-01-03T12:00") == "de")
+            #expect(try await shop.filter("placed>2026-01-03T12:00") == "ef")
         }
     }
 }

@@ -62,6 +62,7 @@ struct StateCondition: Equatable, Sendable {
 
     private func keys(as types: [FieldType]) -> [ClosedRange<SortKey>] {
         types.filter { $0 != .enumCase || relation == .equal }.flatMap { type -> [ClosedRange<SortKey>] in
+            if type == .date, relation == .equal, let day = value.day { return [day] }
             let decimals = type == .decimal ? value.decimals : []
             guard decimals.count > 1 else { return value.keys(as: type).map { [$0] } ?? [] }
             return relation == .equal ? decimals.map { $0...$0 } : [decimals[0]...decimals[1]]

@@ -11,7 +11,7 @@ import ConclaveText
 struct Literal: Equatable, Sendable {
     /// Dates are shown in milliseconds, and one that is copied from there must equal the stored one.
     private static let dateTolerance = 0.001
-    /// A date without a time, such as `2026-01-31`, stands for that whole day in UTC.
+    /// The length of a date without a time, such as `2026-01-31`.
     private static let dayBytes = 10
 
     let text: String
@@ -35,6 +35,13 @@ struct Literal: Equatable, Sendable {
 
     var isNull: Bool { !isQuoted && text == "null" }
 
+    /// All dates of the day in UTC. Nil unless the text is a date without a time.
+    var day: ClosedRange<SortKey>? {
+        guard text.utf8.count == Self.dayBytes, let start = Date(searchText: text)?.timeIntervalSinceReferenceDate
+        else { return nil }
+        return SortKey(.double(start))...SortKey(.double((start + 86_400).nextDown))
+    }
+
     /// The text that stands for a stored value. Nil for a list, a record and bytes.
     static func text(of content: WireValue.Content) -> String? {
         switch content {
@@ -55,9 +62,6 @@ struct Literal: Equatable, Sendable {
     func keys(as type: FieldType) -> ClosedRange<SortKey>? {
         guard type == .date else { return key(as: type).map { $0...$0 } }
         guard let seconds = Date(searchText: text)?.timeIntervalSinceReferenceDate else { return nil }
-        if text.utf8.count == Self.dayBytes {
-            return SortKey(.double(seconds))...SortKey(.double((seconds + 86_400).nextDown))
-        }
         // The margin keeps rounding from reaching the next millisecond.
         let reach = Self.dateTolerance - 5e-7
         return SortKey(.double(seconds - reach))...SortKey(.double(seconds + reach))
