@@ -62,9 +62,37 @@ private typealias Line = Purchase.Line
         }
     }
 
-    @Test("a dictionary that is stored as a list cannot be indexed")
-    func dictionaryAsList() {
-        #expect(throws: ClusterError.self) { try cluster.index(Purchase.self, by: "stock.open") }
+    @Test("an index may have an entry of a dictionary stored as a list, but no query")
+    func dictionaryAsList() throws {
+        let index = try cluster.index(Purchase.self, by: "name", "stock.open")
+        try shop.run {
+            try await shop.set("a", Purchase(name: "ann", stock: [.open: 3]))
+            try await shop.set("b", Purchase(name: "ann"))
+            #expect(try await index.find("ann").joinedKeys == "ab")
+            let reasons = await [
+                shop.reason { try await index.find("ann", 3) }, shop.reason { try await index.find("ann", nil) },
+                shop.reason { try await index.count("ann", from: 1) },
+                shop.reason { try await index.sum(of: "stock.open") },
+                shop.reason { try cluster.index(Purchase.self, by: "stock.open.wrong") },
+            ]
+            #expect(reasons == Array(repeating: .invalid, count: 5))
+            try await shop.set("a", nil)
+            #expect(try await index.count() == 1)
+        }
+    }
+
+    @Test("the field inside a struct of one field is indexed by its own path too", .proves("read-6"))
+    func innerFields() throws {
+        let index = try cluster.index(Purchase.self, by: "buyer.id", "seats.number")
+        try shop.run {
+            let id = try #require(UUID(uuidString: "E621E1F8-C36C-495A-93FC-0C247A3E6E5F"))
+            try await shop.set("a", Purchase(buyer: .init(id: id), seats: [.init(number: 7)]))
+            try await shop.set("b", Purchase(count: 1))
+            #expect(
+                try await [index.count(id), index.count(id.uuidString, 7), index.count(id, above: 7)] == [1, 1, 0]
+            )
+            #expect(try await shop.filter("buyer.id=\(id) seats.number=7") == "a")
+        }
     }
 
     @Test("a case of another enum is refused, even if its name fits", .proves("read-4"))

@@ -33,10 +33,10 @@ private struct TypeSearch {
         if shape.elements != nil || shape.type is any AnyList.Type { return type(inList: shape) }
         if let dictionary = shape.type as? any AnyDictionary.Type {
             guard let step else { return .composite }
-            guard dictionary.hasNamedKeys else { return .untyped }
             field.absences.append(.always)
             trail.append(nil)
-            return type(in: shape.fields[step.text] ?? ValueShape(type: dictionary.valueType))
+            let value = shape.fields[step.text] ?? ValueShape(type: dictionary.valueType)
+            return dictionary.hasNamedKeys ? type(in: value) : type(inUnnamedEntry: value)
         }
         if step == nil, let own = shape.type { field.ownTypes.append(ObjectIdentifier(own)) }
         if step == nil, let raw = shape.type as? any RawRepresentable.Type {
@@ -44,6 +44,15 @@ private struct TypeSearch {
         }
         if let wrapped = shape.wrapped { return type(in: wrapped) }
         return type(inRecord: shape)
+    }
+
+    /// No path leads into a dictionary that is stored as a list.
+    private mutating func type(inUnnamedEntry value: ValueShape) -> FieldType {
+        var inner = self
+        let found = inner.type(in: value)
+        field.isUnreachable = inner.field.isUnreachable || found != .composite && found != .untyped
+        field.hint = ". Its dictionary is stored as a list. Encode the value as a field of its own"
+        return .untyped
     }
 
     private mutating func type(inList shape: ValueShape) -> FieldType {

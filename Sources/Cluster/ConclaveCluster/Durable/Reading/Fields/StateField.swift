@@ -26,6 +26,10 @@ struct StateField: Sendable {
     var hasCase: (@Sendable (String) -> Bool)?
     /// Names the fields that exist, if the type lacks this one, or if it is `composite`.
     var hint = ""
+    /// Whether it is a simple value in a dictionary that is stored as a list. Its type is then `untyped`.
+    ///
+    /// An index may have such a field, because its other fields work. A query cannot use it.
+    var isUnreachable = false
 
     init(_ path: StatePath) {
         self.path = path

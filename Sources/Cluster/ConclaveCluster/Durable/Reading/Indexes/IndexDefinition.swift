@@ -38,7 +38,8 @@ final class IndexDefinition: Sendable, CustomStringConvertible {
     /// Throws for a field that no index can have. That of an `unseen` type shows only with the first value.
     func checkedFields() throws(ClusterError) -> [StateField] {
         let fields = converter.fields
-        guard let wrong = fields.first(where: { $0.type == .untyped || $0.type == .composite }) else { return fields }
+        let wrong = fields.first { $0.type == .untyped && !$0.isUnreachable || $0.type == .composite }
+        guard let wrong else { return fields }
         let problem = "'\(wrong.path.text.excerpt)' is not a field with text, numbers, dates, UUIDs, Booleans or cases"
         throw ClusterError(.invalid, "\(kind) cannot be indexed: \(problem)\(wrong.hint)")
     }

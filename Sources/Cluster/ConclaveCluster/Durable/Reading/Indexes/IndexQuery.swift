@@ -87,9 +87,13 @@ struct IndexQuery: Sendable {
 
     private func selection(over fields: [StateField]) throws -> IndexSelection {
         let hasRange = prefix != nil || bounds.contains { $0.1 != nil }
-        guard values.count + (hasRange ? 1 : 0) <= fields.count else {
+        let usedFields = values.count + (hasRange ? 1 : 0)
+        guard usedFields <= fields.count else {
             let advice = "Give at most one value for each field. A range is for the field after the last value"
             throw ClusterError(.invalid, "the query needs more fields than \(definition) has. \(advice)")
+        }
+        if let field = fields.prefix(usedFields).first(where: \.isUnreachable) {
+            throw ClusterError(.invalid, "a query cannot use the field '\(field.path.text.excerpt)'\(field.hint)")
         }
         let equal = try zip(values, fields).map { value, field in
             try value.map { try keys(of: $0, in: field, needsOrder: false) } ?? [SortKey.null]
