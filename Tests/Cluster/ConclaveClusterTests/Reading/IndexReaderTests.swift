@@ -50,6 +50,14 @@ private struct Show: DurableBehavior {
     }
 }
 
+/// An earlier build of `Purchase`, whose states are small.
+private struct SmallPurchase: DurableBehavior {
+    static let kind = "purchase"
+    var count = 0
+
+    func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
+}
+
 /// A later build of `Purchase`. It cannot decode a negative `count`, and computes `double` and `doubles`.
 private struct StrictPurchase: DurableBehavior {
     static let kind = "purchase"
@@ -164,6 +172,31 @@ private struct StrictPurchase: DurableBehavior {
             try await shop.set("b", Purchase(count: 1))
             let page = try await index.find(skippingUnreadable: true)
             #expect(page.joinedKeys == "b" && page.unreadable.mapValues(\.reason) == ["a": .limit])
+            #expect(await shop.reason { try await index.count() } == .limit)
+        }
+    }
+
+    @Test("a reader skips 1,000 keys without entries, and no more", .proves("read-9"))
+    func skipLimit() throws {
+        let world = try DurableWorld(servers: 3)
+        let writer = try world.cluster(NodeID(1))
+        let reader = try world.cluster(NodeID(2))
+        try world.simulation.run {
+            func store(_ keys: Range<Int>) async throws {
+                let lines = keys.map { #"{"key":"\#($0)","state":{"count":-1}}"# }
+                _ = try await writer.durableRepairs.importStates(lines, of: SmallPurchase.kind, requestID: "\(keys)")
+            }
+            _ = try writer.host(SmallPurchase.self)
+            for start in [0, 250, 500, 750] { try await store(start..<start + 250) }
+            // The first query arrives during the build.
+            let index = try reader.index(StrictPurchase.self, by: "double")
+            #expect(try await index.find(skippingUnreadable: true).unreadable.count == 1000)
+            try await store(1000..<1001)
+            let paging = await #expect(throws: ClusterError.self) { try await index.find(skippingUnreadable: true) }
+            let matching = await #expect(throws: ClusterError.self) {
+                for try await _ in index.matches() {}
+            }
+            #expect([paging?.reason, matching?.reason] == [.limit, .limit])
         }
     }
 

@@ -126,8 +126,9 @@ final class IndexDefinition: Sendable, CustomStringConvertible {
             IndexEntry.needsPairing(fields)
             ? IndexEntry.all(for: key, pairing: fields, in: state) : IndexEntry.all(for: key, values: values)
         if let entries { return .success(entries) }
-        let problem = "the key \(key) has more than \(ReadLimit.entries) entries. Split its data"
-        return .failure(ClusterError(.limit, "\(self) is incomplete, because \(problem)"))
+        let problem = "the key \(key) has more than \(ReadLimit.entries) entries"
+        let advice = "Split its data. If the fields are in two collections, give each collection its own index"
+        return .failure(ClusterError(.limit, "\(self) is incomplete, because \(problem). \(advice)"))
     }
 
     private static func values(

@@ -46,7 +46,7 @@ struct IndexQuery: Sendable {
             let result = try await call.look(unless: "\(definition) is still being built") {
                 [number, mayDecode, skipsUnlisted] table, indexes -> Result<Moment<Found>, ClusterError>? in
                 let index = indexes[number]
-                if let failure = index.failure(skippingUnlisted: skipsUnlisted) { return .failure(failure) }
+                if !skipsUnlisted || index.isTooLarge, let failure = index.failure { return .failure(failure) }
                 guard index.isReady, mayDecode || index.pending.isEmpty else { return nil }
                 let pending = Dictionary(uniqueKeysWithValues: index.pendingStates.map { ($0.key, $0.state) })
                 let found = take(table, index, selection)
@@ -56,6 +56,10 @@ struct IndexQuery: Sendable {
             if !moment.pending.isEmpty, try await !enterPending(of: &moment) {
                 mayDecode = false
                 continue
+            }
+            if moment.unlisted.count > ReadLimit.keys, let first = moment.unlisted.min(by: { $0.key < $1.key }) {
+                let limit = "a query skips at most \(ReadLimit.keys) keys without entries"
+                throw ClusterError(.limit, "\(limit), but \(first.value)")
             }
             if definition.converter.fields.elementsEqual(fields, by: { $0.type == $1.type }) { return moment }
         }
@@ -130,12 +134,7 @@ struct IndexQuery: Sendable {
 extension StateIndex {
     var isReady: Bool { phase == .built && pendingCount <= IndexQuery.pendingLimit }
 
-    /// Why a query fails that may be able to do without the unlisted keys.
-    fileprivate func failure(skippingUnlisted: Bool) -> ClusterError? {
-        guard skippingUnlisted, phase == .built else { return failure }
-        guard unlisted.count > ReadLimit.keys, let failure else { return nil }
-        return ClusterError(.limit, "a query skips at most \(ReadLimit.keys) keys without entries, but \(failure)")
-    }
+    fileprivate var isTooLarge: Bool { if case .tooLarge = phase { true } else { false } }
 
     /// Why all queries fail.
     var failure: ClusterError? {
