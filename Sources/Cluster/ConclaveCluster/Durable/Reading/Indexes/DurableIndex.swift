@@ -106,7 +106,7 @@ public struct DurableIndex<Actor: DurableBehavior>: Sendable {
     /// A key whose indexed fields do not change arrives exactly once. Two entries may be from different moments.
     /// `timeout` limits the wait for each page. After a timeout, a further call of `next` continues at the same place.
     ///
-    /// For each state that this build cannot use, `next` throws once, and a further call continues behind it.
+    /// For each state that this build cannot use, `next` throws once, and a further call continues after it.
     public func matches(
         _ values: (any Encodable & Sendable)?...,
         from: (any Encodable & Sendable)? = nil,
