@@ -116,6 +116,24 @@ import Testing
         await server.stop()
     }
 
+    @Test("without a memory limit, no long log takes the machine's last memory", .proves("machine-9"))
+    func smallMachine() {
+        let policy = RaftNodeOptions(joining: "blobs", id: NodeID(1)).consensus.snapshotPolicy
+        func isDue(logBytes: Int, stateBytes: Int, isReported: Bool = true) -> Bool {
+            var log = LogGrowth()
+            log.bytes = logBytes
+            log.contentBytes = logBytes
+            let reported = isReported ? stateBytes : 0
+            let state = StateSize(snapshotBytes: stateBytes, memoryBytesAtSnapshot: reported, memoryBytes: reported)
+            return policy.isDue(after: log, of: state) { true }
+        }
+        let half = HostMemory.totalBytes / 2
+        #expect(!isDue(logBytes: 128 << 20, stateBytes: half - (129 << 20)))
+        #expect(isDue(logBytes: 129 << 20, stateBytes: half - (129 << 20)))
+        #expect(isDue(logBytes: 128 << 20, stateBytes: half, isReported: false))
+        #expect(!isDue(logBytes: 127 << 20, stateBytes: half))
+    }
+
     @Test("a quiet log gives space back only if it is long for its state")
     func quietLog() throws {
         var options = WriteAheadLog.Options()

@@ -128,6 +128,8 @@ public struct RaftNodeOptions: Sendable {
         consensus.expiresOnlyWaitingReads = internals.expiresOnlyWaitingReads
         consensus.ignoresUnseenFounders = internals.ignoresUnseenFounders
         consensus.snapshotPolicy = snapshotPolicy
+        // A long log only saves writes. It must not get a server killed that would run with a short one.
+        if memoryLimitBytes == nil { consensus.snapshotPolicy.mostMemoryBytes = HostMemory.totalBytes / 2 }
         consensus.logTail = LogTail(entries: logTailEntries, bytes: logTailBytes)
         return consensus
     }

@@ -12,6 +12,8 @@ package struct SnapshotPolicy: Hashable, Sendable {
     /// The log's share of a memory limit. It also lowers fixed limits.
     package var mostLogBytes = Int.max
     package var mostEntries = Int.max
+    /// No limit grows while the state and the log take this much memory. For a server without a memory limit.
+    package var mostMemoryBytes = Int.max
     /// If it is set, a small state has a short log: four times the size of the state, but at least this size.
     package var shortLogBytes: Int?
     /// In a limit that follows the state, an entry counts as at least this size.
@@ -36,6 +38,8 @@ package struct SnapshotPolicy: Hashable, Sendable {
         let hasBytes = bytes >= base.bytes
         let hasEntries = log.appliedEntries >= base.entries
         guard hasBytes || hasEntries else { return false }
+        let logMemoryBytes = max(log.contentBytes, log.entries * entryBytes)
+        if max(state.memoryBytes, state.nextSnapshotBytes) >= mostMemoryBytes - logMemoryBytes { return true }
         let interval = state.intervalBytes
         if hasBytes {
             if logBytes != nil || log.contentBytes >= mostLogBytes { return true }
