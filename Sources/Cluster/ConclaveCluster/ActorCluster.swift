@@ -82,6 +82,7 @@ public final class ActorCluster: Sendable {
         }
         ActorHandle(actors.supervisor).watch { [watches = replicaView.watches] _ in watches.close() }
         ActorHandle(actors.supervisor).watch { [reads = replicaView.reads] _ in reads.close() }
+        ActorHandle(actors.supervisor).watch { [waits = replicaView.changeWaits] _ in waits.close() }
         system.describeInSnapshots { [weak parts] in parts?.status }
     }
 

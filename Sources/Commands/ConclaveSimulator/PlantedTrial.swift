@@ -206,6 +206,7 @@ extension PlantedBug {
         case .secondOutcome: "must have one outcome"
         case .staleWatch: "lacks the last state"
         case .staleIndex: "queries"
+        case .missedDeletion: "changes:"
         case .unfairJobs: "only job has waited"
         case .stickyRetry: "a retry has returned"
         case .lostCheckpoint: "has lost steps"

@@ -16,7 +16,7 @@ extension PlantedBug {
         case .noEpochCheck, .earlyReply, .uncheckedRead, .sendOutsideCommit, .lateCall, .ownClock, .timerFirst,
             .askFirst,
             .sharedRoom, .earlyJob, .secondOutcome, .staleWatch, .unfairJobs, .stickyRetry, .lostCheckpoint,
-            .staleIndex:
+            .staleIndex, .missedDeletion:
             .durable
         default: .raft
         }
@@ -72,6 +72,7 @@ extension PlantedBug {
         case .stickyRetry: "A retry does not avoid the server on which the job has failed."
         case .lostCheckpoint: "The checkpoints of a running attempt are not committed."
         case .staleIndex: "An index keeps the old entries of a state that has changed."
+        case .missedDeletion: "A followed kind keeps no record of a deletion."
         case .staleWatch: "A slow reader keeps the oldest state that it has not taken, not the latest."
         }
     }

@@ -10,6 +10,11 @@ package struct DurableOptions: Sendable {
     package var onDirectSend: (@Sendable (String) -> Void)?
     /// If set, each turn of `receiveReadOnly` is checked. Called with the actor's name if the state has changed.
     package var onChangingRead: (@Sendable (String) -> Void)?
+    /// If set, the replica recounts its table from time to time. Called with each `brokenInvariant`.
+    package var onBrokenTable: (@Sendable (String) -> Void)?
+    /// Whether a simulation sets `onBrokenTable`. A test that counts the costs of a server turns it off.
+    package var recountsTable = true
+    package var feedLimits = FeedLimits()
     /// An actor stays decoded for one to two times this many ticks after its last turn.
     package var idleTicks = 300
     /// The items of one inbox. It decides what commands do, so it must be the same on all servers.

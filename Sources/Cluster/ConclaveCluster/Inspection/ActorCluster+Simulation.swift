@@ -46,6 +46,9 @@ extension ActorCluster {
         )
     }
 
+    /// Describes a wrong count in this server's replica. Nil if there is none, or if the server has failed.
+    package var brokenTableInvariant: String? { parts.server.simulatedReplica?.machine.durable.brokenInvariant }
+
     /// The messages that are set aside in this server's replica, sorted by their actors.
     package var setAside: [(kind: String, key: String, reason: String)] {
         let shards = parts.server.simulatedReplica?.machine.durable.shards ?? [:]

@@ -179,6 +179,7 @@ struct MembershipActor: Behavior {
         // Each renewal proves that the replica is current. Without them, a watch would be silent and out of date.
         if !parts.hasMajority, !parts.runsAlone, now >= parts.times.lease {
             parts.replicaView.watches.fail(openedBy: now - parts.times.lease, with: .noMajority)
+            parts.replicaView.changeWaits.fail(begunBy: now - parts.times.lease, with: .noMajority)
         }
         // A server that runs alone may still find the memberships of servers that were removed.
         let hasOthers = !parts.runsAlone || parts.replicaView.ownership.memberships.count > 1

@@ -19,15 +19,20 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     private var hasStamp = false
     /// See `DurableOptions.countedBytes`.
     private var countedBytes: (@Sendable (Int) -> Int)?
+    /// See `DurableOptions.onBrokenTable`.
+    private var onBrokenTable: (@Sendable (String) -> Void)?
+    private var batchesUntilRecount = 0
 
     package init(clock: AgreedClock = AgreedClock()) { replicaView = ReplicaView(clock: clock) }
 
     package init(_ options: ActorClusterOptions, clock: AgreedClock = AgreedClock()) {
         self.init(clock: clock)
         countedBytes = options.durable.countedBytes
+        onBrokenTable = options.durable.onBrokenTable
         durable.settings = DurableTable.Settings(
             requests: options.requestRetention,
-            inboxLimit: options.durable.inboxLimit
+            inboxLimit: options.durable.inboxLimit,
+            feedLimits: options.durable.feedLimits
         )
     }
 
@@ -44,7 +49,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         if DurableCommand.isOne(command) {
             let (command, time) = try DurableCommand.decode(command)
             switch command {
-            case .host, .upkeep, .intervene, .repair: isOnlyNames = false
+            case .host, .upkeep, .intervene, .repair, .follow: isOnlyNames = false
             case .commit, .retry, .discard, .jobs: isOnlyNames = isOnlyNames ?? true
             }
             hasStamp = true
@@ -88,6 +93,20 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         }
         replicaView.reads.lend(durable, after: output.replacements)
         output.replacements = []
+        replicaView.changeWaits.publish(durable.feeds)
+        if let onBrokenTable { recount(onBrokenTable) }
+    }
+
+    /// A wrong count stays wrong. So the recounts can be rare enough that they add little to the time of each batch.
+    private mutating func recount(_ onBrokenTable: (String) -> Void) {
+        batchesUntilRecount -= 1
+        guard batchesUntilRecount < 0 else { return }
+        batchesUntilRecount = 8 + tableBytes / 256
+        if let broken = durable.brokenInvariant { onBrokenTable(broken) }
+    }
+
+    private var tableBytes: Int {
+        durable.sizeBytes + durable.jobs.sizeBytes + durable.repairs.sizeBytes + durable.feeds.sizeBytes
     }
 
     /// Whether this batch has changed a job, or has added an inbox item that may be due before the next heartbeat.
@@ -124,6 +143,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         replicaView.jobs.publishAll(in: durable, state.ownership)
         replicaView.watches.publishAll(in: durable)
         replicaView.reads.lend(durable, after: [])
+        replicaView.changeWaits.publish(durable.feeds)
     }
 
     /// Of the snapshot's bytes, which are equal for equal states.
@@ -134,7 +154,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     }
 
     package var memoryBytes: Int {
-        let bytes = state.nameBytes + durable.sizeBytes + durable.jobs.sizeBytes + durable.repairs.sizeBytes
+        let bytes = state.nameBytes + tableBytes
         return countedBytes?(bytes) ?? bytes
     }
 

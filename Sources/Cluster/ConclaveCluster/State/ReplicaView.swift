@@ -39,6 +39,7 @@ package final class ReplicaView: Sendable {
     let jobs = JobFeed()
     let watches = StateWatches()
     let reads = ReplicaReads()
+    let changeWaits = ChangeWaits()
     let clock: AgreedClock
     let steadyClock: SteadyClock
     private let latest = Guarded(Content())

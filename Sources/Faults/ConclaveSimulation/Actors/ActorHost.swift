@@ -44,6 +44,9 @@ struct ActorWorld<Program: Sendable>: Sendable {
         options.durable.onChangingRead = { [weak simulation] actor in
             simulation?.fail("\(actor) encodes differently after receiveReadOnly. Handle that message in receive")
         }
+        if options.durable.recountsTable {
+            options.durable.onBrokenTable = { [weak simulation] in simulation?.fail("table: \($0)") }
+        }
         surprises = Surprises(simulation, lease: options.lease)
         surprises?.install(in: &options.durable)
         if simulation.world.isExplored { options.durable.witness = StoryWitness(world: simulation.world) }

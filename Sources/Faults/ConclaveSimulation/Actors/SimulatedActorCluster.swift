@@ -286,9 +286,11 @@ extension SimulatedActorCluster {
     /// and may be set before the server's first start.
     package func setClockShift(of server: NodeID, seconds: Int) { world.clocks.set(server, seconds: seconds) }
 
-    /// Lets each running server hash its replica. The simulation fails if two hashes of the same entry differ.
+    /// Lets each running server hash its replica. The simulation fails if two hashes of the same entry differ, or if a
+    /// table has a wrong count.
     package func compareReplicas() {
         for id in servers {
+            if let broken = cluster(on: id)?.brokenTableInvariant { site.simulation.fail("table: \(broken)") }
             let completion = StateHashCompletion { [weak watch = world.site.watch] state in
                 guard let state, let hash = state.hash else { return }
                 watch?.has(stateHash: hash, after: Int(state.last.index.rawValue), of: id)

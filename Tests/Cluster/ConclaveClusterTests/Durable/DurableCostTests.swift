@@ -57,7 +57,9 @@ struct DurableCostTests {
         of call: @escaping @Sendable (Reference, _ key: String, _ number: Int) async throws -> Done
     ) throws -> Double {
         let simulation = Simulation(seed: 1)
-        let servers = try SimulatedActorCluster(simulation, servers: 1) { cluster in
+        let servers = try SimulatedActorCluster(simulation, servers: 1) {
+            $0.durable.recountsTable = false
+        } setUp: { cluster in
             try cluster.run(Chore.self, options: JobOptions(limit: Self.callers)) { _, _ in 0 }
             return try cluster.host(Chores.self)
         }

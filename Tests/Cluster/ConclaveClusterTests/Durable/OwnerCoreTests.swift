@@ -113,7 +113,7 @@ import Testing
             let gap = VersionGap(member: NodeID(2), needed: 3, found: 2)
             upkeep.proposed(version == .v2 ? .success(.done) : .failure(.notAdmitted(gap)), at: time.now)
         }
-        #expect(versions == [.latest, .v2, .latest])
+        #expect(versions == [.v3, .v2, .v3])
     }
 
     private func causeEvent(in rig: OwnerRig) {

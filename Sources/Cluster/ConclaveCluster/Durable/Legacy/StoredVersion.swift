@@ -9,14 +9,20 @@ enum StoredVersion: UInt8, Sendable {
     case v1
     /// Release 0.4.0. The first command that `upgradesTable` raises the table to it.
     case v2
-    /// The first `upkeep` of this version raises the table to it.
+    /// Release 0.5.0. The first `upkeep` of this version raises the table to it.
     case v3
+    /// The first `follow` raises the table to it. So a cluster that follows no kind can return to release 0.5.0.
+    case v4
 
-    static let latest = v3
+    static let latest = v4
+    /// The version to which the servers raise the table by themselves.
+    static let automatic = v3
 
     mutating func raise(to version: Self) { if !includes(version) { self = version } }
 
     private func includes(_ version: Self) -> Bool { rawValue >= version.rawValue }
+
+    var needsUpgrade: Bool { !includes(.automatic) }
 
     var recordsFields: Bool { includes(.v1) }
     /// Sends and timers keep their times, and the log checks the order of their turns.
@@ -55,4 +61,7 @@ enum StoredVersion: UInt8, Sendable {
     var creditsCancellations: Bool { includes(.v3) }
     /// A repair may have a `Repair.Guard`, and a part of an import its progress.
     var checksPlans: Bool { includes(.v3) }
+
+    /// See `FeedTable`.
+    var hasFeeds: Bool { includes(.v4) }
 }

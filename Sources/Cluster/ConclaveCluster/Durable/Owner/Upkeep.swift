@@ -10,9 +10,9 @@ struct Upkeep {
     /// The latest membership at the last applied command. Each new process needs one to anchor its `SteadyClock`.
     private var latestEpoch: UInt64 = 0
     private var proposedEpoch: UInt64 = 0
-    /// When to try the latest stored version again. Until then, commands have the oldest version that has an upkeep.
+    /// When to try the upgrade again. Until then, commands have the oldest version that has an upkeep.
     private var upgradesAt: Nanoseconds = 0
-    /// The table's version, if the last command tries to raise it to the latest.
+    /// The table's version, if the last command tries to raise it.
     private var upgradesFrom: StoredVersion?
     /// Why the last command was not admitted.
     private(set) var gap: VersionGap?
@@ -30,13 +30,13 @@ struct Upkeep {
         let epoch = content.ownership.memberships.map(\.epoch).max() ?? 0
         let isDue = time >= min(content.reviewsJobsAt ?? .max, content.upkeepAt ?? .max)
         let isForClocks = epoch != latestEpoch || now >= comparesClockAt && !view.isClockSettled
-        let upgrades = content.shards.version != .latest && now >= upgradesAt
+        let upgrades = content.shards.version.needsUpgrade && now >= upgradesAt
         guard upgrades || isDue || isForClocks || freesBytes > 0 else { return }
         quietUntil = nil
         comparesClockAt = now + settings.times.recheck
         proposedEpoch = epoch
         upgradesFrom = upgrades ? content.shards.version : nil
-        effects.append(.upkeep(.upkeep(freesBytes: freesBytes, version: upgrades ? .latest : .v2)))
+        effects.append(.upkeep(.upkeep(freesBytes: freesBytes, version: upgrades ? .automatic : .v2)))
     }
 
     mutating func proposed(_ result: Result<ClusterAnswer, RaftError>, at now: Nanoseconds) {
@@ -54,7 +54,7 @@ struct Upkeep {
     /// Whether no command is needed for the clocks or for an upgrade.
     func isSettled(_ view: OwnerView) -> Bool {
         latestEpoch == view.content.ownership.memberships.map(\.epoch).max() && view.isClockSettled
-            && view.content.shards.version == .latest
+            && !view.content.shards.version.needsUpgrade
     }
 
     /// The log time at which another command is due, unless the replica changes.

@@ -41,6 +41,11 @@ struct DueQueue: Sendable {
         return ActorKey(key, in: shard)
     }
 
+    /// In no order. Some may be empty by now.
+    var usedShards: some Sequence<ShardID> { shards.keys }
+
+    func times(in shard: ShardID) -> [ClusterName: Microseconds] { shards[shard]?.times ?? [:] }
+
     /// Does nothing if the actor already has an earlier time.
     mutating func add(_ actor: ActorKey, at time: Microseconds) {
         if time < shards[actor.shard]?.times[actor.key] ?? .max { set(actor, to: time) }

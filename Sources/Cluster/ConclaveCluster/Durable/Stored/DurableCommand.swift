@@ -117,14 +117,18 @@ enum DurableCommand: Equatable, Sendable {
     case jobs(JobBatch)
     case intervene(JobIntervention, inJob: ActorKey)
     case repair(Repair)
+
+    /// Begins the feed of a kind, unless it has one. It needs `machineVersion` 4, and raises the table to it.
+    case follow(ClusterName, id: UInt64)
 }
 
 extension DurableCommand {
     private enum Code: UInt8 {
         case host = 32, commit, commitWithoutGrowth, retry, discard
         case upkeep, jobs, jobsWithGrowth, retryJob, cancelJob, repair, repairWithGrowth
+        case follow
 
-        var lowestVersion: UInt8 { rawValue < Self.upkeep.rawValue ? 0 : 2 }
+        var lowestVersion: UInt8 { self == .follow ? 4 : rawValue < Self.upkeep.rawValue ? 0 : 2 }
     }
 
     static let freesLimitBytes = 512 << 10
@@ -134,7 +138,7 @@ extension DurableCommand {
     /// Whether the first such command raises the table to `machineVersion` 2.
     var upgradesTable: Bool {
         switch self {
-        case .upkeep, .intervene, .repair: true
+        case .upkeep, .intervene, .repair, .follow: true
         case .host, .commit, .retry, .discard, .jobs: false
         }
     }
@@ -201,6 +205,10 @@ extension DurableCommand {
         case .repair(let repair):
             begin(repair.mayGrow ? .repairWithGrowth : .repair, version: repair.version)
             writer.put(repair)
+        case .follow(let kind, let id):
+            begin(.follow)
+            writer.put(kind)
+            writer.put(id)
         }
         return writer.bytes
     }
@@ -226,6 +234,7 @@ extension DurableCommand {
             case .jobs, .jobsWithGrowth: try .jobs(from.jobBatch(version))
             case .retryJob, .cancelJob: try .intervene(code == .retryJob ? .retry : .cancel, inJob: from.jobID())
             case .repair, .repairWithGrowth: try .repair(from.repair(mayGrow: code == .repairWithGrowth, version))
+            case .follow: try .follow(from.name(), id: from.number())
             }
         try from.require(from.isAtEnd && time & ~LogTime.steadyFlag <= DurableLimit.number)
         return (command, time)

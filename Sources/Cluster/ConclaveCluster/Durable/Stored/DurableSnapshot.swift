@@ -1,11 +1,11 @@
 import RaftCore
 
-// A snapshot of format 2 to 5 has the durable actors in chunks, and then a snapshot of format 1. Each upgrade of the
+// A snapshot of format 2 to 6 has the durable actors in chunks, and then a snapshot of format 1. Each upgrade of the
 // table raises the format. See Internals/Formats.md.
 
 extension DurableTable {
     /// By `ShardMap.version`.
-    fileprivate static let formats: [UInt8] = [2, 3, 4, 5]
+    fileprivate static let formats: [UInt8] = [2, 3, 4, 5, 6]
     /// A chunk ends with the record that reaches this size.
     private static let chunkBytes = 1 << 16
 
@@ -76,6 +76,7 @@ extension DurableTable {
             try jobs.write { try add($0) }
             try history.write { try add($0) }
             try repairs.write { try add($0) }
+            try feeds.write { try add($0) }
         }
         for (record, id) in oldJobShards.map({ (UInt8(14), $0) }) + steppedShards.map({ (UInt8(17), $0) }) {
             try begin(record, id, nil)
@@ -141,6 +142,7 @@ extension DurableTable {
             add(fingerprint: try from.number(), to: shard)
         case 21...23: try readHistory(code, &from)
         case RepairTable.recordCodes: try repairs.readRecord(code, &from)
+        case FeedTable.recordCodes where map.version.hasFeeds: try feeds.readRecord(code, &from)
         default: try jobs.readRecord(code, &from)
         }
     }

@@ -25,18 +25,20 @@ struct RequestExpiries: Sendable {
 extension DurableTable {
     /// Other commands remove what has expired, too. So a busy cluster needs no `upkeep`, and an idle one few.
     private static let upkeepDelay: Microseconds = 10_000_000
-    private static let fingerprintBytes = 2 * MemoryLayout<UInt64>.stride
+    static let fingerprintBytes = 2 * MemoryLayout<UInt64>.stride
 
     /// When an `upkeep` has something to do, apart from jobs. 0 means at once.
     var upkeepAt: Microseconds? {
         guard steppedShards.isEmpty else { return 0 }
         let requestsAt = min(expiries.actors.next ?? .max, fingerprintsEndAt ?? .max, forgottenEndsAt ?? .max)
-        let time = min(requestsAt, repairs.expiresAt ?? .max)
+        let time = min(requestsAt, repairs.expiresAt ?? .max, feeds.expiresAt ?? .max)
         return time == .max ? nil : time + Self.upkeepDelay
     }
 
     /// From when an `upkeep` can free memory.
-    var freesMemoryAt: Microseconds? {
+    var freesMemoryAt: Microseconds? { feeds.canFreeMemory(settings.feedLimits) ? 0 : freesRequestsAt }
+
+    private var freesRequestsAt: Microseconds? {
         guard let oldest = expiries.oldest.next else { return nil }
         return expiries.skippedAt > 0 && oldest <= expiries.skippedAt ? 0 : oldest + requestsKeptFor
     }
@@ -119,7 +121,7 @@ extension DurableTable {
     /// - Parameter bytes: how much to remove. An id counts as its length, that of its answer, and 32.
     mutating func removeOldestRequests(bytes: Int) {
         var rest = bytes
-        while rest > 0, time.now >= freesMemoryAt ?? .max, let actor = expiries.oldest.first,
+        while rest > 0, time.now >= freesRequestsAt ?? .max, let actor = expiries.oldest.first,
             let (entry, answerBytes) = changeRequests(of: actor, { $0.removeFirst() })
         {
             rest -= entry.id.count + answerBytes + 32

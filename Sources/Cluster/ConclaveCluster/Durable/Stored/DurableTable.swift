@@ -31,6 +31,7 @@ struct DurableTable: Sendable {
         var requests = RequestRetention()
         /// Only simulations change it, for all servers alike.
         var inboxLimit = DurableLimit.inboxItems
+        var feedLimits = FeedLimits()
     }
 
     /// An actor's inbox has changed, and its next item is due at this time; `.max` if it has none.
@@ -73,6 +74,7 @@ struct DurableTable: Sendable {
     var jobs = JobTable()
     var history = KeyHistory()
     var repairs = RepairTable()
+    var feeds = FeedTable()
     /// The shards whose jobs are still to be converted, the next one last.
     var oldJobShards: [ShardID] = []
     /// The shards whose timers have not followed the last step of the time of day yet, the next one last.
@@ -109,6 +111,7 @@ struct DurableTable: Sendable {
         if history.beganAt == 0, map.version.keepsKeyHistory { history.beganAt = now }
         removeExpiredRequests(at: now)
         repairs.removeExpired(at: now)
+        feeds.beginCommand(at: now)
         defer { if !jobs.startersWithOutcomes.isEmpty { deliverOutcomes(at: now, &output) } }
         switch command {
         case .host(let kind, let memberEpoch, let fields):
@@ -157,6 +160,7 @@ struct DurableTable: Sendable {
             raise(to: version)
             follow(timeOfDay: timeOfDay, &output)
             removeOldestRequests(bytes: freesBytes)
+            feeds.freeMemory(bytes: freesBytes, settings.feedLimits)
             reviewJobs(at: now, ownership)
             return .done
         case .jobs(let batch):
@@ -167,6 +171,9 @@ struct DurableTable: Sendable {
         case .intervene(let intervention, let id):
             return intervene(intervention, inJob: id, at: now) ? .done : .absent
         case .repair(let repair): return .committed(apply(repair, at: now, ownership, &output).encoded)
+        case .follow(let kind, let id):
+            raise(to: .v4)
+            return feeds.follow(kind, id: id) ? .done : .full
         }
     }
 
@@ -398,9 +405,12 @@ struct DurableTable: Sendable {
     @discardableResult
     mutating func setState(_ state: StoredState?, of actor: ActorKey) -> Replacement {
         var state = state
-        if map.version.keepsKeyHistory { state?.turnAt = time.now }
+        let stamp = feeds.stamp(of: actor.kind)
+        if map.version.keepsKeyHistory { state?.turnAt = stamp ?? time.now }
         if state == nil { forgetError(of: actor) }
-        return Replacement(actor: actor, old: store(state, of: actor), new: state)
+        let change = Replacement(actor: actor, old: store(state, of: actor), new: state)
+        if stamp != nil { feeds.note(change, settings.feedLimits) }
+        return change
     }
 
     /// Keeps the state's own time. Returns the old state.

@@ -42,6 +42,15 @@ struct Inbox: Sendable {
 
     var count: Int { sends.count - handledCount + timers.count + setAside.count }
 
+    var brokenInvariant: String? {
+        guard count > 0 else { return "an inbox is empty" }
+        guard zip(timers, timers.dropFirst()).allSatisfy({ ($0.due, $0.id) < ($1.due, $1.id) }) else {
+            return "an inbox's timers are out of order"
+        }
+        let bytes = [mail, timers[...], setAside[...]].joined().reduce(0) { $0 + $1.memoryBytes }
+        return miscount(of: "an inbox's itemBytes", itemBytes, bytes)
+    }
+
     /// When the next item can be delivered.
     var nextDue: Microseconds? {
         guard let send = mail.first else { return timers.first?.due }

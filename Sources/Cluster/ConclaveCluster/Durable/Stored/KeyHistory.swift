@@ -22,6 +22,9 @@ struct KeyHistory: Sendable {
 
     var hasErrors: Bool { !errors.isEmpty }
 
+    /// A recount of its part of `DurableTable.sizeBytes`.
+    var errorBytes: Int { errors.values.joined().reduce(0) { $0 + $1.memoryBytes } }
+
     func lastError(of actor: ActorKey) -> Failure? { errors[actor.shard]?.first { $0.key == actor.key } }
 
     /// Passes each record of a snapshot to `emit`.
@@ -57,7 +60,13 @@ extension DurableTable {
             default: hasTurn = true
             }
         }
-        if hasTurn { shards[commit.actor.shard]?.states[commit.actor.key]?.turnAt = now }
+        guard hasTurn else { return }
+        if feeds.stamp(of: commit.actor.kind) == nil {
+            shards[commit.actor.shard]?.states[commit.actor.key]?.turnAt = now
+        } else if let state = state(of: commit.actor) {
+            // The time is also the key's place in its feed.
+            setState(state, of: commit.actor)
+        }
     }
 
     mutating func noteError(_ reason: [UInt8], of actor: ActorKey, at now: Microseconds) {

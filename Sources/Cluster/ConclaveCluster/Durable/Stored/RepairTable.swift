@@ -29,6 +29,15 @@ struct RepairTable: Sendable {
 
     var sizeBytes: Int { imports.reduce(0) { $0 + $1.memoryBytes + $1.progress.count } }
 
+    var brokenInvariant: String? {
+        imports.lazy.compactMap { kept in
+            var new = Import(request: kept.request, kind: kept.kind)
+            for entry in kept.entries.values { _ = new.add(entry) }
+            return miscount(of: "an import's contentBytes", kept.contentBytes, new.contentBytes)
+                ?? miscount(of: "an import's memoryBytes", kept.memoryBytes, new.memoryBytes)
+        }.first
+    }
+
     /// When the next import is discarded.
     var expiresAt: Microseconds? { imports.first.map { $0.lastPartAt + RepairLimit.importIdleTime } }
 

@@ -61,6 +61,20 @@ struct RequestLog: Sendable {
         MemoryCost.element((Int, [UInt8]).self) + MemoryCost.array(answer.count)
     }
 
+    var brokenInvariant: String? {
+        var bytes = answers.reduce(0) { $0 + Self.memoryBytes(answer: $1.answer) }
+        var ids = 0
+        var place = start
+        while place < records.bytes.count {
+            let (entry, end) = entry(at: place)
+            bytes += Self.memoryBytes(id: entry.id)
+            ids += 1
+            place = end
+        }
+        return miscount(of: "a request log's count", count, ids)
+            ?? miscount(of: "a request log's entryBytes", entryBytes, bytes)
+    }
+
     func find(_ id: ClusterName) -> Done? {
         place(of: id).map { place in (entry(at: place).entry.digest, answers.first { $0.place == place }?.answer ?? [])
         }

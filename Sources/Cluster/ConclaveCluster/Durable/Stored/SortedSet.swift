@@ -24,6 +24,13 @@ struct SortedSet<Element: Comparable & Sendable>: Sendable {
         return leaves[..<leaf].reduce(index) { $0 + $1.count }
     }
 
+    /// The elements for which `isBefore` is false, ascending.
+    func elements(after isBefore: (Element) -> Bool) -> [Element] {
+        guard !leaves.isEmpty else { return [] }
+        let (leaf, index) = place(isBefore)
+        return leaves[(leaf + 1)...].reduce(into: Array(leaves[leaf][index...])) { $0 += $1 }
+    }
+
     mutating func insert(_ element: Element) {
         if leaves.isEmpty {
             leaves.append([element])

@@ -51,6 +51,23 @@ struct JobTable: Sendable {
 
     var hasOutcomes: Bool { !finished.isEmpty }
 
+    var brokenInvariant: String? {
+        let all = records.values.flatMap(\.values)
+        let byKind = Dictionary(grouping: all, by: \.job.id.kind)
+        let ofKinds = Set(kinds.keys).union(byKind.keys).compactMap { name in
+            let kind = kinds[name] ?? JobsOfKind()
+            return kind.brokenInvariant(byKind[name] ?? [], version).map { "for \(name), \($0)" }
+        }
+        if let broken = ofKinds.min() { return broken }
+        let open = all.filter { !$0.isFinished }
+        let detachedCount = open.count { $0.isDetached }
+        let lossCount = open.count { !$0.losses.isEmpty }
+        let counts = [attached.count, detached.count, finished.count, withLosses.count]
+        let recounts = [open.count - detachedCount, detachedCount, all.count - open.count, lossCount]
+        return miscount(of: "the count of jobs that are attached, detached, finished, with losses", counts, recounts)
+            ?? miscount(of: "the jobs' sizeBytes", sizeBytes, all.reduce(0) { $0 + $1.sizeBytes })
+    }
+
     mutating func next() -> UInt64 {
         counter += 1
         return counter

@@ -52,6 +52,20 @@ struct JobsOfKind: Sendable {
 
     var waitingCount: Int { queues.values.reduce(0) { $0 + $1.count } }
 
+    /// - Parameter records: all of this kind.
+    func brokenInvariant(_ records: [JobRecord], _ version: StoredVersion) -> String? {
+        var new = JobsOfKind()
+        for (rank, record) in records.enumerated() {
+            new.add(record, rank: UInt64(rank))
+            if version.recordsJobEndings, record.claim?.takesSlot == true { new.addRunning(1, of: record.job.starter) }
+        }
+        let hasClaims = claims.mapValues(\.keys) == new.claims.mapValues(\.keys)
+        let hasSlots = claims.mapValues(\.takenSlots) == new.claims.mapValues(\.takenSlots)
+        guard hasClaims, hasSlots, running == new.running else { return "the claims differ from the records" }
+        let counts = [self, new].map { [$0.count, $0.delayedCount, $0.waitingCount, $0.alarms.count] }
+        return miscount(of: "the count of all jobs, delayed ones, waiting ones and alarms", counts[0], counts[1])
+    }
+
     /// The runners that take claims, in no order.
     func activeRunners(_ ownership: Ownership) -> [ServerProcess] {
         runners.compactMap {

@@ -1,0 +1,90 @@
+/// How far a reader has got in a feed. A pure value.
+struct ChangePosition: Equatable, Sendable {
+    /// The reader needs no deletion up to this stamp: it has applied them, or its first load began after them.
+    let since: Microseconds
+    /// The last change that the reader has got. Nil if it has all changes up to `since`.
+    ///
+    /// In a first load, it may be much older than `since`.
+    var cursor: Timed<ClusterName>?
+
+    /// Whether the reader lacks this last change of a key.
+    func lacks(_ change: KeyChange) -> Bool {
+        !hasPassed(change.place) && (change.state != nil || change.place.time > since)
+    }
+
+    func hasPassed(_ place: Timed<ClusterName>) -> Bool { cursor.map { place <= $0 } ?? (place.time <= since) }
+
+    /// Whether all changes that the reader lacks are later than this stamp.
+    func lacksOnlyChanges(after stamp: Microseconds) -> Bool { cursor.map { $0.time > stamp } ?? (since >= stamp) }
+
+    /// After a page that ends with this change. Further changes may have the same stamp.
+    func advanced(to place: Timed<ClusterName>) -> Self { Self(since: max(since, place.time.since(1)), cursor: place) }
+}
+
+// A position as text. Readers store it, so the format stays: see Internals/Formats.md.
+extension ChangePosition {
+    private static let format: UInt8 = 1
+    private static let limitBytes = 600
+    private static let checkBytes = 4
+
+    /// Names the history of a kind that a position belongs to. A restore begins another one.
+    static func origin(ofFeed id: UInt64, kind: ClusterName, restoreTime: Microseconds?) -> UInt64 {
+        var fields = FieldWriter()
+        fields.put(kind)
+        fields.put(id, restoreTime?.count ?? 0)
+        return fields.bytes.revision
+    }
+
+    func text(origin: UInt64) -> String {
+        var fields = FieldWriter()
+        fields.put(byte: Self.format)
+        fields.put(origin)
+        fields.put(short: since)
+        if let cursor {
+            fields.put(short: cursor.time)
+            fields.put(cursor.value)
+        }
+        fields.put(fields.bytes.revision.mixed)
+        return fields.bytes.dropLast(8 - Self.checkBytes).map {
+            String($0 >> 4, radix: 16) + String($0 & 15, radix: 16)
+        }
+        .joined()
+    }
+
+    static func read(_ text: String) throws(ClusterError) -> (position: Self, origin: UInt64) {
+        let digits = text.utf8.prefix(limitBytes).compactMap { Character(Unicode.Scalar($0)).hexDigitValue }
+        let bytes = stride(from: 1, to: digits.count, by: 2).map { UInt8(16 * digits[$0 - 1] + digits[$0]) }
+        guard let found = try? read(bytes.dropFirst().dropLast(checkBytes)),
+            found.position.text(origin: found.origin).utf8.elementsEqual(text.utf8)
+        else {
+            throw ClusterError(.invalid, "the position is not the end of a page of changes. \(ClusterError.startAgain)")
+        }
+        return found
+    }
+
+    private static func read(_ bytes: ArraySlice<UInt8>) throws -> (position: Self, origin: UInt64) {
+        var from = FieldReader(bytes)
+        let origin = try from.number()
+        var position = Self(since: try from.short())
+        if !from.isAtEnd { position.cursor = try Timed(time: from.short(), value: from.name()) }
+        return (position, origin)
+    }
+}
+
+extension ClusterError.Reason {
+    /// A feed of changes cannot continue from this position. Discard the copy, and start again without a position.
+    public static let positionLost = Self(description: "positionLost")
+}
+
+extension ClusterError {
+    fileprivate static let startAgain = "Discard the copy, and start again without a position"
+
+    static let foreignPosition = ClusterError(
+        .positionLost,
+        "the position is of another cluster or kind, or from before a restore. \(startAgain)"
+    )
+    static let expiredPosition = ClusterError(
+        .positionLost,
+        "the position is older than the deletions that the cluster still knows. \(startAgain)"
+    )
+}

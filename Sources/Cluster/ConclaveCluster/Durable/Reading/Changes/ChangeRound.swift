@@ -1,0 +1,79 @@
+/// All that a reader lacks at one moment. A value.
+///
+/// A reader finishes its round before it looks at the table again. So it reaches a current page, however fast the kind
+/// changes.
+struct ChangeRound: Sendable {
+    /// What a reader takes from the table while the applier waits.
+    enum Source: Sendable {
+        /// Ascending.
+        case recent([KeyChange])
+        /// The table's own dictionaries. The applier copies each that it changes before the reader has released it.
+        case shards([(states: [ClusterName: StoredState], deletions: [ClusterName: Microseconds])])
+
+        init(_ feed: Feed?, of kind: ClusterName, after position: ChangePosition?, in table: DurableTable) {
+            if let feed, let position, position.lacksOnlyChanges(after: feed.recentAfter) {
+                self = .recent(feed.recent.elements { position.hasPassed($0.place) }.filter(position.lacks))
+            } else {
+                let deletions = position == nil ? nil : feed?.deletions
+                let shards = ShardID.all(of: kind)
+                self = .shards(shards.map { (table.shards[$0]?.states ?? [:], deletions?.times(in: $0) ?? [:]) })
+            }
+        }
+    }
+
+    enum Order { case byChange, byShard }
+
+    /// A scan yields after the shard that reaches this many keys.
+    private static let sliceKeys = 4096
+
+    /// Invariant: none is empty, each is descending, and their last changes are descending.
+    private var runs: [[KeyChange]] = []
+    private(set) var count = 0
+
+    init(_ source: consuming Source, after position: ChangePosition?, order: Order = .byChange) async throws {
+        switch consume source {
+        case .recent(let changes):
+            count = changes.count
+            insert(changes.reversed())
+        case .shards(var shards):
+            var visited = 0
+            while let (states, deletions) = shards.popLast() {
+                var run: [KeyChange] = []
+                func add(_ key: ClusterName, _ state: StoredState?, at stamp: Microseconds) {
+                    let time = order == .byChange ? stamp : Microseconds(count: UInt64(shards.count))
+                    let change = KeyChange(place: Timed(time: time, value: key), state: state)
+                    if position?.lacks(change) != false { run.append(change) }
+                }
+                for (key, state) in states { add(key, state, at: state.turnAt) }
+                for (key, stamp) in deletions { add(key, nil, at: stamp) }
+                run.sort(by: >)
+                count += run.count
+                insert(run)
+                visited += states.count + deletions.count
+                guard visited >= Self.sliceKeys else { continue }
+                visited = 0
+                try Task.checkCancellation()
+                await Task.yield()
+            }
+        }
+    }
+
+    /// Removes the first changes. Empty only if the round is.
+    mutating func takePage(_ limits: FeedLimits) -> [KeyChange] {
+        var page: [KeyChange] = []
+        var bytes = 0
+        while page.count < limits.pageChanges, bytes < FeedLimits.pageBytes, var run = runs.popLast() {
+            let change = run.removeLast()
+            insert(run)
+            bytes += change.state?.bytes.count ?? 0
+            page.append(change)
+        }
+        count -= page.count
+        return page
+    }
+
+    private mutating func insert(_ run: [KeyChange]) {
+        guard let next = run.last else { return }
+        runs.insert(run, at: runs.indices.partitionPoint { next < runs[$0][runs[$0].count - 1] })
+    }
+}

@@ -1,0 +1,109 @@
+extension DurableDirectory {
+    /// Like ``ActorCluster/changes(of:after:timeout:)``, for a kind whose type this server need not know.
+    ///
+    /// Without a position, the sequence also throws `notFound` for a kind that neither the cluster nor this server has.
+    package func changes(of kind: String, after position: String? = nil, timeout: Duration = .seconds(10))
+        -> StoredChanges
+    {
+        StoredChanges(self, kind: kind, mode: .following(after: position, requiresKnownKind: true), timeout: timeout)
+    }
+
+    /// All states of a kind at one moment after the iteration has begun, by their shards and then by their keys.
+    ///
+    /// It writes nothing to the log, and works while servers of older releases are members. Its pages have no `end`.
+    /// The sequence ends after its only current page, which is empty if the kind has no state.
+    package func states(of kind: String, timeout: Duration = .seconds(10)) -> StoredChanges {
+        StoredChanges(self, kind: kind, mode: .copying, timeout: timeout)
+    }
+
+    /// Whether the cluster records the deletions of a kind. If so, `changes` writes nothing to the log.
+    package func isFollowed(_ kind: String, timeout: Duration = .seconds(10)) async throws -> Bool {
+        let kind = try DurableRepairs.kindOfActors(kind)
+        return try await read(timeout) { $0.feeds.kinds[kind] != nil }
+    }
+}
+
+/// The stored states of one kind, in pages. ``DurableChanges`` has the guarantees and the errors.
+package struct StoredChanges: AsyncSequence, Sendable {
+    enum Mode: Sendable {
+        case following(after: String?, requiresKnownKind: Bool)
+        case copying
+    }
+
+    package struct Change: Sendable {
+        let kind: ClusterName
+        let name: ClusterName
+        /// Nil for a deletion.
+        let stored: StoredState?
+
+        var actor: ActorKey { ActorKey(kind: kind, key: name) }
+
+        package var key: String { name.text }
+
+        /// Nil for a deletion.
+        package var storedJSON: String? { stored.map { DurableDirectory.json($0.bytes) } }
+    }
+
+    package struct Page: Sendable {
+        package let changes: [Change]
+        /// The position after this page. Nil only in the pages of `DurableDirectory.states`.
+        package let end: String?
+        /// How many changes follow, up to and including the next current page.
+        package let remainingCount: Int
+        /// `DurableTable.origin`, for the lines of an export.
+        package let origin: String?
+
+        package var isCurrent: Bool { remainingCount == 0 }
+    }
+
+    /// A copy continues from the same place.
+    package struct AsyncIterator: AsyncIteratorProtocol, Sendable {
+        private enum Phase {
+            case new
+            case open(ChangeReader)
+            case ended
+        }
+
+        private let sequence: StoredChanges
+        private var phase = Phase.new
+
+        fileprivate init(_ sequence: StoredChanges) { self.sequence = sequence }
+
+        /// Returns nil after it has thrown, and after the last page of `DurableDirectory.states`.
+        package mutating func next() async throws -> Page? {
+            var reader: ChangeReader
+            switch exchange(&phase, with: .ended) {
+            case .new: reader = try await sequence.open()
+            case .open(let open): reader = open
+            case .ended: return nil
+            }
+            let page = try await reader.nextPage()
+            if page.end != nil || !page.isCurrent { phase = .open(reader) }
+            return page
+        }
+    }
+
+    let directory: DurableDirectory
+    private let kind: String
+    private let mode: Mode
+    private let timeout: Duration
+
+    init(_ directory: DurableDirectory, kind: String, mode: Mode, timeout: Duration) {
+        self.directory = directory
+        self.kind = kind
+        self.mode = mode
+        self.timeout = timeout
+    }
+
+    package func makeAsyncIterator() -> AsyncIterator { AsyncIterator(self) }
+
+    private func open() async throws -> ChangeReader {
+        var reader = ChangeReader(directory, kind: try DurableRepairs.kindOfActors(kind))
+        switch mode {
+        case .following(let position, let requiresKnownKind):
+            try await reader.follow(after: position, requiresKnownKind: requiresKnownKind, timeout: timeout)
+        case .copying: try await reader.copy(timeout: timeout)
+        }
+        return reader
+    }
+}
