@@ -21,6 +21,7 @@ final class DurableWorkload: ActorWorkload {
     private let sessions: SessionLoad
     private let profiles: ProfileLoad
     private let tickets: TicketLoad
+    private let reader: TicketReader
     private let relays: RelayLoad
     private let jobs: JobLoad
     /// Whether a message has lost its place in an inbox since everything last worked.
@@ -39,6 +40,7 @@ final class DurableWorkload: ActorWorkload {
         tickets = TicketLoad(runState, callers)
         relays = RelayLoad(runState, callers)
         jobs = JobLoad(runState, callers)
+        reader = TicketReader(runState, tickets)
     }
 
     deinit { callers.end() }
@@ -49,6 +51,7 @@ final class DurableWorkload: ActorWorkload {
         options.durable.routerLimit = limits.router
         options.durable.delayTurns { [hangs] in hangs.remainingTime(of: $1, kind: $0) }
         jobs.configure(&options)
+        reader.configure(&options)
     }
 
     func surround(_ body: () throws -> RaftRunReport) rethrows -> RaftRunReport {
@@ -72,6 +75,7 @@ final class DurableWorkload: ActorWorkload {
         if jobs.mayFillMemory { bank.expectFullMemory() }
         jobs.work(on: program)
         if random.oneIn(4) { tickets.work(on: program, &random) }
+        if random.oneIn(8) { reader.restart(on: program, &random) }
         switch random.number(1...11) {
         case 1...7: bank.work(on: program, &random)
         case 8, 9: sessions.work(on: program, &random)
@@ -91,6 +95,7 @@ final class DurableWorkload: ActorWorkload {
         try await sessions.verify(first, inOrder: inOrder)
         try await profiles.verify(programs)
         try await tickets.verify(programs)
+        try await reader.verify(programs)
         try await jobs.verify(programs)
         hasRetriedMail.withLock { $0 = false }
         let program = programs[runState.operationCount % programs.count]

@@ -49,6 +49,18 @@ final class TicketLoad: Sendable {
     /// Whether this step's outcome is unknown. If so, no later step has begun.
     func isOpen(_ step: Int) -> Bool { model.withLock { $0.known < step } }
 
+    /// See `TicketModel.known`.
+    var knownStep: Int { model.withLock { $0.known } }
+
+    /// Requires a moment since the step `start` at which the tickets had these steps.
+    func observe(copy steps: [Int], of name: String, since start: Int) throws(Violation) {
+        do {
+            try model.withLock { model throws(Violation) in try model.observe(steps, of: name, since: start) { $0 } }
+        } catch {
+            throw Violation(checker: "changes", finding: error.finding)
+        }
+    }
+
     // MARK: Steps
 
     private func step(by method: Method, _ program: DurableProgram, timeout: Duration) async throws {
