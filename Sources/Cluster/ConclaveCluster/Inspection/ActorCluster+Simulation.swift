@@ -46,7 +46,7 @@ extension ActorCluster {
         )
     }
 
-    /// Describes a wrong count in this server's replica. Nil if there is none, or if the server has failed.
+    /// Describes a wrong count in this server's replica. Nil if all are right, or if the server has failed.
     package var brokenTableInvariant: String? { parts.server.simulatedReplica?.machine.durable.brokenInvariant }
 
     /// The messages that are set aside in this server's replica, sorted by their actors.

@@ -1,0 +1,288 @@
+import ConclaveTestSupport
+import Foundation
+import RaftCore
+import Testing
+
+@testable import ConclaveCluster
+
+extension TestRandom {
+    fileprivate mutating func number(_ range: ClosedRange<Int>) -> Int { Int.random(in: range, using: &self) }
+}
+
+/// A machine whose kind `k` gets commands directly.
+private struct FeedLog {
+    let kind: ClusterName
+    var machine: ClusterMachine
+    var now: Microseconds = 1_000_000
+    private(set) var commands: [[UInt8]] = []
+
+    init(_ limits: FeedLimits = FeedLimits()) throws {
+        var options = ActorClusterOptions(directory: "", isNewCluster: true)
+        options.durable.feedLimits = limits
+        kind = try ClusterName("k")
+        machine = ClusterMachine(options)
+        try apply(ClusterCommand.join(NodeID(1), process: 1, leaseNanoseconds: 1_000_000_000).encoded)
+        try apply(.host(kind, memberEpoch: 1, KindFields(version: 0, digests: [1])))
+    }
+
+    var table: DurableTable { machine.durable }
+
+    var feed: Feed { get throws { try #require(table.feeds.kinds[kind]) } }
+
+    var states: [ClusterName: StoredState] { table.states(of: kind).reduce([:]) { $0.merging($1) { $1 } } }
+
+    var snapshot: [UInt8] {
+        var bytes: [UInt8] = []
+        try? machine.writeSnapshot { bytes += $0 }
+        return bytes
+    }
+
+    mutating func restore(_ bytes: [UInt8]) throws { try machine.restoreSnapshot { try bytes.withUnsafeBytes($0) } }
+
+    @discardableResult
+    mutating func apply(_ command: [UInt8]) throws -> ClusterAnswer {
+        commands.append(command)
+        defer { machine.batchEnded() }
+        return try machine.apply(command[...], wantsResponse: true)
+    }
+
+    @discardableResult
+    mutating func apply(_ command: DurableCommand) throws -> ClusterAnswer {
+        var bytes = command.encoded
+        bytes.withUnsafeMutableBytes { DurableCommand.stamp($0) { now.count } }
+        return try apply(bytes)
+    }
+
+    mutating func follow() throws { try apply(.follow(kind, id: 7)) }
+
+    /// One command for all keys.
+    mutating func commit(_ step: CommitStep, to keys: [String]) throws {
+        var commits = FieldWriter()
+        for actor in try keys.map({ try ActorKey(kind: "k", key: $0) }) {
+            commits.put(Commit(actor: actor, epoch: table.map[actor.shard].epoch, steps: [step]))
+        }
+        var batch = CommitBatch(memberEpoch: 1, lane: 0, sequence: UInt64(commands.count), commits: commits.bytes[...])
+        batch.version = table.map.version
+        try apply(.commit(batch))
+    }
+
+    mutating func save(_ byte: UInt8, to keys: [String]) throws {
+        try commit(.save(StoredState(version: 0, bytes: [byte])), to: keys)
+    }
+
+    mutating func repair(_ change: Repair.Change) throws {
+        let request = try Repair.Request(id: ClusterName("\(commands.count)"), digest: 0)
+        try apply(.repair(Repair(request: request, change: change)))
+    }
+
+    func source(after position: ChangePosition?) throws -> ChangeRound.Source {
+        ChangeRound.Source(try feed, of: kind, after: position, in: table)
+    }
+}
+
+@Suite struct FeedTableTests {
+    private static func change(_ log: inout FeedLog, _ random: inout TestRandom) throws {
+        let keys = Set((0..<random.number(1...4)).map { _ in "\(random.number(1...12))" }).sorted()
+        let byte = UInt8(random.number(0...255))
+        // Most commands share their time with others.
+        if random.number(1...4) == 1 { log.now += Microseconds(count: UInt64(random.number(1...5))) }
+        switch random.number(1...12) {
+        case 1...5: try log.save(byte, to: keys)
+        case 6...8: try log.commit(.delete, to: keys)
+        case 9: try log.commit(.cancelTimer(log.kind), to: keys)
+        case 10: try log.repair(.delete(ActorKey(kind: "k", key: keys[0]), revision: 0, isForced: true))
+        case 11:
+            let state = StoredState(version: 1, bytes: [byte])
+            let entries = try zip(keys, 1...4).map {
+                try ImportPart.Entry(key: ClusterName($0), line: $1, state: state)
+            }
+            let part = ImportPart(kind: log.kind, lines: 1..<5, entries: entries, isLast: true, replaces: true)
+            try log.repair(.importPart(part))
+        default: try log.restore(log.snapshot)
+        }
+    }
+
+    @Test("a reader that stops after any page reaches the states of one moment", .proves("feed-1", "feed-3"))
+    func randomHistories() async throws {
+        for seed in testSeeds(count: 4) {
+            var random = TestRandom(seed: seed)
+            var limits = FeedLimits()
+            limits.pageChanges = random.number(1...4)
+            limits.recentChanges = random.number(1...12)
+            if seed % 2 == 1 { limits.deletionBytes = 3 * 130 }
+            var log = try FeedLog(limits)
+            // These states have no time.
+            try log.save(0, to: ["1", "2", "3", "4", "5"])
+            try log.follow()
+            var copy: [ClusterName: StoredState] = [:]
+            var position: ChangePosition?
+            var currentCount = 0
+            for _ in 0..<60 {
+                let feed = try log.feed
+                if position?.since ?? .max < feed.droppedThrough || random.number(1...12) == 1 {
+                    position = nil
+                    copy = [:]
+                }
+                var round = try await ChangeRound(log.source(after: position), after: position)
+                let page = round.takePage(limits)
+                #expect(page == page.sorted(), "seed \(seed)")
+                for change in page { copy[change.place.value] = change.state }
+                if round.count > 0, let last = page.last {
+                    position = (position ?? ChangePosition(since: feed.changedAt)).advanced(to: last.place)
+                } else {
+                    position = ChangePosition(since: feed.changedAt)
+                    currentCount += 1
+                    try #require(copy == log.states, "seed \(seed)")
+                }
+                if random.number(1...5) <= limits.pageChanges { try Self.change(&log, &random) }
+                try #require(log.table.brokenInvariant == nil, "seed \(seed): \(log.table.brokenInvariant ?? "")")
+            }
+            #expect(currentCount > 0, "seed \(seed)")
+            var replay = try FeedLog(limits)
+            for command in log.commands.dropFirst(2) { try replay.apply(command) }
+            #expect(replay.snapshot == log.snapshot, "seed \(seed)")
+        }
+    }
+
+    @Test("recent changes need no scan of the kind, and older ones get one")
+    func recent() async throws {
+        var limits = FeedLimits()
+        limits.recentChanges = 2
+        var log = try FeedLog(limits)
+        try log.follow()
+        let position = ChangePosition(since: try log.feed.changedAt)
+        for byte: UInt8 in 0..<9 { try log.save(byte, to: ["a", "b"]) }
+        guard case .recent(let changes) = try log.source(after: position) else { throw UnreadableClusterData() }
+        #expect(changes.map(\.state?.bytes) == [[8], [8]])
+        try log.save(9, to: ["c"])
+        #expect(try await ChangeRound(log.source(after: position), after: position).count == 3)
+    }
+
+    @Test("the record of a deletion counts as memory for 40 days", .proves("feed-3"))
+    func expiry() throws {
+        var log = try FeedLog()
+        try log.follow()
+        let empty = log.machine.memoryBytes
+        try log.save(1, to: ["a"])
+        try log.commit(.delete, to: ["a", "never stored"])
+        let stamp = try log.feed.changedAt
+        #expect(log.machine.memoryBytes == empty + 129)
+        log.now = stamp + Microseconds(count: 40 * 86_400_000_000 - 1)
+        try log.apply(.upkeep())
+        #expect(try log.feed.droppedThrough == 0)
+        log.now = try #require(log.table.upkeepAt)
+        try log.apply(.upkeep())
+        #expect(try log.feed.droppedThrough == stamp && log.machine.memoryBytes == empty)
+        #expect(log.table.upkeepAt == nil)
+    }
+
+    @Test("short memory drops the records of deletions down to a reserve", .proves("feed-3"))
+    func shortMemory() throws {
+        var limits = FeedLimits()
+        limits.deletionBytes = 32 * 129
+        var log = try FeedLog(limits)
+        try log.follow()
+        try log.save(1, to: ["a", "b", "c"])
+        for key in ["a", "b", "c"] { try log.commit(.delete, to: [key]) }
+        #expect(log.table.freesMemoryAt == 0)
+        try log.apply(.upkeep(freesBytes: 1000))
+        #expect(try log.feed.deletionBytes == 129 && log.feed.droppedThrough == log.feed.changedAt - 1)
+        #expect(log.table.freesMemoryAt == nil)
+    }
+
+    @Test("removing a kind deletes each key in its feed")
+    func removedKind() async throws {
+        var log = try FeedLog()
+        try log.save(1, to: ["a", "b"])
+        try log.follow()
+        let position = ChangePosition(since: try log.feed.changedAt)
+        try log.apply(ClusterCommand.leave(epoch: 1).encoded)
+        try log.repair(.removeKind(log.kind))
+        var round = try await ChangeRound(log.source(after: position), after: position)
+        #expect(round.takePage(FeedLimits()).map { $0.state == nil } == [true, true])
+    }
+
+    @Test("only the first reader raises the format, and a cluster follows 256 kinds", .proves("feed-5"))
+    func version() throws {
+        var log = try FeedLog()
+        try log.apply(.upkeep(version: .automatic))
+        try log.save(1, to: ["a"])
+        try log.commit(.delete, to: ["a"])
+        #expect(log.snapshot[0] == 5 && log.commands.allSatisfy { $0[0] <= 3 })
+        try log.follow()
+        #expect(log.snapshot[0] == 6 && ClusterMachine.requiredVersion(of: log.commands[5][...]) == 4)
+        #expect(!log.table.map.version.needsUpgrade)
+        for number in 1..<256 { try log.apply(.follow(ClusterName("\(number)"), id: 1)) }
+        #expect(try log.apply(.follow(ClusterName("one more"), id: 1)) == .full)
+        #expect(try log.apply(.follow(log.kind, id: 8)) == .done && log.feed.id == 7)
+    }
+
+    /// The first line is a position, the second a snapshot, and the others are the commands that lead to it.
+    @Test("a feed and a position of data format 7 stay readable", .proves("feed-2"), arguments: [true, false])
+    func storedFormat(fromSnapshot: Bool) async throws {
+        let file = repositoryRoot.appending(path: "Tests/Releases/format-7-feeds.txt")
+        var log = try FeedLog()
+        let origin = ChangePosition.origin(ofFeed: 7, kind: log.kind, restoreTime: nil)
+        if !FileManager.default.fileExists(atPath: file.path) {
+            try log.save(1, to: ["timeless"])
+            try log.follow()
+            try log.save(2, to: ["expired", "deleted", "returned"])
+            try log.commit(.delete, to: ["expired"])
+            log.now += FeedLimits.deletionTime + 10
+            try log.save(3, to: ["a", "b"])
+            let place = try Timed(time: log.feed.changedAt, value: ClusterName("a"))
+            try log.commit(.delete, to: ["deleted", "returned"])
+            try log.save(4, to: ["returned"])
+            let position = ChangePosition(since: 0).advanced(to: place).text(origin: origin)
+            let lines = [position] + ([log.snapshot] + log.commands).map { Data($0).base64EncodedString() }
+            try (lines.joined(separator: "\n") + "\n").write(to: file, atomically: true, encoding: .utf8)
+            Issue.record("the file was missing, and has been recorded")
+        }
+        let texts = try String(contentsOf: file, encoding: .utf8).split(separator: "\n").map(String.init)
+        let lines = try texts[1...].map { [UInt8](try #require(Data(base64Encoded: $0))) }
+        log.machine = ClusterMachine()
+        if fromSnapshot { try log.restore(lines[0]) } else { for line in lines[1...] { try log.apply(line) } }
+        #expect(try log.snapshot == lines[0] && log.feed.droppedThrough == 1_000_002)
+        let stored = try ChangePosition.read(texts[0])
+        var round = try await ChangeRound(log.source(after: stored.position), after: stored.position)
+        let page = round.takePage(FeedLimits())
+        #expect(stored.origin == origin && page.map(\.place.value.text) == ["b", "deleted", "returned"])
+        #expect(page.map(\.state?.bytes) == [[3], nil, [4]])
+    }
+
+    @Test("a position with the longest key is short, and each damage is refused", .proves("feed-2"))
+    func positions() throws {
+        let key = try ClusterName(String(repeating: "k", count: 255))
+        let position = ChangePosition(since: DurableLimit.time, cursor: Timed(time: DurableLimit.time, value: key))
+        #expect(try ChangePosition.read(position.text(origin: 1)).position == position)
+        let text = ChangePosition(since: 77).text(origin: 1)
+        let damaged = ["", "é", text + "0", " " + text, String(text.dropLast(2)), "02" + String(text.dropFirst(2))]
+        for text in damaged + [text.replacing("4d", with: "4c"), String(repeating: "01", count: 5000)] {
+            #expect(throws: ClusterError.self) { try ChangePosition.read(text) }
+        }
+    }
+
+    @Test("the table finds each count that differs from its contents")
+    func wrongCounts() throws {
+        var log = try FeedLog()
+        let actor = try ActorKey(kind: "k", key: "a")
+        try log.follow()
+        try log.save(1, to: ["a"])
+        try log.commit(.send(actor, [1]), to: ["a"])
+        func broken(_ change: (inout DurableTable) -> Void) -> String {
+            var table = log.table
+            change(&table)
+            return table.brokenInvariant ?? "none"
+        }
+        #expect(broken { _ in } == "none")
+        #expect(broken { $0.sizeBytes += 1 }.hasPrefix("the table's sizeBytes"))
+        let ofShard = broken { $0.shards[actor.shard]?.mailCount = 0 }
+        #expect(ofShard.hasSuffix("mailCount is 0, but a recount gives 1"))
+        #expect(broken { $0.store(nil, of: actor) }.hasPrefix("the recent changes"))
+        let lostInbox = broken { table in
+            table.shards[actor.shard]?.inboxes = [:]
+            table.shards[actor.shard]?.mailCount = 0
+        }
+        #expect(lostInbox.hasPrefix("the table's mailCount"))
+    }
+}
