@@ -32,10 +32,11 @@ struct OrderLoad {
         }
         if load.wants("indexed") { try await load.compareWrites() }
         if load.wants("many") { try await load.compareMany() }
+        if load.prefix.hasPrefix("feed") { try await load.compareChanges() }
         await system.shutdown()
     }
 
-    private var hotKeys: Int { min(256, manyKeys / 15) }
+    var hotKeys: Int { min(256, manyKeys / 15) }
 
     private func compareOrders(lines: Int) async throws {
         let orders = try await fill(Plain.self, hotKeys, lines: lines)
@@ -128,7 +129,7 @@ struct OrderLoad {
         }
     }
 
-    private func fill<Kind: OrderKind>(_: Kind.Type, _ count: Int, lines: Int) async throws -> DurableRef<Order<Kind>> {
+    func fill<Kind: OrderKind>(_: Kind.Type, _ count: Int, lines: Int) async throws -> DurableRef<Order<Kind>> {
         let orders = try cluster.host(Order<Kind>.self)
         try await withThrowingDiscardingTaskGroup { group in
             for caller in 0..<512 {
@@ -146,10 +147,10 @@ struct OrderLoad {
 
     // MARK: Measuring
 
-    private func wants(_ name: String) -> Bool { name.hasPrefix(prefix) || prefix.hasPrefix(name) }
+    func wants(_ name: String) -> Bool { name.hasPrefix(prefix) || prefix.hasPrefix(name) }
 
     /// Prints the medians of three pairs.
-    private func compare(
+    func compare(
         _ name: String,
         _ callers: Int,
         goal: Double? = nil,
@@ -165,6 +166,10 @@ struct OrderLoad {
             let first = pair * manyKeys / 3
             pairs.append((try await rate(callers, from: first, ours), try await rate(callers, from: first, other)))
         }
+        report(row, pairs, goal: goal)
+    }
+
+    func report(_ row: String, _ pairs: [(ours: Double, other: Double)], goal: Double?) {
         let rates = [pairs.map(\.ours), pairs.map(\.other)].map { "\(Int($0.sorted()[1]))" }
         let ratio = pairs.map { $0.ours / $0.other }.sorted()[1]
         let verdict = goal.map { "\($0)" + (ratio < $0 ? " missed" : "") } ?? ""
@@ -172,7 +177,7 @@ struct OrderLoad {
         fflush(nil)
     }
 
-    private func rate(_ callers: Int, from first: Int, _ call: @escaping Call) async throws -> Double {
+    func rate(_ callers: Int, from first: Int, _ call: @escaping Call) async throws -> Double {
         let start = ContinuousClock.now
         let end = start + .seconds(seconds)
         let calls = try await withThrowingTaskGroup(of: Int.self) { group in
