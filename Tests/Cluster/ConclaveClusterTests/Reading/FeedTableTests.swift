@@ -116,10 +116,11 @@ private struct FeedLog {
             try log.follow()
             var copy: [ClusterName: StoredState] = [:]
             var position: ChangePosition?
-            var currentCount = 0
-            for _ in 0..<60 {
+            for number in 0..<75 {
+                // The last pages suffice for all keys.
+                let isBusy = number < 60
                 let feed = try log.feed
-                if position?.since ?? .max < feed.droppedThrough || random.number(1...12) == 1 {
+                if position?.since ?? .max < feed.droppedThrough || isBusy && random.number(1...12) == 1 {
                     position = nil
                     copy = [:]
                 }
@@ -131,13 +132,12 @@ private struct FeedLog {
                     position = (position ?? ChangePosition(since: feed.changedAt)).advanced(to: last.place)
                 } else {
                     position = ChangePosition(since: feed.changedAt)
-                    currentCount += 1
                     try #require(copy == log.states, "seed \(seed)")
                 }
-                if random.number(1...5) <= limits.pageChanges { try Self.change(&log, &random) }
+                if isBusy, random.number(1...5) <= limits.pageChanges { try Self.change(&log, &random) }
                 try #require(log.table.brokenInvariant == nil, "seed \(seed): \(log.table.brokenInvariant ?? "")")
             }
-            #expect(currentCount > 0, "seed \(seed)")
+            #expect(position?.cursor == nil && copy == log.states, "seed \(seed)")
             var replay = try FeedLog(limits)
             for command in log.commands.dropFirst(2) { try replay.apply(command) }
             #expect(replay.snapshot == log.snapshot, "seed \(seed)")
