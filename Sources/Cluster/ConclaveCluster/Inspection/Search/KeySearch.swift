@@ -105,6 +105,26 @@ package struct KeySearch {
         return report
     }
 
+    /// The matching keys of each shard of a copy, from the cursor on, until the time is over. The filter has no `idle`.
+    ///
+    /// - Throws: like `keys`.
+    mutating func select(from copy: [[ClusterName: StoredState]]) async throws
+        -> (matches: [Int: Set<ClusterName>], next: SearchCursor?)
+    {
+        var matches: [Int: Set<ClusterName>] = [:]
+        var isOver = !(try await confirmFields())
+        let reader = try makeReader(onlyStates: true)
+        let kind = try ClusterName(filter.kind.stored(), as: "a kind")
+        while !isOver, cursor.shard < ShardID.count {
+            let shard = KeyedParts(ShardID(kind: kind, index: cursor.shard), states: copy[cursor.shard])
+            var keys: Set<ClusterName> = []
+            _ = try await search(shard, reader) { key, _, _ in keys.insert(key) }
+            matches[shard.id.index] = keys
+            isOver = try await endsPart(after: shard, reader)
+        }
+        return (matches, isOver ? cursor : nil)
+    }
+
     // MARK: States
 
     /// Calls `match` with each matching key, and the bytes with its counted field. Returns the keys of unknown age.
