@@ -21,12 +21,13 @@ PAGES = [
     "/api/keys?kind=notebook&where=isOpen%3Dfalse&where=cover.weight%3C0",
     "/api/count?kind=notebook&prefix=tail&by=isOpen&where=lines%3Dfirst&idle=1h",
     "/api/value?kind=notebook&key=both", "/api/export?kind=notebook",
+    "/api/export?kind=notebook&moment=1&table=1&where=isOpen%3Dfalse",
 ]  # fmt: skip
 # These requests lack their parameters, so they change nothing. An unknown route has the status 404.
 INCOMPLETE = [
     "POST /api/retry", "POST /api/discard", "POST /api/retry-job", "POST /api/cancel-job", "POST /api/send",
     "POST /api/replace", "POST /api/delete", "POST /api/remove", "POST /api/import", "POST /api/backup",
-    "GET /api/backup-part",
+    "GET /api/backup-part", "POST /api/follow",
 ]  # fmt: skip
 DRY_RUN = "POST /api/delete?kind=notebook&key=both&request=plan&dry-run=1"
 

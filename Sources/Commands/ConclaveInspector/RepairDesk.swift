@@ -51,7 +51,7 @@ final class RepairDesk: Sendable {
             let advice = String.sentence(error.description)
             switch error.reason {
             case .outcomeUnknown: throw HTTPRefusal("504 Gateway Timeout", advice)
-            case .conflict, .incompatible, .limit: throw HTTPRefusal("409 Conflict", advice)
+            case .conflict, .incompatible, .limit, .positionLost: throw HTTPRefusal("409 Conflict", advice)
             default: throw error
             }
         } catch let error where !(error is HTTPRefusal) {
@@ -68,7 +68,9 @@ final class RepairDesk: Sendable {
         case .value(let key, let kind):
             let value = try await (kind.isJob ? repairs.job : repairs.state)(key, kind.name, timeout)
             return .json(ValueReport(valueJSON: value.json, revision: value.revision))
-        case .export(let kind, let after):
+        case .export(let request, let after):
+            return .json(try await repairs.exportPage(request, after: after, timeout: timeout))
+        case .currentStates(let kind, let after):
             return .json(try await repairs.exportPage(of: kind, after: after, timeout: timeout))
         case .backup(let request): return .json(try backup(request))
         case .backupPart(let id, let offset):

@@ -28,7 +28,9 @@ enum RepairQuestion: Equatable, Sendable {
     case replace([UInt8], key: String, kind: KindName, revision: String?, Options)
     case delete(String, kind: String, revision: String?, Options)
     case remove(KindName, Options)
-    case export(String, after: String?)
+    case export(ExportRequest, after: String?)
+    /// Each page is from a moment of its own.
+    case currentStates(String, after: String?)
     case importPart([UInt8], Upload, Options)
     case backup(request: String)
     case backupPart(Int, offset: Int)
@@ -43,9 +45,11 @@ enum RepairQuestion: Equatable, Sendable {
         case "/api/value":
             let query = try query(.get, "kind", "job", "key")
             self = .value(try query.required("key"), kind: try query.kind())
-        case "/api/export":
-            let query = try query(.get, "kind", "after")
-            self = .export(try query.required("kind"), after: query["after"])
+        case "/api/export": self = try Self.export(request)
+        case "/api/follow":
+            try request.require(.post)
+            guard allowsChanges else { throw .readOnlyForFollowing }
+            self = try Self.export(request)
         // It changes no data, but another site must not cause snapshots with a GET.
         case "/api/backup": self = .backup(request: try query(.post, "request").required("request"))
         case "/api/backup-part":
@@ -60,6 +64,26 @@ enum RepairQuestion: Equatable, Sendable {
             self = try Self.change(request)
         default: return nil
         }
+    }
+
+    private static func export(_ request: HTTPRequest) throws(HTTPRefusal) -> Self {
+        let begins = request.path == "/api/follow"
+        if !begins { try request.require(.get) }
+        let names = ["kind", "after", "where", "table"] + (begins ? [] : ["moment", "position"])
+        let query = try HTTPQuery(request.query, allowed: names, repeated: "where")
+        var export = ExportRequest(kind: try query.required("kind"))
+        export.source = begins ? .firstLoad : query["position"].map { .changes(after: $0) } ?? .copy
+        export.isTable = try query.number("table", in: 0...1) == 1
+        if !query.repeatedValues.isEmpty {
+            let kind = KindName(export.kind, isJob: false)
+            do { export.filter = try KeyFilter(kind: kind, conditions: query.repeatedValues) } catch {
+                throw HTTPRefusal(error)
+            }
+        }
+        guard try query.number("moment", in: 0...1) == 1 || export != ExportRequest(kind: export.kind) else {
+            return .currentStates(export.kind, after: query["after"])
+        }
+        return .export(export, after: query["after"])
     }
 
     private static func change(_ request: HTTPRequest) throws(HTTPRefusal) -> Self {
@@ -109,7 +133,14 @@ enum RepairQuestion: Equatable, Sendable {
     var isChange: Bool {
         switch self {
         case .send, .replace, .delete, .remove, .importPart: true
-        case .value, .export, .backup, .backupPart: false
+        case .value, .export, .currentStates, .backup, .backupPart: false
         }
     }
+}
+
+extension HTTPRefusal {
+    fileprivate static let readOnlyForFollowing = forbidden(
+        "This inspector only reads. To begin to follow a kind, start it with 'allowsChanges: true'. That writes to the "
+            + "log, and no server can return to release 0.5.0 afterwards. An export without a position needs neither."
+    )
 }

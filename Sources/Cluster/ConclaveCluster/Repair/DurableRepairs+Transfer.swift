@@ -10,7 +10,7 @@ extension DurableRepairs {
 
     /// Passes each state of a kind to `write`, as one line of JSON Lines without its line feed.
     ///
-    /// Turns continue meanwhile. A key that exists all the time appears once, with a state that it had during the call.
+    /// The states are those of one moment within the call. Turns continue meanwhile, and nothing is written to the log.
     /// Messages, timers, jobs and request ids are left out; ``ActorCluster/saveBackup(to:timeout:)`` has everything.
     ///
     /// A line is `{"key":"17","version":0,"revision":"9f…","cluster":"65…","state":{…}}`. If this server has no type
@@ -22,12 +22,10 @@ extension DurableRepairs {
         timeout: Duration = .seconds(10),
         to write: (String) async throws -> Void
     ) async throws {
-        var cursor: String?
-        repeat {
-            let page = try await exportPage(of: kind, after: cursor, timeout: timeout)
-            for line in page.rows { try await write(line) }
-            cursor = page.next
-        } while cursor != nil
+        var export = try StateExport(ExportRequest(kind: kind), self, timeout: timeout)
+        while !export.isDone {
+            for line in try await export.nextPage().rows { try await write(line) }
+        }
     }
 
     /// Stores the states of an export, all in one commit or none. An error names the line and the cause.
@@ -40,6 +38,9 @@ extension DurableRepairs {
     /// With `replacing`, a line is refused if its key has changed or was deleted since its `revision`: see
     /// ``isForced``. A line from another cluster replaces any state, but a restored cluster counts as the same one. A
     /// key that has its line's state already is left alone.
+    ///
+    /// An import deletes nothing. A line with `deleted` or `unmatched` is skipped if its key has no state, and is
+    /// refused otherwise.
     ///
     /// - Parameters:
     ///   - lines: without their line feeds.
@@ -69,60 +70,30 @@ extension DurableRepairs {
         return try await upload.add(part, isLast: true)
     }
 
-    /// The keys are in the order of their shards, so a page sorts only a few of them. `after` is a key.
-    package func exportPage(of kind: String, after: String?, timeout: Duration) async throws -> ReportPage<String> {
-        let kind = try Self.kindOfActors(kind)
-        let after = try after.map { ActorKey(kind: kind, key: try ClusterName($0, as: "a key")) }
-        let (shards, origin, isKnown) = try await read(timeout) { table in
-            let isKnown = table.map.kinds[kind] != nil || table.shards.keys.contains { $0.kind == kind }
-            return (table.states(of: kind), table.origin, isKnown)
+    /// Begins an export of one moment, or continues it with the `next` of its latest page. A page that has failed can
+    /// be asked for again.
+    package func exportPage(_ request: ExportRequest, after cursor: String?, timeout: Duration) async throws
+        -> ExportPage
+    {
+        let open = cluster.repairResources.exports
+        var export =
+            try cursor.map { try open.export(at: $0, on: cluster.parts) }
+            ?? StateExport(request, self, timeout: timeout)
+        guard export.request == request else {
+            throw ClusterError(.invalid, "each page of an export needs the same parameters as its first")
         }
-        let type = type(of: kind)
-        guard isKnown || type != nil else { throw ClusterError(.notFound, "the cluster has no kind \(kind)") }
-        let (page, isFull) = Self.page(of: shards, kind: kind, after: after)
-        if page.isEmpty, after != nil { return ReportPage(rows: [StateLine.bareEnd]) }
-        @Sendable func texts(_ type: (any DurableBehavior.Type)?) -> [String] {
-            page.enumerated().map { index, row in
-                let begins = after == nil && index == 0
-                let ends = !isFull && index == page.count - 1
-                return StateLine.text(
-                    of: row.state,
-                    row.actor,
-                    type: type,
-                    cluster: origin,
-                    mark: begins == ends ? nil : begins ? .begins : .ends
-                )
-            }
-        }
-        let digest = page.flatMap { $0.actor.key.bytes + $0.state.bytes }.revision
-        let lines: [String]
-        do {
-            lines = try await cluster.isolated(digest, limit: RepairResources.coderLimit / 2, timeout: timeout) {
-                texts(type)
-            }
-        } catch let error where error is CoderTrap || (error as? ClusterError)?.reason == .limit {
-            lines = texts(nil)
-        }
-        return ReportPage(rows: lines, next: isFull ? page.last?.actor.key.text : nil)
+        var page = try await export.nextPage()
+        if let cursor { open.remove(cursor) }
+        if !export.isDone { page.next = open.keep(export, on: cluster.parts) }
+        return page
     }
 
-    private static func page(of shards: [[ClusterName: StoredState]], kind: ClusterName, after: ActorKey?)
-        -> ([(actor: ActorKey, state: StoredState)], isFull: Bool)
-    {
-        var page: [(actor: ActorKey, state: StoredState)] = []
-        var bytes = 0
-        for index in (after?.shard.index ?? 0)..<ShardID.count {
-            let shard = ShardID(kind: kind, index: index)
-            let last = after?.shard == shard ? after?.key : nil
-            var lowest = Lowest<(key: ClusterName, value: StoredState)>(limit: partLines + 1) { $0.key < $1.key }
-            for entry in shards[index] where last.map({ $0 < entry.key }) != false { lowest.add(entry) }
-            for (key, state) in lowest.sorted {
-                if page.count == partLines || bytes >= partBytes { return (page, true) }
-                page.append((ActorKey(key, in: shard), state))
-                bytes += state.bytes.count
-            }
-        }
-        return (page, false)
+    /// A page from a moment of its own, for the commands of releases up to 0.5.0. Any server continues after the key.
+    package func exportPage(of kind: String, after key: String?, timeout: Duration) async throws -> ReportPage<String> {
+        var export = try StateExport(ExportRequest(kind: kind), after: key, self, timeout: timeout)
+        let rows = try await export.nextPage().rows
+        if rows.isEmpty, key != nil { return ReportPage(rows: [StateLine.bareEnd]) }
+        return ReportPage(rows: rows, next: export.isDone ? nil : export.last?.key.text)
     }
 
     // MARK: Backups

@@ -8,6 +8,7 @@ final class RepairResources: Sendable {
     fileprivate let trappedInputs = Guarded<Set<UInt64>>([])
     /// Made for the first message.
     let front = Mutex<ActorRef<OperatorFront.Message>?>(nil)
+    let exports = OpenExports()
 }
 
 extension ActorCluster {

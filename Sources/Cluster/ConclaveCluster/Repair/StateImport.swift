@@ -107,6 +107,7 @@ package struct StateImport: Sendable {
             await abandon()
             return DurableRepairs.Receipt(wasRepeated: true)
         }
+        try await requireAbsence(of: lines)
         let replacements = zip(rows, found.states).map { row, old in old.map { Replacement($0, row.entry.state) } }
         if !replaces, let index = found.states.firstIndex(where: { $0 != nil }) {
             return try RepairAnswer(result: .exists, number: rows[index].entry.line).receipt(for: .importPart(part))
@@ -182,7 +183,9 @@ package struct StateImport: Sendable {
 
     private mutating func commit(_ part: ImportPart, checksPlans: Bool) async throws -> DurableRepairs.Receipt {
         if progress.firstLine > 1 { try await planUnknownLines() }
-        if progress.keyCount == 0 { progress.plan.warn("the file has no keys. Check that its export has succeeded") }
+        if progress.keyCount == 0, !progress.plan.warnings.contains(Self.skipsRemovals) {
+            progress.plan.warn("the file has no keys. Check that its export has succeeded")
+        }
         var plan = progress.plan
         plan.identify(request, progress.content, progress.replaced.value)
         let receipt = DurableRepairs.Receipt(count: progress.keyCount, plan: plan)
@@ -220,14 +223,12 @@ package struct StateImport: Sendable {
     private mutating func note(_ lines: [StateLine], of part: ImportPart) throws {
         for line in lines {
             if let mark = line.mark { progress.openExports += mark == .begins ? 1 : -1 }
-            guard let entry = line.entry else { continue }
-            progress.keyCount += 1
-            guard let other = lineOfKey.updateValue(entry.line, forKey: entry.key) else { continue }
-            _ = try RepairAnswer(result: .duplicate, number: entry.line, otherLine: other).receipt(
-                for: .importPart(part)
-            )
+            if line.entry != nil { progress.keyCount += 1 }
+            let named = line.entry.map { ($0.key, $0.line) } ?? line.removed.map { ($0.key, $0.line) }
+            guard let (key, number) = named, let other = lineOfKey.updateValue(number, forKey: key) else { continue }
+            _ = try RepairAnswer(result: .duplicate, number: number, otherLine: other).receipt(for: .importPart(part))
         }
-        if progress.keyCount > RepairLimit.importKeys {
+        if max(progress.keyCount, lineOfKey.count) > RepairLimit.importKeys {
             _ = try RepairAnswer(result: .tooLarge).receipt(for: .importPart(part))
         }
         guard !part.isLast || progress.openExports <= 0 || repairs.acceptsPartialExport else {
@@ -238,6 +239,26 @@ package struct StateImport: Sendable {
             )
         }
     }
+
+    /// An import deletes nothing. So a line that removes a key is right only if the key has no state.
+    private mutating func requireAbsence(of lines: [StateLine]) async throws {
+        let removed = lines.compactMap(\.removed)
+        guard !removed.isEmpty else { return }
+        let present = try await repairs.read(timeout) { [kind, request] table in
+            let earlier = table.repairs.unfinished(request)
+            return removed.first {
+                table.state(of: ActorKey(kind: kind, key: $0.key)) != nil || earlier?.entries[$0.key] != nil
+            }
+        }
+        if let present {
+            let problem = "the key \(present.key) is \(present.removal.rawValue) in the export, but has a state here"
+            let advice = "An import deletes nothing. Delete the key first, or remove the line to keep it"
+            throw ClusterError(.conflict, "line \(present.line): \(problem). \(advice)")
+        }
+        progress.plan.warn(Self.skipsRemovals)
+    }
+
+    private static let skipsRemovals = "the lines of deleted or unmatched keys are skipped: those have no state here"
 
     private static func outdated(_ line: UInt64, isDeleted: Bool) -> ClusterError {
         let problem = "this key \(isDeleted ? "was deleted" : "has changed") since the export"

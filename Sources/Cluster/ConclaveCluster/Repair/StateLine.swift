@@ -17,9 +17,22 @@ import ConclaveText
 struct StateLine: Sendable {
     enum Mark: String { case begins, ends }
 
+    /// Why an export after a position has no state for a key: `{"key":"17","deleted":true}`.
+    enum Removal: String, CaseIterable {
+        case deleted
+        /// The key has changed, and does not match the export's filter.
+        case unmatched
+
+        func line(of key: ClusterName, mark: Mark?) -> String {
+            #"{"key":\#(key),"\#(rawValue)":true"# + (mark.map { #","export":"\#($0.rawValue)""# } ?? "") + "}"
+        }
+    }
+
     /// The last line, if the remaining keys were deleted during the export.
     static let bareEnd = #"{"export":"ends"}"#
-    private static let names = ["key", "version", "revision", "cluster", "export", "state", "kind", "stored"]
+    private static let names =
+        ["key", "version", "revision", "cluster", "export", "state", "kind", "stored"]
+        + Removal.allCases.map(\.rawValue)
 
     var entry: ImportPart.Entry?
     /// Of the state that was exported.
@@ -27,6 +40,7 @@ struct StateLine: Sendable {
     /// The `DurableTable.origin` of the export. A revision means nothing in another cluster.
     var cluster: String?
     var mark: Mark?
+    var removed: (key: ClusterName, line: UInt64, removal: Removal)?
 
     /// With a type, it runs the program's code.
     static func text(
@@ -75,6 +89,13 @@ struct StateLine: Sendable {
         }
         if result.mark == .ends, tree.members?.count == 1 { return result }
         guard let text = tree["key"]?.string else { throw ClusterError(.invalid, "no string 'key' is there. \(form)") }
+        if let removal = Removal.allCases.first(where: { tree[$0.rawValue] != nil }) {
+            guard tree[removal.rawValue]?.text == "true", tree["state"] == nil, tree["stored"] == nil else {
+                throw ClusterError(.invalid, "'\(removal.rawValue)' must be true, in a line without a state")
+            }
+            result.removed = (try ClusterName(text, as: "a key"), line, removal)
+            return result
+        }
         guard let json = tree["state"] else { throw ClusterError(.invalid, "no 'state' is there. \(form)") }
         let key = try ClusterName(text, as: "a key")
         let version = try tree["version"].map { value in

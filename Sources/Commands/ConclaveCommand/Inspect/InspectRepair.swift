@@ -25,6 +25,7 @@ struct InspectRepair: Equatable {
         "--revision": [.replace, .delete], "--request-id": changes,
         "--force": [.remove, .import, .backup], "--partial": [.import],
         "--replace": [.import], "--name": [.restore], "--id": [.restore],
+        "--csv": [.export], "--semicolons": [.export], "--position": [.export], "--begin": [.export],
     ]
 
     let verb: Verb
@@ -41,6 +42,7 @@ struct InspectRepair: Equatable {
     /// Of the restored cluster.
     let name: String
     let serverID: Int
+    let export: ExportOptions
 
     /// Nil for other subcommands.
     init?(_ arguments: ScannedArguments) throws(UsageError) {
@@ -68,6 +70,7 @@ struct InspectRepair: Equatable {
         isPartial = arguments.has("--partial")
         name = arguments.values["--name"] ?? ""
         serverID = try arguments.integer("--id", in: 1...Int.max) ?? 1
+        export = verb == .export ? try ExportOptions(arguments) : ExportOptions()
     }
 
     /// The path and the query of a request about the kind, and about the key if the verb has one.

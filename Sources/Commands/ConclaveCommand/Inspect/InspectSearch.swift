@@ -27,11 +27,14 @@ struct InspectSearch: Equatable {
         isCount = words.first == "count"
         wantsAll = arguments.has("--all")
         let filter = ["--where", "--idle"].first(where: arguments.has)
-        if let filter, !isCount, words.first != "keys" { throw refuse("\(filter) is for keys and count") }
+        if !isCount, words.first != "keys" {
+            if arguments.has("--idle") { throw refuse("--idle is for keys and count") }
+            if filter != nil, words.first != "export" { throw refuse("--where is for keys, count and export") }
+        }
         if arguments.has("--by"), !isCount { throw refuse("--by is for count") }
         if wantsAll, words.first != "keys" { throw refuse("--all is for keys") }
         if wantsAll, arguments.has("--limit") { throw refuse("pass either --all or --limit") }
-        guard isCount || wantsAll || filter != nil else { return nil }
+        guard isCount || wantsAll || filter != nil, words.first != "export" else { return nil }
         let kind = KindName(words[1], isJob: arguments.has("--job"))
         let conditions: [String]
         let idle = arguments.values["--idle"]

@@ -16,6 +16,7 @@ struct InspectorClient {
     private static let maximumResponseBytes = 16 << 20
     private static let patienceSeconds = 15
     private static let advice = "Pass the port that the program has given to Inspector.start: -p PORT"
+    static let strangerMessage = "the answer is incomplete, or not an inspector's. \(advice)"
 
     let address: HostAddress
     let password: Secret?
@@ -42,7 +43,7 @@ struct InspectorClient {
         throws(CommandFailure) -> (value: Value, json: String)
     {
         let lost = isChange ? ExitCode.unknownOutcome : .unavailable
-        let stranger = CommandFailure(code: lost, message: "the answer is incomplete, or not an inspector's. \(advice)")
+        let stranger = CommandFailure(code: lost, message: strangerMessage)
         guard response.starts(with: "HTTP/1.".utf8), let gap = response.firstRange(of: Array("\r\n\r\n".utf8)),
             let status = Int(String(decoding: response.dropFirst(9).prefix(3), as: UTF8.self))
         else { throw stranger }

@@ -48,7 +48,7 @@ struct RepairRun {
         case .delete: return try change("delete") { _ in "the key is deleted" }
         case .remove:
             return try change("remove") { "the kind is removed, with \($0) \(repair.isJob ? "jobs" : "keys")" }
-        case .export: return try export(to: words.dropFirst().first)
+        case .export: return try ExportRun(repair, client, isJSON: isJSON).run(hints: &hints)
         case .import: return try importLines(of: InputFile(words[1]), hints: &hints)
         case .backup: return try backup(to: words[0])
         case .restore: return try runRestore(repair, isJSON: isJSON)
@@ -93,32 +93,6 @@ struct RepairRun {
     }
 
     // MARK: Transfers
-
-    private func export(to path: String?) throws(CommandFailure) -> String {
-        var count = 0
-        func pass(to write: ([UInt8]) throws(CommandFailure) -> Void) throws(CommandFailure) {
-            var progress = ProgressLine()
-            defer { progress.clear() }
-            var after: String?
-            repeat {
-                if path != nil { progress.show("exported \(count) keys") }
-                let page = try client.ask(repair.target("export", ["after": after]), for: ReportPage<String>.self).value
-                try write(page.rows.flatMap { Array($0.utf8) + [UInt8(ascii: "\n")] })
-                count += page.rows.count
-                after = page.next
-            } while after != nil
-        }
-        guard let path, path != "-" else {
-            try pass { (bytes) throws(CommandFailure) in
-                guard StandardStreams.writeOutput(bytes) else {
-                    throw CommandFailure(code: .ioError, message: "the export is incomplete")
-                }
-            }
-            return ""
-        }
-        try saveFile(at: path, fill: pass) { _ in }
-        return isJSON ? #"{"count":\#(count)}"# + "\n" : "exported \(count) keys to \(path.printable)\n"
-    }
 
     /// Reads the whole file first, so that an unreadable one takes no memory in the cluster.
     private func importLines(of file: InputFile, hints: inout String) throws(CommandFailure) -> String {

@@ -142,7 +142,7 @@ enum ToolVerbs {
         OptionSpec(
             name: "--where",
             placeholder: "TEST",
-            help: "for keys and count: such as step=charging or 'total>100'; up to 8",
+            help: "for keys, count, export: such as step=charging or 'total>100'; up to 8",
             isRepeatable: true
         ),
         OptionSpec(name: "--idle", placeholder: "TIME", help: "for keys and count: no turn for this long, such as 1h"),
@@ -151,6 +151,10 @@ enum ToolVerbs {
         OptionSpec(name: "--job", help: "for keys, show, get, replace, remove: KIND is the kind of a job"),
         OptionSpec(name: "--revision", placeholder: "REV", help: "for replace, delete: the one that was read"),
         OptionSpec(name: "--request-id", placeholder: "ID", help: "a change acts once for its id (default: new)"),
+        OptionSpec(name: "--csv", help: "for export: write CSV for a spreadsheet"),
+        OptionSpec(name: "--semicolons", help: "for export: CSV with semicolons and decimal commas"),
+        OptionSpec(name: "--position", placeholder: "FILE", help: "for export: only the changes since FILE was saved"),
+        OptionSpec(name: "--begin", help: "for export --position: all states, and the first position"),
         OptionSpec(name: "--replace", help: "for import: keys that have a state may get another"),
         OptionSpec(name: "--partial", help: "for import: take an export that lacks its last line"),
         OptionSpec(name: "--dry-run", help: "for a change: only print its plan"),
@@ -176,7 +180,7 @@ enum ToolVerbs {
           jobs                  jobs with three or more failed attempts
           jobs KIND KEY         all jobs that one key has started
           get KIND KEY          a state with its revision, to edit for replace
-          export KIND [FILE]    the states of a kind, as JSON Lines
+          export KIND [FILE]    the states of a kind at one moment, as JSON Lines or CSV
           backup FILE           save all data of the cluster
           restore FILE DIR      fill an empty directory from a backup; it needs no inspector
 
@@ -191,6 +195,7 @@ enum ToolVerbs {
           delete KIND KEY       remove a key's state, timers and jobs
           remove KIND           remove a kind that no server runs
           import KIND FILE      store all states of an export, or none
+          export … --begin      follow the kind from now on. No server can return to release 0.5.0 afterwards
 
         For JSON, you may also pass @FILE. For JSON or FILE, - is standard input or output. Hints go to
         standard error. Put -- before a key that begins with a dash.

@@ -71,12 +71,12 @@ function retire(kind) {
 
 function exportKind(kind) {
   ask({
-    title: ["Export", kind], label: "Save the file", words: "Each line has the state of one key.",
+    title: ["Export", kind], label: "Save the file", words: "Each line has the state of one key, all from one moment.",
     act: async ({ tell }) => {
       const lines = [];
       let after;
       do {
-        const page = await request("export", { kind, after });
+        const page = await request("export", { kind, moment: 1, after });
         lines.push(...page.rows.map(row => `${row}\n`));
         after = page.next;
         tell(count(lines.length, "key"));

@@ -1,0 +1,67 @@
+import Conclave
+
+/// The exports that wait for the request of their next page.
+final class OpenExports: Sendable {
+    /// One more ends the export that has been idle for longest.
+    static let limit = 8
+    static let idleTime = Duration.seconds(600)
+
+    private struct Entry {
+        /// The `next` of its latest page.
+        let cursor: String
+        let export: StateExport
+        let expiry: Task<Void, Never>
+    }
+
+    /// The longest idle first.
+    private let entries = Guarded<[Entry]>([])
+    private let lastNumber = Guarded(0)
+
+    var count: Int { entries.withLock { $0.count } }
+
+    deinit { for entry in entries.withLock({ $0 }) { entry.expiry.cancel() } }
+
+    /// Returns the cursor that continues the export.
+    func keep(_ export: StateExport, on parts: ClusterParts) -> String {
+        let number = lastNumber.withLock { number in
+            number += 1
+            return number
+        }
+        let cursor = Self.prefix(of: parts) + String(number)
+        let clock = parts.system.clock
+        let expiry = Task(executorPreference: parts.system.taskExecutor) { [weak self] in
+            guard (try? await clock.sleep(for: Self.idleTime)) != nil else { return }
+            self?.remove(cursor)
+        }
+        let ended = entries.withLock { entries in
+            entries.append(Entry(cursor: cursor, export: export, expiry: expiry))
+            return entries.count > Self.limit ? entries.removeFirst() : nil
+        }
+        ended?.expiry.cancel()
+        return cursor
+    }
+
+    /// - Throws: with `conflict` if this server does not have the export.
+    func export(at cursor: String, on parts: ClusterParts) throws(ClusterError) -> StateExport {
+        if let export = entries.withLock({ $0.first { $0.cursor == cursor }?.export }) { return export }
+        guard cursor.hasPrefix(Self.prefix(of: parts)) else {
+            throw ClusterError(.conflict, "\(ExportPage.otherServer), or this one has restarted. Export again")
+        }
+        let causes = "it was idle for ten minutes, more than \(Self.limit) were open, or this page was fetched before"
+        throw ClusterError(.conflict, "the export has expired: \(causes). Export again")
+    }
+
+    func remove(_ cursor: String) {
+        let removed = entries.withLock { entries in
+            entries.firstIndex { $0.cursor == cursor }.map { entries.remove(at: $0) }
+        }
+        removed?.expiry.cancel()
+    }
+
+    private static func prefix(of parts: ClusterParts) -> String { String(parts.process, radix: 16) + "-" }
+}
+
+extension ExportPage {
+    /// Begins the error for a page that a proxy has passed to the wrong inspector. The command looks for it.
+    package static let otherServer = "another server has begun this export"
+}

@@ -1,0 +1,170 @@
+import ConclaveAdmin
+import ConclaveCluster
+import ConclaveHTTP
+import ConclaveProgram
+import ConclaveSystem
+import ConclaveText
+
+/// Carries out `conclave inspect export`.
+struct ExportRun {
+    private typealias Write = ([UInt8]) throws(CommandFailure) -> Void
+
+    private struct Summary {
+        var count = 0
+        var position: String?
+        var warnings: [String] = []
+    }
+
+    /// A proxy may pass each request to any of nine inspectors.
+    private static let attemptsPerPage = 256
+
+    private let kind: String
+    private let options: ExportOptions
+    private let client: InspectorClient
+    private let isJSON: Bool
+
+    init(_ repair: InspectRepair, _ client: InspectorClient, isJSON: Bool) {
+        kind = repair.words[0]
+        options = repair.export
+        self.client = client
+        self.isJSON = isJSON
+    }
+
+    /// Returns the output, unless the export itself goes there.
+    func run(hints: inout String) throws(CommandFailure) -> String {
+        var summary = Summary()
+        defer { hints += summary.warnings.map { "warning: \($0)\n" }.joined() }
+        guard let path = options.path else {
+            guard options.dialect == nil || !FileDescriptor.standardOutput.isTerminal else {
+                throw CommandFailure(code: .usage, message: "CSV has raw text. Redirect the output, or pass a file")
+            }
+            summary = try export(from: nil) { (bytes) throws(CommandFailure) in
+                guard StandardStreams.writeOutput(bytes) else {
+                    throw CommandFailure(code: .ioError, message: "the export is incomplete")
+                }
+            }
+            return ""
+        }
+        let start = try startPosition(beside: path)
+        try saveFile(at: path) { (write) throws(CommandFailure) in
+            summary = try export(from: start, to: write)
+        } check: { _ in
+        }
+        if let positionPath = options.positionPath { try save(summary.position, at: positionPath, after: path) }
+        if options.begins { hints += "The cluster follows this kind, so no server can return to release 0.5.0.\n" }
+        if options.dialect == nil, path.lowercased().hasSuffix(".csv") {
+            summary.warnings.append("the file has JSON Lines. For CSV, add --csv")
+        }
+        if isJSON { return #"{"count":\#(summary.count)}"# + "\n" }
+        return "exported \(summary.count) \(start == nil ? "keys" : "changed keys") to \(path.printable)\n"
+    }
+
+    // MARK: Positions
+
+    private func startPosition(beside path: String) throws(CommandFailure) -> String? {
+        guard let positionPath = options.positionPath else { return nil }
+        try requireOwnFile(positionPath, path)
+        guard options.begins else {
+            return try PositionFile.position(at: positionPath, kind: kind, conditions: options.conditions)
+        }
+        try PositionFile.requireReplaceable(positionPath)
+        return nil
+    }
+
+    /// The data is on the disk by now. After a crash before this, the next export has these changes again.
+    private func save(_ position: String?, at positionPath: String, after path: String) throws(CommandFailure) {
+        guard let position else { throw CommandFailure(code: .unavailable, message: "the answer has no position") }
+        // Two names of a new file show only now that they are the same.
+        try requireOwnFile(positionPath, path)
+        let file = PositionFile(kind: kind, conditions: options.conditions, position: position)
+        try saveFile(at: positionPath) { (write) throws(CommandFailure) in
+            try write(file.bytes)
+        } check: { _ in
+        }
+    }
+
+    private func requireOwnFile(_ positionPath: String, _ path: String) throws(CommandFailure) {
+        guard positionPath == path || InputFile(positionPath).isReplaced(by: path) else { return }
+        throw CommandFailure(code: .usage, message: "the export and its position need two files")
+    }
+
+    // MARK: Pages
+
+    private func export(from position: String?, to write: Write) throws(CommandFailure) -> Summary {
+        var summary = Summary()
+        var table = options.dialect.map(CSVTable.init)
+        var progress = ProgressLine()
+        defer { progress.clear() }
+        // Progress would mix with the lines.
+        let showsProgress = options.path != nil || !FileDescriptor.standardOutput.isTerminal
+        var (page, isOneMoment) = try firstPage(from: position)
+        if !isOneMoment {
+            summary.warnings.append("an inspector of an older release may export two keys from different moments")
+        }
+        while true {
+            if let part = page.table { try table?.add(part) }
+            try write(page.rows.flatMap { Array($0.utf8) + [UInt8(ascii: "\n")] })
+            summary.count += page.table?.rows.count ?? page.rows.count
+            guard let next = page.next else { break }
+            if showsProgress { progress.show(Self.progress(summary.count, of: page.total)) }
+            page = try self.page(target(from: position, after: next, isOneMoment: isOneMoment))
+        }
+        try table?.write(to: write)
+        summary.position = page.position
+        summary.warnings += table?.warnings ?? []
+        return summary
+    }
+
+    static func progress(_ count: Int, of total: Int?) -> String {
+        if let total { return "exported \(count) of \(total) keys" }
+        return count == 0 ? "the server selects the keys" : "exported \(count) keys"
+    }
+
+    private func firstPage(from position: String?) throws(CommandFailure) -> (ExportPage, isOneMoment: Bool) {
+        do { return (try ask(target(from: position, after: nil, isOneMoment: true)), true) } catch {
+            guard Self.isOfOlderRelease(error) else { throw error }
+            guard options.isPlain else {
+                let message = "this inspector is of an older release. Upgrade it for --where, --csv and --position"
+                throw CommandFailure(code: .errorReply, message: message)
+            }
+            return (try ask(target(from: nil, after: nil, isOneMoment: false)), false)
+        }
+    }
+
+    /// Only the server that has begun an export has its next page, so a request that reaches another is repeated.
+    private func page(_ target: String) throws(CommandFailure) -> ExportPage {
+        for _ in 1..<Self.attemptsPerPage {
+            do { return try ask(target) } catch {
+                guard error.message.lowercased().hasPrefix(ExportPage.otherServer) || Self.isOfOlderRelease(error)
+                else {
+                    throw error
+                }
+            }
+        }
+        return try ask(target)
+    }
+
+    private static func isOfOlderRelease(_ failure: CommandFailure) -> Bool {
+        failure.message == "This path takes only these parameters: kind, after."
+    }
+
+    private func ask(_ target: String) throws(CommandFailure) -> ExportPage {
+        do { return try client.ask(target, for: ExportPage.self, body: options.begins ? [] : nil).value } catch {
+            var error = error
+            if error.message.hasSuffix("without a position.") { error.message += " For that, add --begin" }
+            if options.begins, error.message == InspectorClient.strangerMessage {
+                error.message += ". An inspector of release 0.5.0 or older cannot follow a kind"
+            }
+            throw error
+        }
+    }
+
+    private func target(from position: String?, after: String?, isOneMoment: Bool) -> String {
+        let query = HTTPQuery.text([
+            "kind": kind, "moment": isOneMoment && !options.begins ? "1" : nil, "position": position,
+            "table": options.dialect == nil ? nil : "1", "after": after,
+        ])
+        let conditions = options.conditions.map { "&" + HTTPQuery.text(["where": $0]) }
+        return "/api/\(options.begins ? "follow" : "export")?" + query + conditions.joined()
+    }
+}

@@ -1,0 +1,203 @@
+import ConclaveCluster
+import ConclaveInspector
+import ConclaveNet
+import ConclaveProgram
+import ConclaveSystem
+import ConclaveTestSupport
+import Foundation
+import SocketTestSupport
+import Testing
+
+@testable import ConclaveCommand
+@testable import ConclaveLauncher
+
+private struct Ticket: DurableBehavior, Sendable {
+    static let kind = "ticket"
+    struct Address: Codable { var city: String, zip: String? }
+    enum Step: Codable { case new, failed(code: Int) }
+    enum Message: Codable { case set(Ticket, Reply<Done>), delete(Reply<Done>) }
+    var key = ""
+    var price = Decimal(0)
+    var step = Step.new
+    var paid: Date?
+    var address: Address?
+    var seats: [String: Int] = [:]
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) {
+        switch message {
+        case .set(let ticket, let reply):
+            self = ticket
+            reply()
+        case .delete(let reply):
+            turn.delete()
+            reply()
+        }
+    }
+}
+
+/// Runs the command, which blocks, on a thread of its own. Returns its output and its hints.
+private func export(_ words: [String], at address: HostAddress) async throws -> String {
+    let repair = try #require(try InspectRepair(ScannedArguments(["export", "ticket"] + words, verb: .inspect)))
+    return try await withCheckedThrowingContinuation { continuation in
+        Thread.detachNewThread {
+            var hints = ""
+            let run = ExportRun(repair, InspectorClient(address: address, password: nil), isJSON: false)
+            continuation.resume(with: Result { try run.run(hints: &hints) + hints })
+        }
+    }
+}
+
+private func failure(_ words: [String], at address: HostAddress) async -> String {
+    await #expect(throws: CommandFailure.self) { try await export(words, at: address) }?.message ?? ""
+}
+
+private final class Folder {
+    let path = FileManager.default.temporaryDirectory.appending(path: "export-\(UUID())").path
+
+    init() throws { try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true) }
+    deinit { try? FileManager.default.removeItem(atPath: path) }
+
+    subscript(name: String) -> String { path + "/" + name }
+
+    func text(_ name: String) -> String? {
+        FileManager.default.contents(atPath: self[name]).map { String(decoding: $0, as: UTF8.self) }
+    }
+}
+
+/// Gives these answers in their order, as an inspector of another release or a proxy would.
+private final class ScriptedInspector: Sendable {
+    let address: HostAddress
+
+    init(_ answers: [(status: Int, body: String)]) throws {
+        let socket = try Socket.listen(on: .loopback(port: 0))
+        address = HostAddress(try #require(socket.localAddress))
+        _ = fcntl(socket.descriptor.rawValue, F_SETFL, 0)
+        Thread.detachNewThread {
+            for (status, body) in answers {
+                guard case .accepted(let client) = socket.accept() else { return }
+                _ = fcntl(client.descriptor.rawValue, F_SETFL, 0)
+                var request = [UInt8](repeating: 0, count: 4096)
+                _ = request.withUnsafeMutableBytes { client.receive(into: $0) }
+                let response = "HTTP/1.1 \(status) X\r\nContent-Type: text/plain\r\n\r\n\(body)\n"
+                _ = Array(response.utf8).withUnsafeBytes { client.send($0) }
+            }
+        }
+    }
+}
+
+@Suite("conclave inspect export")
+struct ExportCommandTests {
+    @Test("text that a spreadsheet would change gets an apostrophe, and other text none", .proves("export-3"))
+    func texts() {
+        let changed = [
+            "=1+1", "+1", "-1", "-x", "@a", "\ta", "\ra", "\na", "  =1", "\u{FEFF}=1", "＝1", "=\u{301}", "'a", "007",
+            "1E5", "1.50", "1,5", "123456789012", " 17", "1-2", "3/4", "12:30", "5 PM", "50%", "(5)", "$5", "5 €",
+            "MAR1", "Sept 2", "1. März", "2026-01-31T12:00:00Z", "TRUE", "wahr", "#N/A", "#REF!", "١٢",
+        ]
+        let kept = [
+            "", " ", "ann", "17", "0", "a=b", "order-17", "12 Main Street", "May", "#1", "[1,2]", "ann1@example.com",
+            "3F2504E0-4F89-41D3-9A0C-0305E82C3301",
+        ]
+        #expect(changed.filter { !SheetText.needsApostrophe($0) } == [] && kept.filter(SheetText.needsApostrophe) == [])
+    }
+
+    @Test("numbers keep their digits and signs, and each page may add a column", .proves("export-3"))
+    func cells() throws {
+        var table = CSVTable(.semicolons)
+        try table.add(ExportTable(columns: ["key", "n", "b"], rows: [[.text("a\"\r\n;"), .word("-19.990")]]))
+        let row: [ExportCell] = [.text("b"), .text(""), .word("9007199254740993"), .word("true")]
+        try table.add(ExportTable(columns: ["key", "=a", "n", "b.c"], rows: [row]))
+        var bytes: [UInt8] = []
+        try table.write { bytes += $0 }
+        let lines = [#""key";"'=a";"b.c";"n""#, "\"a\"\"\r\n;\";;;-19,990", #""b";"";true;"'9007199254740993""#, ""]
+        #expect(bytes == Array(("\u{FEFF}" + lines.joined(separator: "\r\n")).utf8))
+    }
+
+    @Test("options that would lose changes or do nothing are errors of usage")
+    func usage() {
+        for line in [
+            "export a --position p", "export a - --position p", "export a f --begin", "export a f --position -",
+            "export a --where b", "export a --idle 1h", "import a f --csv", "import a f --where b=1",
+        ] {
+            let words = line.components(separatedBy: " ")
+            #expect(throws: UsageError.self, "\(line)") { try InspectOptions(ScannedArguments(words, verb: .inspect)) }
+        }
+    }
+
+    @Test("an older inspector gives a plain export, and an expired one leaves no file", .proves("export-1"))
+    func otherInspectors() async throws {
+        let folder = try Folder()
+        let older = (400, "This path takes only these parameters: kind, after.")
+        let first = (200, #"{"rows":["1"],"next":"a"}"#)
+        let last = (200, #"{"rows":["2"]}"#)
+        let output = try await export([folder["old"]], at: ScriptedInspector([older, first, last]).address)
+        #expect(output.contains("different moments") && folder.text("old") == "1\n2\n")
+        let refusal = await failure([folder["csv"], "--csv"], at: try ScriptedInspector([older]).address)
+        #expect(refusal.contains("older release"))
+        let elsewhere = (409, ExportPage.otherServer)
+        _ = try await export([folder["proxy"]], at: ScriptedInspector([first, elsewhere, older, last]).address)
+        #expect(folder.text("proxy") == "1\n2\n")
+        let expired = await failure([folder["cut"]], at: try ScriptedInspector([first, (409, "Expired.")]).address)
+        let files = try FileManager.default.contentsOfDirectory(atPath: folder.path)
+        #expect(expired == "Expired." && files.sorted() == ["old", "proxy"])
+    }
+
+    @Test("CSV has the type's columns, and a position follows only saved data", .proves("export-2", "export-3"))
+    func files() async throws {
+        let system = ActorSystem.pauseless("exported")
+        var options = ActorClusterOptions(directory: "", isNewCluster: true)
+        options.storage = .memory()
+        options.lease = .seconds(20)
+        let cluster = try await ActorCluster(options, in: system)
+        let tickets = try cluster.host(Ticket.self)
+        let full = Ticket(
+            key: "007",
+            price: Decimal(-1999) / 100,
+            step: .failed(code: 7),
+            paid: Date(timeIntervalSince1970: 86_400.5),
+            address: .init(city: "Łódź", zip: nil),
+            seats: ["a": 1]
+        )
+        for (key, ticket) in ["=a": full, "b": Ticket(price: 5)] {
+            _ = try await tickets.ask(key, timeout: .seconds(120)) { .set(ticket, $0) }
+        }
+        var inspector = try Inspector.start(on: .loopback(port: 0), in: system, cluster: cluster)
+        var address: HostAddress { HostAddress(inspector.address) }
+        func restartInspector(allowsChanges: Bool) async throws {
+            await inspector.stop()
+            inspector = try .start(on: .loopback(port: 0), in: system, cluster: cluster, allowsChanges: allowsChanges)
+        }
+        let folder = try Folder()
+
+        let header = "\u{FEFF}" + #""key","[""key""]","address.city","address.zip","paid","price","seats","step""#
+        let rows = [
+            "price<0": #""'=a","'007","Łódź",,1970-01-02 00:00:00,-19.99,"{""a"":1}","{""failed"":{""code"":7}}""#
+                + "\r\n",
+            "price=5": #""b","",,,,5,"{}","new""# + "\r\n", "price>5": "",
+        ]
+        for (condition, row) in rows {
+            _ = try await export([folder["csv"], "--csv", "--where", condition], at: address)
+            #expect(folder.text("csv") == header + "\r\n" + row)
+        }
+
+        let following = [folder["changes"], "--position", folder["position"]]
+        #expect(await failure(following, at: address).contains("add --begin"))
+        #expect(await failure(following + ["--begin"], at: address).contains("release 0.5.0"))
+        #expect(
+            await failure([folder["x"], "--position", folder["csv"], "--begin"], at: address).contains("no position")
+        )
+        try await restartInspector(allowsChanges: true)
+        #expect(try await export(following + ["--begin"], at: address).contains("exported 2 keys"))
+        try await restartInspector(allowsChanges: false)
+        let position = folder.text("position")
+        _ = try await tickets.ask("b", timeout: .seconds(120)) { .delete($0) }
+        #expect(await failure(following + ["--where", "price=5"], at: address).contains("is the position of"))
+        _ = await failure([folder["missing/changes"]] + following.dropFirst(), at: address)
+        #expect(folder.text("position") == position)
+        for expected in [#"{"key":"b","deleted":true}"# + "\n", ""] {
+            _ = try await export(following, at: address)
+            #expect(folder.text("changes") == expected)
+        }
+        await system.shutdown()
+    }
+}
