@@ -11,7 +11,7 @@ struct ShopDemo {
 
     let demo: Demo
     let plan: Plan
-    let partners = UnreliablePartners()
+    let partners: UnreliablePartners
     var servers: [UInt64: Server] = [:]
 
     static func main() async {
@@ -22,10 +22,11 @@ struct ShopDemo {
                 payment service is slow and fails at times, and the demo kills each process in turn. No order is
                 charged twice. Each process has an inspector; --stay SECONDS keeps the shop open so that you can look.
                 With --data, one server runs until you end it, and has troubles for you to repair.
+                With --sqlite, a reader keeps the orders in a new database while it and the servers are killed.
                 """,
             options: ["orders": 60, "stay": 1],
             hidden: ["server": 0],
-            texts: ["data": "DIR", "port": "7080", "name": "CLUSTER", "restore": "FILE"]
+            texts: ["data": "DIR", "port": "7080", "name": "CLUSTER", "restore": "FILE", "sqlite": "FILE"]
         )
         do {
             if let id = demo.numbers["server"], id > 0 { return try await ShopServer.run(NodeID(UInt64(id))) }
@@ -33,6 +34,7 @@ struct ShopDemo {
             // A partner may answer a server that was just killed.
             signal(SIGPIPE, SIG_IGN)
             var shop = try Self(demo)
+            if let path = demo.texts["sqlite"] { return try await shop.runWarehouse(at: path) }
             try await shop.run()
         } catch {
             FileHandle.standardError.write(Data("demo-shop failed: \(error)\n".utf8))
@@ -42,6 +44,7 @@ struct ShopDemo {
 
     init(_ demo: Demo) throws {
         self.demo = demo
+        partners = UnreliablePartners(hasFaults: demo.texts["sqlite"] == nil)
         func ports() throws -> [UInt64: UInt16] {
             Dictionary(uniqueKeysWithValues: try Self.ids.map { ($0, try reservePort { try RaftPort().number }) })
         }
@@ -99,7 +102,7 @@ struct ShopDemo {
         fflush(nil)
     }
 
-    private mutating func start(_ id: UInt64) throws {
+    mutating func start(_ id: UInt64) throws {
         let process = try ChildProcess(server: id)
         try process.send(plan)
         servers[id] = Server(process, partners)
@@ -128,8 +131,12 @@ struct ShopDemo {
 /// Answers after up to 400 ms. One call in ten fails before its effect, and another one after it.
 final class UnreliablePartners: Sendable {
     let books = Mutex(Books())
+    private let hasFaults: Bool
+
+    init(hasFaults: Bool) { self.hasFaults = hasFaults }
 
     func handle(_ call: PartnerCall) async -> PartnerAnswer {
+        guard hasFaults else { return books.withLock { $0.handle(call) } }
         let luck = Int.random(in: 0..<10)
         let answer = luck == 0 ? .unavailable : books.withLock { $0.handle(call) }
         try? await Task.sleep(for: .milliseconds(Int.random(in: 100...400)))
@@ -163,6 +170,11 @@ struct Server {
     @discardableResult
     func ask(_ command: Command) async throws -> Audit? {
         try process.send(command)
+        return try await nextAnswer()
+    }
+
+    @discardableResult
+    func nextAnswer() async throws -> Audit? {
         for await answer in answers { return answer }
         throw Ended()
     }

@@ -27,6 +27,13 @@ enum Command: Codable {
     case sell(Int)
     /// Not answered.
     case registerCustomers
+    /// Copies the orders into a database from now on. Answered when that is current. It is answered again when it has
+    /// written the key `stopsAt`, and then stays within that transaction.
+    case copy(to: String, stopsAt: String?)
+    /// Answered when the order is deleted.
+    case delete(Int)
+    /// Answered with the `Audit.rows` of all orders.
+    case list
     case partnerAnswer(call: Int, PartnerAnswer)
 }
 
@@ -41,6 +48,7 @@ struct Audit: Codable {
     var stock = 0
     /// Of the first customer.
     var latestOrders: [String] = []
+    var rows: [[String?]] = []
 }
 
 actor ShopServer: Partners {
@@ -81,7 +89,7 @@ actor ShopServer: Partners {
         lists = try OrderLists(on: cluster)
     }
 
-    private func tell(_ event: Event) { try? FileHandle.standardOutput.writeLine(event) }
+    private nonisolated func tell(_ event: Event) { try? FileHandle.standardOutput.writeLine(event) }
 
     private func follow(_ command: Command) async throws {
         switch command {
@@ -101,6 +109,12 @@ actor ShopServer: Partners {
             for name in Customer.names {
                 _ = try? await cluster.host(Customer.self).ask(name, timeout: .seconds(600)) { .register($0) }
             }
+        case .copy(let path, let key): try await copyOrders(to: path, stoppingAt: key)
+        case .delete(let number):
+            let repairs = cluster.durableRepairs
+            _ = try await answered { try await repairs.delete("\(number)", of: Order.kind, requestID: "\(number)") }
+            tell(.answer(nil))
+        case .list: tell(.answer(Audit(rows: try await answered { [self] in try await rows() })))
         case .partnerAnswer(let call, let answer): calls[call]?.yield(answer)
         }
     }
@@ -154,15 +168,41 @@ actor ShopServer: Partners {
         return audit
     }
 
-    /// Repeats a query while the cluster has no leader.
-    private func answered(_ query: @Sendable () async throws -> [String]) async throws -> [String] {
+    /// Repeats a call while the cluster has no leader.
+    private nonisolated(nonsending) func answered<Value: Sendable>(_ call: () async throws -> Value) async throws
+        -> Value
+    {
         while true {
             do {
-                return try await query()
-            } catch let error as ClusterError where error.reason == .noMajority || error.reason == .timeout {
+                return try await call()
+            } catch let error as ClusterError where [.noMajority, .timeout, .outcomeUnknown].contains(error.reason) {
                 continue
             }
         }
+    }
+
+    // MARK: The warehouse
+
+    private nonisolated func copyOrders(to path: String, stoppingAt lastKey: String?) async throws {
+        let warehouse = try Warehouse(path: path)
+        var hasAnswered = false
+        try await answered {
+            try await warehouse.follow(cluster) { key in
+                guard key == lastKey else { return }
+                tell(.answer(nil))
+                while true { pause() }
+            } didCatchUp: {
+                if !exchange(&hasAnswered, with: true) { tell(.answer(nil)) }
+            }
+        }
+    }
+
+    private nonisolated func rows() async throws -> [[String?]] {
+        var rows: [[String?]] = []
+        for try await order in cluster.durableActors.scan(Order.self) {
+            rows.append(Warehouse.row(order.key, order.state))
+        }
+        return rows
     }
 
     // MARK: Partners

@@ -120,6 +120,18 @@ import Testing
         #expect(run.text.contains("✓ the stock adds up"))
     }
 
+    @Test("Shop: SQLite equals the cluster after kill -9 of the reader and of all servers")
+    func warehouse() throws {
+        let file = FileManager.default.temporaryDirectory.appending(path: "orders-\(UUID()).db")
+        defer { try? FileManager.default.removeItem(at: file) }
+        let run = try Run("demo-shop", "--orders", "12", "--sqlite", file.path)
+        #expect(run.status == 0, "\(run.text)")
+        #expect(run.text.contains("✓ its last page is not committed"))
+        #expect(run.text.contains("✓ the database has exactly the cluster's 11 orders"))
+        let again = try Run("demo-shop", "--sqlite", file.path)
+        #expect(again.status == 1 && again.text.contains("Pass a new file"), "\(again.text)")
+    }
+
     @Test("every demo has --help, and says how it is used after a wrong argument")
     func usage() throws {
         for demo in [
