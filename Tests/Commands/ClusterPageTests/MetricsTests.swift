@@ -25,6 +25,12 @@ import Testing
         #expect(shown.contains(#"conclave_raft_peers_silent{server="1"} 2"#))
     }
 
+    @Test("the state's limit is reported, unless an older server does not tell it")
+    func stateLimit() throws {
+        #expect(try lines(#""stateLimitBytes":4096,"#).contains(#"conclave_state_limit_bytes{server="1"} 4096"#))
+        #expect(try !lines("").contains { $0.hasPrefix("conclave_state_limit_bytes") })
+    }
+
     @Test("a report of release 0.5.0 counts as having neither")
     func olderServer() throws {
         let shown = try lines("")

@@ -46,6 +46,7 @@ extension NodeOptions {
         options.encryption = access.encryption
         options.routes = routes
         options.internals.clusterID = cluster
+        options.internals.memoryOption = "--memory"
         options.internals.waitsForLeader = true
         options.internals.maximumConnections = OpenFiles.peerConnections
         options.internals.proxy = peerProxy

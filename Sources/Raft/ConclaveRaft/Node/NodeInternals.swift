@@ -13,6 +13,10 @@ package struct NodeInternals: Sendable {
     package var observer: (any NodeObserver)?
     /// Makes the error that `ActorSystem.run` throws after a failure of the node.
     package var serviceError: @Sendable (RaftNodeError) -> any Error = { $0 }
+    /// The name under which operators know the memory limit.
+    package var memoryOption = "memoryLimitBytes"
+    /// False if the program warns of the state's size itself.
+    package var warnsOfStateSize = true
     /// See `ConsensusOptions.waitsForLeader`. A `RaftClient` retries instead.
     package var waitsForLeader = false
     /// See `ConsensusOptions.memberLimit`.

@@ -20,8 +20,10 @@ final class NodePublisher: NodeObserver {
         tlsFailures = TLSFailureLog(id, links: "the link", in: system)
     }
 
-    func log(_ level: LogLine.Level, _ text: String) {
-        lines.publish(LogLine(level, "\(id): \(text)", event: "raft", ["node": "\(id)"]))
+    func log(_ level: LogLine.Level, _ text: String) { lines.publish(line(level, text)) }
+
+    func line(_ level: LogLine.Level, _ text: String) -> LogLine {
+        LogLine(level, "\(id): \(text)", event: "raft", ["node": "\(id)"])
     }
 
     func publish(_ event: RaftNodeEvent) {

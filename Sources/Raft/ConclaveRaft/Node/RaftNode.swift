@@ -70,6 +70,9 @@ public struct RaftNodeOptions: Sendable {
     /// do not free space fail with `NotDone.Reason.outOfMemory`. The other half is for the log, snapshots and messages.
     /// To keep the log small, snapshots may be taken more often. Use the same limit on all nodes, because the leader's
     /// limit applies.
+    ///
+    /// The log warns when the state reaches three quarters of its half. Without a limit, it warns when the process
+    /// reaches three quarters of the memory of its machine or container.
     public var memoryLimitBytes: Int?
     /// Raises the term in the node's storage to at least this one; nil by default. The node must have data.
     ///
@@ -301,6 +304,9 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
             }
             throw failure
         }
+        let warn = options.internals.limitWarning(NodePublisher(options.id, in: system), in: system)
+        let option = options.internals.memoryOption
+        ProcessMemoryWatch(limit: server.memoryLimit, option: option, status: server.status, warn: warn).run()
     }
 
     /// A node on a simulated machine. `start` passes its disk and its network to the server.
@@ -331,6 +337,11 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
         let observer = internals.observer ?? publisher
         var configuration = base.reporting(to: observer)
         configuration.options.asksAboutRemoval = true
+        if let limit = base.options.memoryLimit, internals.warnsOfStateSize {
+            let warn = internals.limitWarning(publisher, in: system)
+            let option = internals.memoryOption
+            configuration.onNearStateLimit = { warn(limit.warning(stateBytes: $0, option: option)) }
+        }
         let failService: @Sendable (RaftNodeError) -> Void = { [weak system, wrap = internals.serviceError] in
             system?.serverFailed(wrap($0))
         }
@@ -399,6 +410,14 @@ extension RaftServerConfiguration {
             observer.note($0)
         }
         return configuration
+    }
+}
+
+extension NodeInternals {
+    /// Returns a function that logs a warning. It also reaches standard error in a program without a log.
+    fileprivate func limitWarning(_ publisher: NodePublisher, in system: ActorSystem) -> @Sendable (String) -> Void {
+        if let observer { return { observer.note(RaftEvent.warning($0)) } }
+        return { [weak system] in system?.publishAndPrint(publisher.line(.warning, $0)) }
     }
 }
 

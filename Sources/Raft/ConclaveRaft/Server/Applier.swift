@@ -89,6 +89,8 @@ struct Applier<Machine: StateMachine>: Behavior {
     private let snapshotThread: SnapshotThread?
     private let onChange: (@Sendable () -> Void)?
     private let onState: StateObserver?
+    private var alarm: StateAlarm?
+    private let onNearLimit: @Sendable (Int) -> Void
     private let overdueLimitTicks: UInt64
     /// The time spent on reads after their deadline, since the last read that was in time.
     private var overdueTicks: UInt64 = 0
@@ -105,6 +107,7 @@ struct Applier<Machine: StateMachine>: Behavior {
     /// - Parameters:
     ///   - fresh: a machine that has applied nothing, for restoring later snapshots.
     ///   - overdueLimitTicks: how long to run reads after their deadline, before further such reads fail.
+    ///   - onNearLimit: called with the state's size when `alarm` is due.
     ///   - onChange: called at the start, and after each change of `state`.
     init(
         _ state: AppliedState<Machine>,
@@ -114,6 +117,8 @@ struct Applier<Machine: StateMachine>: Behavior {
         status: StatusBoard,
         snapshotThread: SnapshotThread? = nil,
         overdueLimitTicks: UInt64 = .max,
+        alarm: StateAlarm? = nil,
+        onNearLimit: @escaping @Sendable (Int) -> Void = { _ in },
         onChange: (@Sendable () -> Void)? = nil,
         onState: StateObserver? = nil
     ) {
@@ -124,6 +129,8 @@ struct Applier<Machine: StateMachine>: Behavior {
         self.status = status
         self.snapshotThread = snapshotThread
         self.overdueLimitTicks = overdueLimitTicks
+        self.alarm = alarm
+        self.onNearLimit = onNearLimit
         self.onChange = onChange
         self.onState = onState
     }
@@ -134,6 +141,7 @@ struct Applier<Machine: StateMachine>: Behavior {
         // The links and the log writer go first, so that the network and the disk work while entries are applied.
         context.runAfterReadyActors()
         publish()
+        checkSize(context)
     }
 
     mutating func receive(_ message: consuming ApplierMessage, _ context: borrowing Context<ApplierMessage>) throws {
@@ -186,6 +194,7 @@ struct Applier<Machine: StateMachine>: Behavior {
             for position in entries.indices { try apply(entries[position], completions[position]) }
             try state.machine.batchEnded()
             status.setApplied(applied, sizeBytes: state.memoryBytes)
+            checkSize(context)
             onChange?()
             onState?(state.machine, applied, .applied)
             consensus?.send(.applied)
@@ -281,6 +290,7 @@ struct Applier<Machine: StateMachine>: Behavior {
             state = try AppliedState(fresh, snapshot: info, from: files)
         }
         publish()
+        checkSize(context)
         let messages = postponed
         postponed = []
         for message in messages { try receive(message, context) }
@@ -294,6 +304,14 @@ struct Applier<Machine: StateMachine>: Behavior {
         status.setVersionInUse(state.sessions.versionInUse)
         onChange?()
         if applied > .zero { onState?(state.machine, applied, .applied) }
+    }
+
+    private mutating func checkSize(_ context: borrowing Context<ApplierMessage>) {
+        guard alarm != nil else { return }
+        let bytes = status.stateBytes
+        let last = state.last
+        let system = context.system
+        if alarm?.isDue(sizeBytes: bytes, after: last, at: system.clock.steadyNow) == true { onNearLimit(bytes) }
     }
 
     // MARK: Entries

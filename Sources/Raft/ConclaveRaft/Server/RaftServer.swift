@@ -74,6 +74,7 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
         if configuration.runsAlone { try CannotRunAlone.check(core, recovered, location: disk.location) }
         status = StatusBoard(RaftStatus(id: configuration.id, configuration: configuration.founders))
         status.update { $0.encryption = transport.encryption }
+        status.update { $0.stateLimitBytes = options.memoryLimit?.stateBytes }
         status.setLatestPlausibleTerm(core.latestPlausibleTerm)
         self.disk = DiskGauge()
         memoryLimit = options.memoryLimit
@@ -88,6 +89,7 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
             state: Handover(state),
             files: files,
             snapshot: recovered.snapshot,
+            logEnd: LogPosition(index: core.lastIndex, term: core.term),
             incarnations: KnownIncarnations(core.configuration),
             transport: transport,
             status: status,

@@ -42,6 +42,8 @@ package struct RaftServerConfiguration: Sendable {
     package var onEvent: @Sendable (RaftEvent) -> Void = { _ in }
     /// Called at the start and when this server's standing changes. Must return quickly and never block.
     package var onStanding: @Sendable (MemberStanding) -> Void = { _ in }
+    /// Called with the state's size when that reaches three quarters of its limit. Must return quickly and never block.
+    package var onNearStateLimit: @Sendable (Int) -> Void = { _ in }
     /// Called once if the server stops because one of its actors failed.
     package var onFailure: @Sendable (ExitReason) -> Void = { _ in }
 

@@ -22,6 +22,8 @@ struct ServerActors<Machine: StateMachine>: Sendable {
     let state: Handover<AppliedState<Machine>>
     let files: SnapshotFiles
     let snapshot: SnapshotInfo?
+    /// The last index and the server's term at the start.
+    let logEnd: LogPosition
     let incarnations: KnownIncarnations
     let transport: any Transport
     let status: StatusBoard
@@ -56,6 +58,8 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                 status: status,
                 snapshotThread: thread,
                 overdueLimitTicks: max(1, options.requestTimeout.nanoseconds / options.tick.nanoseconds),
+                alarm: options.memoryLimit.map { StateAlarm(limitBytes: $0.stateBytes, replaying: logEnd) },
+                onNearLimit: configuration.onNearStateLimit,
                 onChange: onChange,
                 onState: configuration.onState
             )

@@ -36,6 +36,10 @@ public struct RaftStatus: Hashable, Sendable {
     public package(set) var isDiskStalled = false
     /// The size of the log on the storage, without snapshots and space that is only reserved.
     public package(set) var logSizeBytes = 0
+    /// The memory of the state, as `StateMachine.memoryBytes` reports it, and of the clients' sessions.
+    public package(set) var stateBytes = 0
+    /// The limit of ``stateBytes``: half of ``RaftNodeOptions/memoryLimitBytes``, or nil without that.
+    public package(set) var stateLimitBytes: Int?
     /// The last entry in the server's snapshot. Zero if it has none.
     public package(set) var snapshotIndex = LogIndex.zero
     /// Why the server's last snapshot failed. Nil once a snapshot has succeeded. Until then, the log grows.
@@ -115,6 +119,7 @@ package final class StatusBoard: Sendable {
     private let version = Atomic<UInt32>(0)
     private let plausibleTerm = Atomic<UInt64>(0)
     private let clock = Atomic<UInt64>(0)
+    private let process = Mutex<(memory: ProcessMemory, warning: String?)?>(nil)
 
     init(_ status: RaftStatus) { self.status = Mutex(status) }
 
@@ -126,6 +131,7 @@ package final class StatusBoard: Sendable {
         status.commitIndex = max(status.commitIndex, status.appliedIndex)
         status.lastIndex = max(status.lastIndex, status.commitIndex)
         status.logSizeBytes = logSize.load(ordering: .relaxed)
+        status.stateBytes = stateBytes
         status.snapshotIndex = LogIndex(snapshot.load(ordering: .relaxed))
         return status
     }
@@ -188,6 +194,11 @@ package final class StatusBoard: Sendable {
     func shrinkState(toBytes sizeBytes: Int) {
         if sizeBytes < stateBytes { memory.store(sizeBytes, ordering: .releasing) }
     }
+
+    /// The last reading, with its warning if the process is near that memory. Nil in a simulation.
+    package var processMemory: (memory: ProcessMemory, warning: String?)? { process.withLock { $0 } }
+
+    func setProcessMemory(_ memory: ProcessMemory, warning: String?) { process.withLock { $0 = (memory, warning) } }
 
     /// See `SessionTable.versionInUse`. Relaxed: an older value only makes the `VersionGate` stricter.
     var versionInUse: UInt32 { version.load(ordering: .relaxed) }

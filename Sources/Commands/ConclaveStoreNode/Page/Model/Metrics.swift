@@ -29,6 +29,7 @@ struct Metrics {
         flag("disk_stalled", "Whether a write has waited for two election timeouts.", \.isDiskStalled)
         flag("disk_full", "Whether the server refuses writes for lack of disk space.", \.isDiskFull)
         add("state_bytes", "Memory used by keys, values and sessions.", \.stateBytes)
+        addStateLimits()
         add("keys", "Keys in the store.", \.keys)
         add("clients", "Connected clients.", \.clients)
         add("commands_total", "Commands from clients.", \.commands)
@@ -44,6 +45,12 @@ struct Metrics {
 
     private mutating func flag(_ name: String, _ help: String, _ isSet: (ServerReport) -> Bool) {
         add(name, help) { isSet($0) ? 1 : 0 }
+    }
+
+    private mutating func addStateLimits() {
+        let name = "state_limit_bytes"
+        begin(name, "gauge", "The size of the state at which writes that add data are refused.")
+        for report in reports { if let limit = report.stateLimitBytes { sample(name, report, limit) } }
     }
 
     private mutating func addFollowers() {

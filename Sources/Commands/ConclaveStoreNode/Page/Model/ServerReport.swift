@@ -35,6 +35,8 @@ package struct ServerReport: Codable, Sendable {
     var silentPeers: Int?
     var logBytes: Int
     var stateBytes: Int
+    /// Nil in a report of release 0.5.0 or earlier.
+    var stateLimitBytes: Int?
     var keys: Int
     var clients: Int
     var commands: Int
@@ -61,6 +63,7 @@ package struct ServerReport: Codable, Sendable {
         silentPeers = status.silentPeers.count
         logBytes = status.logSizeBytes
         stateBytes = server.status.stateBytes
+        stateLimitBytes = status.stateLimitBytes
         clients = service.clientCount
         commands = totals.commands
         failures = totals.failures
