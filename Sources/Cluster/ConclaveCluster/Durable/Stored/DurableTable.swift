@@ -81,6 +81,7 @@ struct DurableTable: Sendable {
     var steppedShards: [ShardID] = []
     /// The `MemoryCost` of `shards`, and of their entries in the queues.
     var sizeBytes = 0
+    var sizes = TableSizes()
     var settings = Settings()
     var expiries = RequestExpiries()
 
@@ -424,6 +425,7 @@ struct DurableTable: Sendable {
         }
         let old = exchange(&shards[actor.shard, default: Content()].states[actor.key], with: state)
         sizeBytes += memoryBytes(state) - memoryBytes(old)
+        sizes.followState(of: actor, from: old?.bytes.count, to: state?.bytes.count)
         if state == nil { shards[actor.shard]?.states.shrinkIfSparse() }
         return old
     }
@@ -434,7 +436,9 @@ struct DurableTable: Sendable {
         var inbox = shards[actor.shard]?.inboxes.removeValue(forKey: actor.key) ?? Inbox()
         sizeBytes -= inbox.memoryBytes(of: actor.key)
         let mailCount = inbox.mail.count
+        let count = inbox.count
         let result = change(&inbox)
+        sizes.followInbox(of: actor, from: count, to: inbox.count)
         if inbox.mail.count != mailCount {
             shards[actor.shard, default: Content()].mailCount += inbox.mail.count - mailCount
             self.mailCount += inbox.mail.count - mailCount

@@ -21,6 +21,8 @@ struct StateIndex: Sendable {
     private(set) var pending: [Int: [ClusterName: StoredState]] = [:]
     /// The states that cannot have entries. All queries fail while there is one.
     private(set) var unlisted: [ClusterName: ClusterError] = [:]
+    /// Of the keys that have at least half of `ReadLimit.entries`.
+    private(set) var entryCounts: [ClusterName: Int] = [:]
     /// Whether a key has had several entries.
     private(set) var hasRepeatedKeys = false
     /// The entries that do not follow from the stored fields. By shard, because a table grows under the applier's lock.
@@ -58,6 +60,7 @@ struct StateIndex: Sendable {
         guard phase == .building || phase == .built else { return }
         let key = change.actor.key
         let shard = change.actor.shard.index
+        if change.new == nil { noteEntries(0, of: key) }
         if let old = change.old, !removePending(key, in: shard), !removeRemembered(key) {
             if let new = change.new, definition.haveEqualFields(old, new) || PlantedBug.staleIndex.fires { return }
             for entry in (try? definition.storedEntries(of: (key, old)).get()) ?? [] { entries.remove(entry) }
@@ -97,6 +100,7 @@ struct StateIndex: Sendable {
     }
 
     private mutating func add(_ listing: IndexDefinition.Listing, for key: ClusterName) {
+        noteEntries((try? listing.entries.get().count) ?? 0, of: key)
         switch listing.entries {
         case .success(let new):
             for entry in new { entries.insert(entry) }
@@ -108,6 +112,11 @@ struct StateIndex: Sendable {
             unlisted[key] = error
             otherBytes += Self.memoryBytes(of: error, for: key)
         }
+    }
+
+    private mutating func noteEntries(_ count: Int, of key: ClusterName) {
+        let isMany = count >= ReadLimit.entries / 2
+        if isMany || !entryCounts.isEmpty { entryCounts[key] = isMany ? count : nil }
     }
 
     private mutating func removePending(_ key: ClusterName, in shard: Int) -> Bool {

@@ -46,6 +46,8 @@ struct JobTable: Sendable {
     var changes = Changes()
     /// The starters of jobs that have just finished. `DurableTable` empties it in each command.
     var startersWithOutcomes: [ActorKey] = []
+    /// The large records that were added since the machine last took them. Not replicated.
+    var largeRecords: [JobRecord] = []
 
     subscript(id: ActorKey) -> JobRecord? { records[id.shard]?[id.key] }
 
@@ -186,6 +188,7 @@ struct JobTable: Sendable {
         let rank = rank ?? next()
         records[id.shard, default: [:]][id.key] = record
         sizeBytes += record.sizeBytes
+        if record.isLarge { largeRecords.append(record) }
         kinds[id.kind, default: JobsOfKind()].add(record, rank: rank)
         changes.kinds.insert(id.kind)
         // `follow` must not touch a finished job, because no delivery follows it.

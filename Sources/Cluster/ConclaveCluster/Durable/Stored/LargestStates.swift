@@ -1,0 +1,78 @@
+/// A key and the size of its state. Ordered by the size.
+struct SizedKey: Comparable, Sendable {
+    let key: ClusterName
+    private let size: Int32
+    /// Orders equal sizes, so that deleting keys in their own order does not remove the largest each time.
+    private let tag: UInt16
+
+    init(_ key: ClusterName, bytes: Int) {
+        self.key = key
+        size = Int32(clamping: bytes)
+        tag = key.tag
+    }
+
+    var bytes: Int { Int(size) }
+
+    static func < (a: Self, b: Self) -> Bool {
+        if a.size != b.size { return a.size < b.size }
+        return a.tag == b.tag ? a.key < b.key : a.tag < b.tag
+    }
+}
+
+/// The few largest states of one shard. A pure value.
+///
+/// It reads the shard only after all of them have shrunk or gone. Their number grows with the shard, so that costs
+/// at most about 64 states for each change, in any order of changes.
+struct LargestStates: Sendable {
+    /// Ascending. Invariant: these are all states of the shard that are above `floor`.
+    private var largest: [SizedKey] = []
+    private var floor: SizedKey?
+    private var count = 0
+
+    /// Right unless `needsRefill`.
+    var first: SizedKey? { largest.last }
+
+    var needsRefill: Bool { largest.isEmpty && floor != nil }
+
+    /// Returns whether `first` has changed.
+    ///
+    /// - Parameters:
+    ///   - old: the size of the key's state until now. Nil if it had none.
+    ///   - new: nil for a deletion.
+    mutating func follow(_ key: ClusterName, from old: Int?, to new: Int?) -> Bool {
+        count += (new == nil ? 0 : 1) - (old == nil ? 0 : 1)
+        var hasChanged = false
+        if let old, let entry = entryAboveFloor(key, bytes: old) {
+            let index = place(of: entry)
+            largest.remove(at: index)
+            hasChanged = index == largest.count
+        }
+        if let new, add(key, bytes: new) { hasChanged = true }
+        return hasChanged
+    }
+
+    mutating func refill(from states: [ClusterName: StoredState]) {
+        self = LargestStates()
+        count = states.count
+        for (key, state) in states { _ = add(key, bytes: state.bytes.count) }
+    }
+
+    /// Returns whether it is the largest.
+    private mutating func add(_ key: ClusterName, bytes: Int) -> Bool {
+        guard let entry = entryAboveFloor(key, bytes: bytes) else { return false }
+        let index = place(of: entry)
+        let isLargest = index == largest.count
+        largest.insert(entry, at: index)
+        if largest.count > 3 + count / 64 { floor = largest.removeFirst() }
+        return isLargest
+    }
+
+    private func entryAboveFloor(_ key: ClusterName, bytes: Int) -> SizedKey? {
+        guard let floor else { return SizedKey(key, bytes: bytes) }
+        guard bytes >= floor.bytes else { return nil }
+        let entry = SizedKey(key, bytes: bytes)
+        return entry > floor ? entry : nil
+    }
+
+    private func place(of entry: SizedKey) -> Int { largest.indices.partitionPoint { largest[$0] < entry } }
+}
