@@ -103,6 +103,9 @@ public struct ActorClusterOptions: Sendable {
     ///
     /// Half of it is for durable actors and names. Beyond that, turns that add data fail with `limit`. From seven
     /// eighths of that half on, old request ids make room. Use the same value on all servers.
+    ///
+    /// The log warns at three quarters of that half. Without a limit, it warns when the process reaches three quarters
+    /// of the memory of its machine or container. ``ClusterStatus/sizes`` has the figures.
     public var memoryLimitBytes: Int?
 
     /// How long a durable actor keeps a request id beyond its last 64: 1 s to a day, and ten minutes by default.
@@ -257,6 +260,7 @@ public struct ActorClusterOptions: Sendable {
         raft.isNewCluster = (isNewCluster && isFounder) || runsAlone
         raft.internals.runsAlone = runsAlone
         raft.internals.refusals = refusals
+        raft.internals.warnsOfStateSize = false
         raft.internals.serviceError = { ClusterError(.stopped, "Raft has stopped (\($0)). Restart the program") }
         // Jobs need the current version of the state machine, and a majority may found the cluster alone.
         raft.internals.ignoresUnseenFounders = raft.isNewCluster

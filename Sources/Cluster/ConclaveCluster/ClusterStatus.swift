@@ -78,10 +78,13 @@ public struct ClusterStatus: Hashable, Sendable {
     public let turns: [String: Count]
     /// For each kind of job that this server runs, its attempts. One that was cancelled or lost does not count.
     public let jobAttempts: [String: Count]
+    /// The size of all state, each kind's largest key, and their limits.
+    public let sizes: Sizes
 }
 
 extension ClusterStatus: CustomStringConvertible {
     /// One line for the cluster, and one for each member, refusal, singleton, listed name, and kind of actor or job.
+    /// The sizes and their warnings follow.
     public var description: String {
         let majority = hasMajority ? "has a majority" : "has NO majority"
         var lines = ["cluster: \(id) \(majority), leader \(leader?.description ?? "unknown"), names: \(nameCount)"]
@@ -106,7 +109,7 @@ extension ClusterStatus: CustomStringConvertible {
                 lines.append("  \(what) \(kind.jsonQuoted)  \(count.total), of which \(count.failed) failed")
             }
         }
-        return lines.joined(separator: "\n")
+        return (lines + sizes.lines).joined(separator: "\n")
     }
 }
 
@@ -170,7 +173,8 @@ extension ClusterParts {
             nameCount: content.nameCount,
             names: content.someNames.sorted { $0.key < $1.key }.map { entry($0.key, $0.value.epoch, $0.value.token) },
             turns: counters.turns.mapValues(\.count),
-            jobAttempts: counters.attempts.mapValues(\.count)
+            jobAttempts: counters.attempts.mapValues(\.count),
+            sizes: ClusterStatus.Sizes(self)
         )
     }
 }

@@ -17,6 +17,8 @@ struct ClusterLog {
     private var trafficDueAt: Nanoseconds
     private var reportedMessages: [NodeID: Int] = [:]
     private var reportedNames = 0
+    /// The replica's revision at the last review of its sizes.
+    private var reviewedRevision = 0
     private var missing = MissingConnections()
     private var joinWarnings = WarningLimit()
 
@@ -28,7 +30,9 @@ struct ClusterLog {
 
     /// The nanoseconds until `tick` has something to report on a server that runs alone.
     var idleTime: Nanoseconds {
-        reportedNames == parts.replicaView.content.nameCount ? .max : parts.idleTime(until: trafficDueAt)
+        let content = parts.replicaView.content
+        guard content.revision == reviewedRevision else { return 0 }
+        return reportedNames == content.nameCount ? .max : parts.idleTime(until: trafficDueAt)
     }
 
     mutating func tick(_ raft: RaftStatus, at now: Nanoseconds) {
@@ -48,6 +52,7 @@ struct ClusterLog {
             parts.log(.warning, "no majority answers. References and groups still work; names and singletons do not")
         }
         warnOfMissingConnections(raft, at: now)
+        reviewSizes()
         guard now >= trafficDueAt else { return }
         trafficDueAt = now + Self.trafficIntervalNanoseconds
         for member in parts.members {
@@ -59,6 +64,14 @@ struct ClusterLog {
         if exchange(&reportedNames, with: names) != names {
             parts.log(.info, "registered names in the cluster: \(names)", ["count": "\(names)"])
         }
+    }
+
+    /// Stays silent while the replica may be replaying old entries.
+    private mutating func reviewSizes() {
+        let revision = parts.replicaView.sizes.revision
+        guard revision != reviewedRevision || parts.replicaView.sizes.hasDue, parts.hasMajority else { return }
+        reviewedRevision = revision
+        parts.reviewSizes()
     }
 
     private mutating func warnOfMissingConnections(_ raft: RaftStatus, at now: Nanoseconds) {

@@ -77,6 +77,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         if exchange(&hasStamp, with: false), durable.map.version.usesLogTime {
             replicaView.steadyClock.follow(durable.time)
         }
+        if let changes = durable.takeSizeChanges() { replicaView.sizes.publish(changes) }
         replicaView.publish(state, durable, isOnlyNames: isOnlyNames, hasReleases: hasReleases)
         hasReleases = false
         if !isOnlyNames || hasGivenWork { replicaView.work.publish(()) }
@@ -93,6 +94,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         }
         replicaView.reads.lend(durable, after: output.replacements)
         output.replacements = []
+        replicaView.sizes.endRevision(stateBytes: memoryBytes)
         replicaView.changeWaits.publish(durable.feeds)
         if let onBrokenTable { recount(onBrokenTable) }
     }
@@ -139,11 +141,13 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         (state, durable) = try splitter.finish()
         output = DurableTable.Output()
         if durable.map.version.usesLogTime { replicaView.steadyClock.follow(durable.time) }
+        replicaView.sizes.publishAll(durable.takeSizeChanges())
         replicaView.publish(state, durable, isOnlyNames: false, isRestored: true)
         replicaView.jobs.publishAll(in: durable, state.ownership)
         replicaView.watches.publishAll(in: durable)
         replicaView.reads.lend(durable, after: [])
         replicaView.changeWaits.publish(durable.feeds)
+        replicaView.sizes.endRevision(stateBytes: memoryBytes)
     }
 
     /// Of the snapshot's bytes, which are equal for equal states.

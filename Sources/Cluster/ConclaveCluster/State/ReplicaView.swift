@@ -40,6 +40,7 @@ package final class ReplicaView: Sendable {
     let watches = StateWatches()
     let reads = ReplicaReads()
     let changeWaits = ChangeWaits()
+    let sizes = SizeBoard()
     let clock: AgreedClock
     let steadyClock: SteadyClock
     private let latest = Guarded(Content())

@@ -67,11 +67,14 @@ extension ActorCluster {
         let new = try IndexDefinition(type, fields: fields)
         _ = try reference(to: type)
         let reads = parts.replicaView.reads
-        let limitBytes = parts.server.memoryLimit.map { $0.totalBytes / 8 } ?? .max
+        let limitBytes = parts.indexLimitBytes ?? .max
         let (number, definition) = try reads.declare(new, limitBytes: limitBytes) { [weak parts] number in
             guard let parts else { return }
             let builder = IndexBuilder(number: number, definition: new, parts: parts)
-            Task(executorPreference: parts.system.taskExecutor) { await builder.run() }
+            Task(executorPreference: parts.system.taskExecutor) {
+                await builder.run()
+                parts.reviewSizes()
+            }
         }
         if definition === new, !reads.isOpen {
             Task(executorPreference: system.taskExecutor) { await self.openReads() }

@@ -183,6 +183,8 @@ final class ReplicaReads: Sendable {
         }
     }
 
+    var sizes: [IndexSize] { state.withLock { $0.indexes.map(IndexSize.init) } }
+
     func reports(of kind: ClusterName) -> [IndexReport] {
         state.withLock { $0.indexes.filter { $0.definition.kind == kind }.map(IndexReport.init) }
     }

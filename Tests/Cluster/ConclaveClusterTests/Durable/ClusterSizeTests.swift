@@ -1,0 +1,100 @@
+import Conclave
+import ConclaveSimulation
+import ConclaveTestSupport
+import Synchronization
+import Testing
+
+@testable import ConclaveCluster
+
+private struct Sack: DurableBehavior {
+    static let kind = "sack"
+    enum Message: Codable { case fill(Int, Reply<Done>) }
+    var content = ""
+
+    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) {
+        guard case .fill(let bytes, let reply) = message else { return }
+        content = String(repeating: "x", count: bytes)
+        if bytes == 0 { turn.delete() }
+        reply()
+    }
+}
+
+/// Sizes and their warnings, on a simulated server.
+@Suite struct ClusterSizeTests {
+    private final class World: Sendable {
+        let simulation = Simulation(seed: 2)
+        let servers: SimulatedActorCluster<DurableRef<Sack>>
+        private let lines = Lines()
+
+        private final class Lines: Sendable { let texts = Mutex<[String]>([]) }
+
+        /// - Parameter scale: how many times each byte counts toward the memory limit.
+        init(scale: Int = 1) throws {
+            servers = try SimulatedActorCluster(simulation, servers: 1) { options in
+                options.memoryLimitBytes = 64 << 20
+                options.durable.countedBytes = { $0 * scale }
+            } setUp: { [lines] cluster in
+                cluster.system.onLog(from: .warning) { line in lines.texts.withLock { $0.append(line.text) } }
+                return try cluster.host(Sack.self)
+            }
+            try simulation.advance(by: .seconds(1))
+        }
+
+        var sizes: ClusterStatus.Sizes { get throws { try #require(servers.cluster(on: NodeID(1))).status.sizes } }
+
+        /// Returns the new warnings of limits.
+        func fill(_ key: String, _ bytes: Int) throws -> [String] {
+            let sacks = try #require(servers.program(on: NodeID(1)))
+            _ = try simulation.run { try await sacks.ask(key) { .fill(bytes, $0) } }
+            return try warnings(within: .milliseconds(300))
+        }
+
+        func restart() throws -> [String] {
+            servers.kill(NodeID(1))
+            try servers.restart(NodeID(1))
+            return try warnings(within: .seconds(5))
+        }
+
+        private func warnings(within time: Duration) throws -> [String] {
+            try simulation.advance(by: time)
+            return lines.texts.withLock { exchange(&$0, with: []) }.filter { $0.contains("of its limit") }
+        }
+    }
+
+    @Test("a growing key is named once, and after a restart only if it is still large", .proves("size-1", "size-2"))
+    func key() throws {
+        let world = try World()
+        #expect(try world.fill("small", 10) + world.fill("ann", 190_000) == [])
+        #expect(try world.fill("ann", 200_000).map { $0.contains(#""sack" "ann""#) } == [true])
+        #expect(try world.fill("ann", 190_000) + world.fill("ann", 210_000) == [])
+        #expect(try world.restart().map { $0.contains(#""sack" "ann""#) } == [true])
+        #expect(try world.sizes.largestKeys["sack"]?.key == "ann" && world.sizes.warnings.count == 1)
+        #expect(try world.fill("ann", 0) + world.restart() == [])
+        #expect(try world.sizes.largestKeys["sack"]?.key == "small" && world.sizes.warnings == [])
+        #expect(try world.sizes.processBytes == nil, "a simulation reads nothing from the machine")
+    }
+
+    @Test("all state warns at three quarters of its limit, also after a restart", .proves("size-1", "size-2"))
+    func allState() throws {
+        let world = try World(scale: 1024)
+        #expect(try world.fill("a", 20_000) == [])
+        #expect(try world.fill("b", 5000).map { $0.contains("Raise memoryLimitBytes") } == [true])
+        #expect(try world.fill("c", 100) == [])
+        #expect(try world.sizes.stateBytes > 25_100 * 1024 && world.sizes.stateLimitBytes == 32 << 20)
+        #expect(try world.restart().count == 1)
+    }
+
+    @Test("a snapshot brings its largest key and its warning", .proves("size-1"))
+    func snapshot() throws {
+        let world = try World()
+        _ = try world.fill("ann", 200_000)
+        var bytes: [UInt8] = []
+        let replica = try #require(world.servers.cluster(on: NodeID(1))?.parts.server.simulatedReplica)
+        try replica.machine.writeSnapshot { bytes += $0 }
+        var restored = ClusterMachine()
+        try restored.restoreSnapshot { take in try bytes.withUnsafeBytes(take) }
+        let ledger = restored.replicaView.sizes.current
+        #expect(ledger.largest.values.map(\.key.text) == ["ann"] && ledger.hasDue)
+        #expect(restored.replicaView.sizes.revision == restored.replicaView.revision)
+    }
+}
