@@ -20,6 +20,7 @@ struct InspectorMetrics {
         add("cluster_active_servers", "Servers that may own names and keys.", cluster.servers.count(where: \.isActive))
         add("cluster_names", "Registered names.", cluster.names)
         add("cluster_snapshot_failed", "Whether the last snapshot has failed.", cluster.snapshotFailure == nil ? 0 : 1)
+        if let sizes = cluster.sizes { add(sizes) }
         let turns = cluster.turns
         let attempts = cluster.jobAttempts
         add("turns_total", "Turns of durable actors on this server.", turns.mapValues(\.total))
@@ -44,7 +45,22 @@ struct InspectorMetrics {
         add("failing_jobs", "Jobs that are paused, unreadable or keep failing.", byKind(jobs, \.failingJobs))
     }
 
-    private mutating func add(_ name: String, _ help: String, _ value: Int) {
+    /// Keys are no labels: each new largest key would begin a new series.
+    private mutating func add(_ sizes: SizesReport) {
+        add("state_bytes", "The memory of all state.", sizes.stateBytes)
+        add("state_limit_bytes", "The limit of all state.", sizes.stateLimitBytes)
+        add("index_bytes", "The memory of this server's indexes.", sizes.indexBytes)
+        add("index_limit_bytes", "The limit of this server's indexes.", sizes.indexLimitBytes)
+        add("process_bytes", "The resident memory of this process.", sizes.processBytes)
+        add("process_limit_bytes", "The memory of the machine or container.", sizes.processLimitBytes)
+        let largest = Dictionary(sizes.largestKeys.map { ($0.kind, $0.bytes) }, uniquingKeysWith: max)
+        add("durable_largest_key_bytes", "The encoded state of the largest key.", largest)
+        add("durable_key_limit_bytes", "The limit of one key's encoded state.", sizes.keyLimitBytes)
+        add("limit_warnings", "Limits that data is near, or that an index has exceeded.", sizes.warnings.count)
+    }
+
+    private mutating func add(_ name: String, _ help: String, _ value: Int?) {
+        guard let value else { return }
         begin(name, help)
         text += "conclave_\(name) \(value)\n"
     }

@@ -47,6 +47,8 @@ package struct StatusReport: Codable, Equatable, Sendable {
         /// A `LinkEncryption`. This and `refusals` are nil from an older inspector.
         package var encryption: String?
         package var refusals: [RefusalReport]?
+        /// Nil from an older inspector.
+        package var sizes: SizesReport?
     }
 
     package let system: String
@@ -93,7 +95,8 @@ package struct StatusReport: Codable, Equatable, Sendable {
                 turns: status.turns.mapValues { Count(total: $0.total, failed: $0.failed) },
                 jobAttempts: status.jobAttempts.mapValues { Count(total: $0.total, failed: $0.failed) },
                 encryption: status.encryption.rawValue,
-                refusals: status.refusals.map(RefusalReport.init)
+                refusals: status.refusals.map(RefusalReport.init),
+                sizes: SizesReport(status.sizes)
             )
         }
     }

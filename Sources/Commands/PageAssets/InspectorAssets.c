@@ -22,6 +22,9 @@ static const unsigned char tiles_js[] = {
 static const unsigned char servers_js[] = {
 #embed "Inspector/servers.js" suffix(, 0)
 };
+static const unsigned char sizes_js[] = {
+#embed "Inspector/sizes.js" suffix(, 0)
+};
 static const unsigned char keys_js[] = {
 #embed "Inspector/keys.js" suffix(, 0)
 };
@@ -54,6 +57,7 @@ const unsigned char *conclave_inspector_asset(const char *path) {
     if (strcmp(path, "/actors.js") == 0) return actors_js;
     if (strcmp(path, "/tiles.js") == 0) return tiles_js;
     if (strcmp(path, "/servers.js") == 0) return servers_js;
+    if (strcmp(path, "/sizes.js") == 0) return sizes_js;
     if (strcmp(path, "/keys.js") == 0) return keys_js;
     if (strcmp(path, "/search.js") == 0) return search_js;
     if (strcmp(path, "/situation.js") == 0) return situation_js;

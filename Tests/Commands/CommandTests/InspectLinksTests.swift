@@ -17,6 +17,17 @@ import Testing
         return text.split(separator: "\n").map { $0.split(separator: " ").joined(separator: " ") }
     }
 
+    @Test("the sizes follow the servers, and a key stays text")
+    func sizes() throws {
+        let sizes =
+            #","sizes":{"stateBytes":1572864,"keyLimitBytes":262144,"indexBytes":0,"warnings":["near\u001b"],"#
+            + #""largestKeys":[{"kind":"cart","key":"\u001b[2J","bytes":204800}]}"#
+        let shown = try lines([""], sizes)
+        #expect(shown.contains("all state 1.5 MiB none"))
+        #expect(shown.contains { $0.hasPrefix("largest key of cart: ") && $0.hasSuffix(" 200 KiB 256 KiB") })
+        #expect(shown.last == #"warning: near\u001b"# && !shown.joined().contains("\u{1B}"))
+    }
+
     @Test("each link shows whether it is encrypted, and a refusal stays one line of text")
     func links() throws {
         let refusal =

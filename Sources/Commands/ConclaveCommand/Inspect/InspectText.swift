@@ -35,7 +35,8 @@ enum InspectText {
         text += AdminTable(["server", "role", "state", "sent", "received", "link"], servers).text
         text += refusals(cluster)
         let singletons = cluster.singletons.map { [$0.name, $0.server?.description ?? "none", "\($0.token)"] }
-        return text + (singletons.isEmpty ? "" : "\n" + AdminTable(["singleton", "server", "token"], singletons).text)
+        if !singletons.isEmpty { text += "\n" + AdminTable(["singleton", "server", "token"], singletons).text }
+        return text + (cluster.sizes.map(sizes) ?? "")
     }
 
     static func kinds(_ page: ReportPage<KindReport>) -> String {

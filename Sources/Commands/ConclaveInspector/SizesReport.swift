@@ -1,0 +1,34 @@
+import ConclaveCluster
+
+/// See `ClusterStatus.Sizes`. The names of the properties are those of its JSON, and must stay.
+package struct SizesReport: Codable, Equatable, Sendable {
+    package struct LargestKey: Codable, Equatable, Sendable {
+        package let kind: String
+        package let key: String
+        package let bytes: Int
+    }
+
+    package let stateBytes: Int
+    package let stateLimitBytes: Int?
+    /// The largest first.
+    package let largestKeys: [LargestKey]
+    package let keyLimitBytes: Int
+    package let indexBytes: Int
+    package let indexLimitBytes: Int?
+    package let processBytes: Int?
+    package let processLimitBytes: Int?
+    package let warnings: [String]
+
+    init(_ sizes: ClusterStatus.Sizes) {
+        stateBytes = sizes.stateBytes
+        stateLimitBytes = sizes.stateLimitBytes
+        let largest = sizes.largestKeys.map { LargestKey(kind: $0.key, key: $0.value.key, bytes: $0.value.bytes) }
+        largestKeys = largest.sorted { $0.bytes == $1.bytes ? $0.kind < $1.kind : $0.bytes > $1.bytes }
+        keyLimitBytes = sizes.keyLimitBytes
+        indexBytes = sizes.indexBytes
+        indexLimitBytes = sizes.indexLimitBytes
+        processBytes = sizes.processBytes
+        processLimitBytes = sizes.processLimitBytes
+        warnings = sizes.warnings
+    }
+}
