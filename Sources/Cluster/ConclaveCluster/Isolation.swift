@@ -6,12 +6,12 @@ import Conclave
 /// has workers keeps an `Isolation`. A task calls `ClusterParts.isolated`.
 struct Isolation {
     enum Use {
-        case turns, jobs, inspection, surveys, repairs, indexes
+        case turns, jobs, inspection, surveys, repairs, indexes, migrations
 
         /// How many traps the process survives in this use.
         var budget: Int {
             switch self {
-            case .turns, .jobs, .inspection: 32
+            case .turns, .jobs, .inspection, .migrations: 32
             // A survey ends at its first trap.
             case .surveys: DurableLimit.kinds
             case .repairs: 8

@@ -64,6 +64,16 @@ package struct StoredForm<Value: Codable> {
         return Survey(decoded.bytes, decoded.log).knownPaths
     }
 
+    /// Like ``knownPaths(in:defaults:)``. It also adds the stored paths to `met`.
+    package static func knownPaths(in stored: [UInt8], defaults: () throws -> [UInt8], adding met: inout StoredPaths)
+        throws -> Set<UInt64>
+    {
+        let decoded = try decode(stored, defaults: defaults)
+        let survey = Survey(decoded.bytes, decoded.log)
+        met.add(survey)
+        return survey.knownPaths
+    }
+
     /// Returns the bytes to store for the encoding of a changed value. Throws a ``Problem``.
     ///
     /// - Parameters:

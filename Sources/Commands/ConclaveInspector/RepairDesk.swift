@@ -79,6 +79,13 @@ final class RepairDesk: Sendable {
             }
             return .json(BackupPart(base64: Data(bytes).base64EncodedString()))
         case .importPart(let body, let upload, let options): return .json(try await add(body, to: upload, options))
+        case .migrate(let body, let kind, let options):
+            let migration = try StateMigration(configured(options), of: kind, requestID: options.request, timeout)
+            guard !body.isEmpty else { return .json(try await migration.plan()) }
+            guard let previous = try? JSONDecoder().decode(MigrationProgress.self, from: Data(body)) else {
+                throw HTTPRefusal.badRequest("The body is not an answer of this route. Begin with an empty one.")
+            }
+            return .json(try await migration.step(after: previous))
         case .send(let body, let key, let kind, let options):
             return try await change(options) {
                 try await $0.send(Self.text(body), to: key, of: kind, requestID: options.request, timeout: timeout)

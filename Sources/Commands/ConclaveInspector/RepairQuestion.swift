@@ -28,6 +28,8 @@ enum RepairQuestion: Equatable, Sendable {
     case replace([UInt8], key: String, kind: KindName, revision: String?, Options)
     case delete(String, kind: String, revision: String?, Options)
     case remove(KindName, Options)
+    /// The body is the previous answer, or empty.
+    case migrate([UInt8], kind: String, Options)
     case export(ExportRequest, after: String?)
     /// Each page is from a moment of its own.
     case currentStates(String, after: String?)
@@ -58,7 +60,7 @@ enum RepairQuestion: Equatable, Sendable {
                 throw .badRequest("The parameter 'id' is missing.")
             }
             self = .backupPart(id, offset: try query.number("offset", in: 0...Int.max) ?? 0)
-        case "/api/send", "/api/replace", "/api/delete", "/api/remove", "/api/import":
+        case "/api/send", "/api/replace", "/api/delete", "/api/remove", "/api/import", "/api/migrate":
             try request.require(.post)
             guard allowsChanges else { throw .readOnly }
             self = try Self.change(request)
@@ -93,6 +95,7 @@ enum RepairQuestion: Equatable, Sendable {
             case "/api/replace": ["job", "key", "revision"]
             case "/api/delete": ["key", "revision"]
             case "/api/remove": ["job", "force"]
+            case "/api/migrate": ["force"]
             default: ["line", "more", "replace", "force", "partial"]
             }
         let query = try HTTPQuery(request.query, allowed: ["kind"] + names + ["request", "dry-run", "plan"])
@@ -112,6 +115,7 @@ enum RepairQuestion: Equatable, Sendable {
         case "/api/delete":
             return .delete(try query.required("key"), kind: kind.name, revision: query["revision"], options)
         case "/api/remove": return .remove(kind, options)
+        case "/api/migrate": return .migrate(body, kind: kind.name, options)
         default:
             let upload = Upload(
                 kind: kind.name,
@@ -125,14 +129,14 @@ enum RepairQuestion: Equatable, Sendable {
 
     var takesBody: Bool {
         switch self {
-        case .send, .replace, .importPart: true
+        case .send, .replace, .importPart, .migrate: true
         default: false
         }
     }
 
     var isChange: Bool {
         switch self {
-        case .send, .replace, .delete, .remove, .importPart: true
+        case .send, .replace, .delete, .remove, .importPart, .migrate: true
         case .value, .export, .currentStates, .backup, .backupPart: false
         }
     }

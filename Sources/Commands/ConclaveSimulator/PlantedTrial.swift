@@ -207,6 +207,7 @@ extension PlantedBug {
         case .staleWatch: "lacks the last state"
         case .staleIndex: "queries"
         case .missedDeletion: "changes:"
+        case .blindMigration: "has lost a turn"
         case .unfairJobs: "only job has waited"
         case .stickyRetry: "a retry has returned"
         case .lostCheckpoint: "has lost steps"

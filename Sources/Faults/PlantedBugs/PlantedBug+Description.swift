@@ -16,7 +16,7 @@ extension PlantedBug {
         case .noEpochCheck, .earlyReply, .uncheckedRead, .sendOutsideCommit, .lateCall, .ownClock, .timerFirst,
             .askFirst,
             .sharedRoom, .earlyJob, .secondOutcome, .staleWatch, .unfairJobs, .stickyRetry, .lostCheckpoint,
-            .staleIndex, .missedDeletion:
+            .staleIndex, .missedDeletion, .blindMigration:
             .durable
         default: .raft
         }
@@ -73,6 +73,7 @@ extension PlantedBug {
         case .lostCheckpoint: "The checkpoints of a running attempt are not committed."
         case .staleIndex: "An index keeps the old entries of a state that has changed."
         case .missedDeletion: "A followed kind keeps no record of a deletion."
+        case .blindMigration: "A migration stores a state although a turn has changed it meanwhile."
         case .staleWatch: "A slow reader keeps the oldest state that it has not taken, not the latest."
         }
     }

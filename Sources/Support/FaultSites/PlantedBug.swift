@@ -17,6 +17,7 @@ package enum PlantedBug: String, CaseIterable, FaultSite {
     case noEpochCheck, earlyReply, uncheckedRead, sendOutsideCommit, lateCall, ownClock, timerFirst, sharedRoom
     case askFirst, earlyJob, secondOutcome, staleWatch, unfairJobs, stickyRetry, lostCheckpoint, staleIndex
     case missedDeletion
+    case blindMigration
 
     /// Lets the sites of `bug` fire on the calling thread while `body` runs. Nil plants nothing.
     package static func planting<Result>(_ bug: PlantedBug?, _ body: () throws -> Result) rethrows -> Result {

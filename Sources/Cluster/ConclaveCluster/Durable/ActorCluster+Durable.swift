@@ -68,7 +68,7 @@ extension ActorCluster {
             return front
         }
         Task(executorPreference: system.taskExecutor) { [self] in
-            offer(type, kind: kind, turns: turns, surveyedFields: await surveyFields(of: type, kind: kind))
+            await Surveyor<Actor>(kind, in: self).run { offer(type, kind: kind, turns: turns, surveyedFields: $0) }
         }
         return front
     }

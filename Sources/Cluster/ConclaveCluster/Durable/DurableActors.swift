@@ -21,6 +21,10 @@ package struct DurableOptions: Sendable {
     package var inboxLimit = DurableLimit.inboxItems
     /// The small messages that a router has in flight. The counts of `CallBudget` follow from it.
     package var routerLimit = defaultRouterLimit
+    /// Of the older states that a survey looks at before its kind is hosted, and in each later step.
+    package var surveySliceBytes = 4 << 20
+    /// The states in one commit of a migration.
+    package var migrationBatchCount = 4096
     /// Of the calls that wait for one key.
     var keyLimitBytes = defaultKeyLimitBytes
     /// While this many actors have work, mail for further ones waits.

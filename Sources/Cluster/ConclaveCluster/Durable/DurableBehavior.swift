@@ -49,8 +49,11 @@ public protocol DurableBehavior: Codable, SendableMetatype {
     /// recorded field is kept.
     ///
     /// The record has the fields of the value of `init()`. To add those inside collections, optionals and enums, the
-    /// first build of a version decodes each state of a lower version once, before it runs a turn. If that survey has
-    /// met no value of a nested type, or has found more than 3,072 fields, what it could not record is kept.
+    /// first build of a version surveys the states of lower versions, while it runs turns. If that survey has met no
+    /// value of a nested type, or has found more than 3,072 fields, what it could not record is kept.
+    ///
+    /// A state keeps its version until a turn changes it. To change all states, call
+    /// ``ActorCluster/migrate(_:isDryRun:isForced:timeout:progress:)``.
     static var version: Int { get }
 
     /// Whether a request id that comes again with other arguments is refused with `invalid`; false by default.

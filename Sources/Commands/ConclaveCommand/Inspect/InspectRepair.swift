@@ -4,14 +4,14 @@ import ConclaveLauncher
 /// The arguments of those subcommands of `conclave inspect` that repair, export, import, back up or restore.
 struct InspectRepair: Equatable {
     enum Verb: String, CaseIterable {
-        case get, send, replace, delete, remove, export, `import`, backup, restore
+        case get, send, replace, delete, remove, export, `import`, migrate, backup, restore
 
         /// What follows the verb. A word in brackets may be missing.
         fileprivate var usage: [String] {
             switch self {
             case .get, .delete: ["KIND", "KEY"]
             case .send, .replace: ["KIND", "KEY", "JSON"]
-            case .remove: ["KIND"]
+            case .remove, .migrate: ["KIND"]
             case .export: ["KIND", "[FILE]"]
             case .import: ["KIND", "FILE"]
             case .backup: ["FILE"]
@@ -20,10 +20,10 @@ struct InspectRepair: Equatable {
         }
     }
 
-    static let changes: [Verb] = [.send, .replace, .delete, .remove, .import]
+    static let changes: [Verb] = [.send, .replace, .delete, .remove, .import, .migrate]
     private static let verbsOfOptions: KeyValuePairs<String, [Verb]> = [
         "--revision": [.replace, .delete], "--request-id": changes,
-        "--force": [.remove, .import, .backup], "--partial": [.import],
+        "--force": [.remove, .import, .migrate, .backup], "--partial": [.import],
         "--replace": [.import], "--name": [.restore], "--id": [.restore],
         "--csv": [.export], "--semicolons": [.export], "--position": [.export], "--begin": [.export],
     ]

@@ -50,6 +50,7 @@ struct RepairRun {
             return try change("remove") { "the kind is removed, with \($0) \(repair.isJob ? "jobs" : "keys")" }
         case .export: return try ExportRun(repair, client, isJSON: isJSON).run(hints: &hints)
         case .import: return try importLines(of: InputFile(words[1]), hints: &hints)
+        case .migrate: return try runMigration(repair, client, requestID: requestID, isJSON: isJSON)
         case .backup: return try backup(to: words[0])
         case .restore: return try runRestore(repair, isJSON: isJSON)
         }

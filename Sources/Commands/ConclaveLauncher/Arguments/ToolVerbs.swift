@@ -159,7 +159,7 @@ enum ToolVerbs {
         OptionSpec(name: "--partial", help: "for import: take an export that lacks its last line"),
         OptionSpec(name: "--dry-run", help: "for a change: only print its plan"),
         OptionSpec(name: "--plan", placeholder: "ID", help: "for a change: refuse any other plan than this one"),
-        OptionSpec(name: "--force", help: "for remove, import, backup: accept the loss that a refusal names"),
+        OptionSpec(name: "--force", help: "for remove, import, migrate, backup: accept what a refusal names"),
         OptionSpec(name: "--name", placeholder: "NAME", help: "for restore: the name of the new cluster"),
         OptionSpec(name: "--id", placeholder: "N", help: "for restore: the id of its server (default 1)"),
         OptionSpec(name: "--json", help: "print the inspector's JSON"),
@@ -196,6 +196,7 @@ enum ToolVerbs {
           remove KIND           remove a kind that no server runs
           import KIND FILE      store all states of an export, or none
           export … --begin      follow the kind from now on. No server can return to release 0.5.0 afterwards
+          migrate KIND          bring all states to the current version; this ends rollbacks
 
         For JSON, you may also pass @FILE. For JSON or FILE, - is standard input or output. Hints go to
         standard error. Put -- before a key that begins with a dash.

@@ -15,8 +15,16 @@ func declaredFields<Actor: DurableBehavior>(of: Actor.Type) -> [UInt64] {
 struct FieldSurvey<Actor: DurableBehavior>: Sendable {
     /// Leaves room in the cluster's record for the fields of later builds.
     private static var mostPaths: Int { DurableLimit.fields * 3 / 4 }
+    /// Of one call of `add`.
+    private static var mostDecodings: Int { 256 }
+    /// This many states are decoded even if they have no new path.
+    private static var sampleCount: Int { 128 }
 
     private(set) var paths: Set<UInt64>
+    /// Whether `add` has passed a state without decoding it.
+    private(set) var hasSkipped = false
+    private var met = StoredPaths()
+    private var decodedCount = 0
     private let defaults: [UInt8]
 
     /// Nil if the value of `init()` cannot be stored, or has too many fields to record.
@@ -25,63 +33,30 @@ struct FieldSurvey<Actor: DurableBehavior>: Sendable {
             let own = try? StoredForm<Actor>.knownPaths(in: defaults, defaults: { defaults })
         else { return nil }
         self.defaults = defaults
-        paths = own.union(declaredFields(of: Actor.self) + [FieldPath.surveyMark])
-        guard paths.count <= DurableLimit.fields else { return nil }
+        paths = own.union(declaredFields(of: Actor.self))
+        // Three marks follow.
+        guard paths.count + 3 <= DurableLimit.fields else { return nil }
+    }
+
+    /// Surveys the first of these states, and returns their number.
+    ///
+    /// - Parameter skips: whether to leave out a state whose stored paths have all been met.
+    mutating func add(_ states: [StoredState], skips: Bool) -> Int {
+        let limit = decodedCount + Self.mostDecodings
+        for (index, stored) in states.enumerated() {
+            guard decodedCount < limit else { return index }
+            if skips, decodedCount >= Self.sampleCount, met.cover(stored.bytes) { hasSkipped = true } else { add(stored) }
+        }
+        return states.count
     }
 
     /// Adds all paths of a state or none, because a record's path stands for all its fields.
-    mutating func add(_ stored: StoredState) {
-        guard stored.version < Actor.version,
-            let known = try? StoredForm<Actor>.knownPaths(in: stored.bytes, defaults: { defaults })
+    private mutating func add(_ stored: StoredState) {
+        decodedCount += 1
+        let defaults = defaults
+        guard let known = try? StoredForm<Actor>.knownPaths(in: stored.bytes, defaults: { defaults }, adding: &met)
         else { return }
         let new = known.subtracting(paths)
         if paths.count + new.count <= Self.mostPaths { paths.formUnion(new) }
-    }
-}
-
-extension ActorCluster {
-    /// The result of a survey of a kind. Empty if the cluster has one for this version, or if this server has stopped.
-    ///
-    /// A state whose decoding traps or hangs ends the survey early. Otherwise one idle key would stop every server.
-    func surveyFields<Actor: DurableBehavior>(of: Actor.Type, kind: ClusterName) async -> Set<UInt64> {
-        guard let shards = await unsurveyedStates(of: kind, version: UInt64(Actor.version)),
-            var survey = FieldSurvey<Actor>()
-        else { return [] }
-        let hasOlderStates = shards.contains { $0.values.contains { $0.version < Actor.version } }
-        guard hasOlderStates else { return survey.paths }
-        do {
-            for shard in shards {
-                // Sorted, so that a simulation repeats.
-                var rest = shard.keys.sorted().compactMap { shard[$0] }[...]
-                while !rest.isEmpty, !parts.isStopped {
-                    let states = rest.prefix(256)
-                    rest.removeFirst(states.count)
-                    survey = try await parts.isolated(for: .surveys) { [survey] in
-                        var survey = survey
-                        for stored in states { survey.add(stored) }
-                        return survey
-                    }
-                }
-            }
-        } catch {
-            let text = "decoding an older state of \(kind) has trapped or hung. Fields that were not surveyed are kept"
-            if !parts.isStopped { parts.log(.warning, text, printed: true) }
-        }
-        return parts.isStopped ? [] : survey.paths
-    }
-
-    /// Waits for a majority. Returns the states by shard, or nil if no survey is needed.
-    private func unsurveyedStates(of kind: ClusterName, version: UInt64) async -> [[ClusterName: StoredState]]? {
-        while !parts.isStopped {
-            do {
-                return try await durableActors.read(.nanoseconds(parts.times.lease)) { table in
-                    if table.map.kinds[kind]?.fields[version]?.contains(FieldPath.surveyMark) == true { return nil }
-                    return (0..<ShardID.count).compactMap { table.shards[ShardID(kind: kind, index: $0)]?.states }
-                }
-            } catch {
-                guard (try? await system.clock.sleep(for: .nanoseconds(parts.times.tick))) != nil else { return nil }
-            }
-        }
-        return nil
     }
 }

@@ -82,9 +82,15 @@ final class OpenedState<Actor: DurableBehavior> {
             return nil
         }
         baseline = bytes
+        return try rewritten()
+    }
+
+    /// The state to store for the value as it was opened or last saved, with this build's version. Throws like `save`.
+    func rewritten() throws -> StoredState {
+        let limit = DurableLimit.stateBytes
         let stored: [UInt8]
         do {
-            stored = try form.rewrite(bytes, limit: limit, notesDerivedFields: areFieldsDeclared)
+            stored = try form.rewrite(baseline, limit: limit, notesDerivedFields: areFieldsDeclared)
         } catch StoredForm<Actor>.Problem.undecodable(let error) {
             throw ClusterError(.invalid, "the new state of \(actor) cannot be decoded again: \(error)")
         } catch {

@@ -2,7 +2,7 @@ import ConclaveCluster
 import ConclaveSimulation
 import Synchronization
 
-/// Runs six loads on durable actors: `BankLoad`, `SessionLoad`, `ProfileLoad`, `TicketLoad`, `RelayLoad` and `JobLoad`.
+/// Runs `BankLoad`, `SessionLoad`, `ProfileLoad`, `TicketLoad`, `CartLoad`, `RelayLoad` and `JobLoad`.
 ///
 /// Limits are small and request ids expire soon, so that a light load reaches them.
 final class DurableWorkload: ActorWorkload {
@@ -22,6 +22,7 @@ final class DurableWorkload: ActorWorkload {
     private let profiles: ProfileLoad
     private let tickets: TicketLoad
     private let reader: TicketReader
+    private let carts: CartLoad
     private let relays: RelayLoad
     private let jobs: JobLoad
     /// Whether a message has lost its place in an inbox since everything last worked.
@@ -41,6 +42,7 @@ final class DurableWorkload: ActorWorkload {
         relays = RelayLoad(runState, callers)
         jobs = JobLoad(runState, callers)
         reader = TicketReader(runState, tickets)
+        carts = CartLoad(runState, callers)
     }
 
     deinit { callers.end() }
@@ -52,6 +54,7 @@ final class DurableWorkload: ActorWorkload {
         options.durable.delayTurns { [hangs] in hangs.remainingTime(of: $1, kind: $0) }
         jobs.configure(&options)
         reader.configure(&options)
+        carts.configure(&options)
     }
 
     func surround(_ body: () throws -> RaftRunReport) rethrows -> RaftRunReport {
@@ -76,6 +79,7 @@ final class DurableWorkload: ActorWorkload {
         jobs.work(on: program)
         if random.oneIn(4) { tickets.work(on: program, &random) }
         if random.oneIn(8) { reader.restart(on: program, &random) }
+        if random.oneIn(4) { carts.work(on: program, &random) }
         switch random.number(1...11) {
         case 1...7: bank.work(on: program, &random)
         case 8, 9: sessions.work(on: program, &random)
@@ -96,6 +100,7 @@ final class DurableWorkload: ActorWorkload {
         try await profiles.verify(programs)
         try await tickets.verify(programs)
         try await reader.verify(programs)
+        try await carts.verify(programs)
         try await jobs.verify(programs)
         hasRetriedMail.withLock { $0 = false }
         let program = programs[runState.operationCount % programs.count]
@@ -151,6 +156,11 @@ struct DurableProgram: Sendable {
         case new(Keyed<NewTicket>, DurableIndex<NewTicket>)
     }
 
+    enum Carts {
+        case old(Keyed<OldCart>)
+        case new(Keyed<NewCart>)
+    }
+
     let cluster: ActorCluster
     let process: SimulatedProcess
     let build: Build
@@ -160,6 +170,7 @@ struct DurableProgram: Sendable {
     let customers: Keyed<Customer>
     let profiles: Profiles
     let tickets: Tickets
+    let carts: Carts
 
     init(_ cluster: ActorCluster, _ process: SimulatedProcess, _ build: Build) throws {
         self.cluster = cluster
@@ -174,5 +185,6 @@ struct DurableProgram: Sendable {
             try build == .old
             ? .old(cluster.host(OldTicket.self))
             : .new(cluster.host(NewTicket.self), cluster.index(NewTicket.self, by: "tags", "size"))
+        carts = try build == .old ? .old(cluster.host(OldCart.self)) : .new(cluster.host(NewCart.self))
     }
 }

@@ -1,0 +1,138 @@
+import Conclave
+import ConclaveCoding
+import ConclaveRaft
+
+/// Records the fields of the first build of a version, and says when this server may host the kind.
+///
+/// The kind is hosted after one slice of the survey. Until `FieldPath.surveyMark` is recorded, a turn drops each field
+/// that neither its build nor the record knows. That is right only for a build that surveys. So a later build does not
+/// host the kind before that mark. If the survey's server fails, the later build sets the mark, and adds no nested
+/// type: it cannot tell which fields the first build knew there.
+struct Surveyor<Actor: DurableBehavior> {
+    private let kind: ClusterName
+    private let cluster: ActorCluster
+
+    private var parts: ClusterParts { cluster.parts }
+    private var version: UInt64 { UInt64(Actor.version) }
+
+    init(_ kind: ClusterName, in cluster: ActorCluster) {
+        self.kind = kind
+        self.cluster = cluster
+    }
+
+    /// Calls `host` once, with the digests to record, unless this server stops before.
+    func run(host: (Set<UInt64>) -> Void) async {
+        guard let record = await recordWithoutSurveyor() else { return }
+        let own = VersionRecord.mark(of: parts.own)
+        let marks: Set = record.hasRoomForHosts ? [own] : []
+        if record.isSurveyOpen {
+            let text = """
+                the survey of \(kind) was interrupted. A nested type that it has not met keeps its removed fields. If \
+                turns are refused for that reason, raise `version` again
+                """
+            parts.log(.warning, text, ["kind": kind.text], printed: true)
+            return host(marks.union([FieldPath.surveyMark]))
+        }
+        guard !record.isSurveyed, var survey = FieldSurvey<Actor>() else { return host(marks) }
+        var states = olderStates
+        var isSound = await advance(&survey, through: &states, skips: true)
+        guard !parts.isStopped else { return }
+        if isSound, !states.isEmpty {
+            host(survey.paths.union([VersionRecord.beganMark, own]))
+            isSound = await finish(&survey, through: &states, skips: true, rest: parts.times.tick / 50)
+            await add([FieldPath.surveyMark])
+        } else {
+            host(survey.paths.union(marks).union([FieldPath.surveyMark]))
+        }
+        // Whether a type reads a field may depend on a value. The calls that have waited for the start go first.
+        guard isSound, survey.hasSkipped, await add([]), await pause(parts.times.lease) else { return }
+        states = olderStates
+        _ = await finish(&survey, through: &states, skips: false, rest: parts.times.tick)
+    }
+
+    private var olderStates: OlderStates {
+        OlderStates(of: kind, below: version, in: cluster.durableActors, timeout: .nanoseconds(parts.times.lease))
+    }
+
+    /// Waits for a majority, and while another server surveys. That server hosts the kind meanwhile.
+    private func recordWithoutSurveyor() async -> VersionRecord? {
+        repeat {
+            let record = try? await cluster.durableActors.read(.nanoseconds(parts.times.lease)) {
+                [kind, version, parts] in
+                VersionRecord(of: kind, version: version, in: $0.map, parts.replicaView.content.ownership)
+            }
+            if let record, !record.isSurveyOpen || record.activeHosts.allSatisfy({ $0.server == parts.id }) {
+                return record
+            }
+        } while await pause(parts.times.tick)
+        return nil
+    }
+
+    /// Surveys all further states, and records each new path at once. Returns false if it has ended early.
+    private func finish(
+        _ survey: inout FieldSurvey<Actor>,
+        through states: inout OlderStates,
+        skips: Bool,
+        rest: Nanoseconds
+    ) async -> Bool {
+        while !states.isEmpty {
+            let count = survey.paths.count
+            guard await pause(rest), await advance(&survey, through: &states, skips: skips) else { return false }
+            if survey.paths.count > count { await add(survey.paths) }
+        }
+        return true
+    }
+
+    /// Surveys one slice. Returns false if the survey must end.
+    ///
+    /// A state whose decoding traps or hangs ends it early. Otherwise one idle key would stop every server.
+    private func advance(_ survey: inout FieldSurvey<Actor>, through states: inout OlderStates, skips: Bool) async
+        -> Bool
+    {
+        var found = try? await states.peek(bytes: parts.durable.surveySliceBytes)
+        while found == nil {
+            guard await pause(parts.times.tick) else { return false }
+            found = try? await states.peek(bytes: parts.durable.surveySliceBytes)
+        }
+        guard let slice = found?.map(\.state), !slice.isEmpty else { return true }
+        do {
+            let (next, count) = try await parts.isolated(for: .surveys) { [survey] in
+                var survey = survey
+                let count = survey.add(slice, skips: skips)
+                return (survey, count)
+            }
+            survey = next
+            states.removeFirst(count)
+            return true
+        } catch {
+            let text = "decoding an older state of \(kind) has trapped or hung. Fields that were not surveyed are kept"
+            if !parts.isStopped { parts.log(.warning, text, printed: true) }
+            return false
+        }
+    }
+
+    /// Waits until this process hosts the kind, and adds digests to the record. Returns false if this server stops.
+    @discardableResult
+    private func add(_ digests: Set<UInt64>) async -> Bool {
+        repeat {
+            let content = parts.replicaView.content
+            guard let membership = content.ownership.membership(of: parts.own), content.shards.version.recordsFields,
+                content.shards.kinds[kind]?.hosts.contains(membership.epoch) == true
+            else { continue }
+            if digests.isEmpty { return true }
+            let fields = KindFields(version: version, digests: digests)
+            let command = DurableCommand.host(kind, memberEpoch: membership.epoch, fields).encoded
+            let answer = try? await cluster.client.submit(command, timeout: .nanoseconds(parts.times.lease))
+            if case .done = answer { return true }
+        } while await pause(parts.times.tick)
+        return false
+    }
+
+    /// Returns false if this server has stopped.
+    private func pause(_ time: Nanoseconds) async -> Bool {
+        guard !parts.isStopped, (try? await parts.system.clock.sleep(for: .nanoseconds(time))) != nil else {
+            return false
+        }
+        return !parts.isStopped
+    }
+}

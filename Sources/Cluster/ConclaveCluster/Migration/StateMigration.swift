@@ -1,0 +1,189 @@
+import Conclave
+import ConclaveText
+
+/// The steps of a migration. Each takes little time and memory, and may be repeated.
+package struct StateMigration: Sendable {
+    private static let skippedLimit = 100
+    private static let restartLimit = 2
+    /// The plan tries the conversion on this many states.
+    private static let sampleCount = 32
+
+    private let repairs: DurableRepairs
+    private let batches: MigrationBatches
+    private let kind: ClusterName
+    private let version: UInt64
+    private let request: Repair.Request
+    private let planID: String
+    private let timeout: Duration
+
+    private var parts: ClusterParts { repairs.cluster.parts }
+
+    /// - Parameter requestID: names the migration in the log.
+    package init(_ repairs: DurableRepairs, of kind: String, requestID: String, _ timeout: Duration) throws {
+        self.repairs = repairs
+        self.kind = try DurableRepairs.kindOfActors(kind)
+        self.timeout = timeout
+        let type = try repairs.requiredType(of: self.kind)
+        version = UInt64(clamping: type.version)
+        request = try Repair.Request(requestID, for: ["migrate", kind, "\(version)"])
+        planID = String(declaredFields(of: type).reduce(request.digest) { $0.mixed &+ $1 }.mixed, radix: 16)
+        batches = MigrationBatches(repairs: repairs, kind: self.kind, type: type, timeout: timeout)
+    }
+
+    // MARK: The plan
+
+    /// Changes nothing.
+    package func plan() async throws -> MigrationProgress {
+        try require(plan: repairs.requiredPlanID)
+        let migration = DurableMigration(kind: kind.text, version: Int(version), olderStates: try await olderCounts())
+        var progress = MigrationProgress(plan: planID, migration: migration)
+        if !migration.olderStates.isEmpty {
+            progress.migration.warnings = try await warnings()
+        } else if !repairs.isDryRun {
+            progress.phase = .done
+        }
+        return progress
+    }
+
+    private func require(plan: String?) throws(ClusterError) {
+        guard plan ?? planID != planID else { return }
+        throw ClusterError(.conflict, "that plan is for another kind, or another build of it. Make a new one")
+    }
+
+    /// By version, at one moment. It decodes nothing.
+    private func olderCounts() async throws -> [Int: Int] {
+        var shards = try await repairs.read(timeout) { [kind] in $0.states(of: kind) }
+        var counts: [Int: Int] = [:]
+        while let states = shards.popLast() {
+            for state in states.values where state.version < version { counts[Int(state.version), default: 0] += 1 }
+        }
+        return counts
+    }
+
+    private func warnings() async throws -> [String] {
+        var warnings = [
+            "this ends rollbacks: a build with a version below \(version) refuses each migrated state. Back up first",
+            "the migration counts as the last turn of each key that it changes",
+        ]
+        let conditions = try await conditions()
+        if repairs.isDryRun, let obstacle = conditions.obstacle(isForced: repairs.isForced) {
+            warnings.append("the migration would be refused now: \(obstacle)")
+        } else if repairs.isForced || !conditions.record.hasRoomForHosts, let doubt = conditions.doubt {
+            warnings.append(doubt)
+        }
+        if parts.memberStatus(parts.replicaView.content.ownership).isAnyAbsent {
+            warnings.append("a server is not active. It must not return with a lower version")
+        }
+        var states = OlderStates(of: kind, below: version, in: repairs.cluster.durableActors, timeout: timeout)
+        let sample = try await states.peek(count: Self.sampleCount, bytes: DurableLimit.stateBytes)
+        var lost: Set<String> = []
+        var failures: [ClusterError] = []
+        for (old, outcome) in zip(sample, try await batches.convert(sample, recorded: conditions.record.digests)) {
+            switch outcome {
+            case .success(let new): lost.formUnion(DurableRepairs.fields(of: old.state.bytes, lostIn: new.bytes))
+            case .failure(let error): failures.append(error)
+            }
+        }
+        let subject = "in a sample of \(sample.count) states"
+        if !lost.isEmpty {
+            let fields = lost.sorted().prefix(20).joined(separator: ", ")
+            warnings.append("\(subject), these fields are removed: \(fields)".shortenedText)
+        }
+        if let first = failures.first {
+            warnings.append("\(subject), \(failures.count) cannot be converted. The first: \(first)".shortenedText)
+        }
+        return warnings
+    }
+
+    // MARK: The steps
+
+    /// Returns `previous` while the migration waits for a survey.
+    package func step(after previous: MigrationProgress) async throws -> MigrationProgress {
+        guard !repairs.isDryRun else { return try await plan() }
+        try require(plan: previous.plan)
+        try require(plan: repairs.requiredPlanID)
+        var progress = previous
+        do {
+            switch progress.phase {
+            case .planned:
+                guard try await readiness() != nil else { break }
+                let text = "the repair \(request.id) migrates \(kind). " + progress.planLines.joined(separator: "; ")
+                parts.system.publishAndPrintWhole(parts.logLine(.warning, text, logFields))
+                progress.phase = .converting
+            case .converting: if let conditions = try await readiness() { try await convert(&progress, conditions) }
+            case .checking, .done: try await check(&progress)
+            }
+        } catch {
+            if previous.phase != .planned { log(.warning, "has ended early: \("\(error)".printable)") }
+            throw error
+        }
+        return progress
+    }
+
+    private func conditions() async throws -> MigrationConditions {
+        try await repairs.read(timeout) { [kind, version, parts] in
+            MigrationConditions(of: kind, version: version, in: $0, parts.replicaView.content.ownership)
+        }
+    }
+
+    /// Waits, because a program may migrate right after `host`. Nil if only a survey is still in the way.
+    private func readiness() async throws -> MigrationConditions? {
+        let began = parts.now
+        while true {
+            let conditions = try await conditions()
+            let obstacle = conditions.obstacle(isForced: repairs.isForced)
+            if obstacle == nil, !conditions.isSurveyRunning { return conditions }
+            if Duration.nanoseconds(parts.now.since(began)) >= timeout {
+                if let obstacle { throw obstacle }
+                return nil
+            }
+            try await parts.system.clock.sleep(for: .nanoseconds(parts.times.tick))
+        }
+    }
+
+    private func convert(_ progress: inout MigrationProgress, _ conditions: MigrationConditions) async throws {
+        let after = try progress.after.map { ActorKey(kind: kind, key: try ClusterName($0, as: "a key")) }
+        let batch = try await batches.run(after: after, conditions) { count in
+            log(.info, "stores \(count) states of \(kind) with version \(version)")
+        }
+        progress.migration.migratedCount &+= batch.storedCount
+        progress.migration.skippedCount &+= batch.skipped.count
+        for (key, error) in batch.skipped where progress.migration.skipped.count < Self.skippedLimit {
+            progress.migration.skipped[key.text] = "\(error)".shortenedText
+            log(.warning, "skips \(key): \("\(error)".shortenedText)")
+        }
+        progress.after = batch.last?.text
+        if batch.last == nil { progress.phase = .checking }
+    }
+
+    private func check(_ progress: inout MigrationProgress) async throws {
+        let count = try await olderCounts().values.reduce(0, +)
+        guard count > 0 else {
+            progress.phase = .done
+            return log(.info, "has \(progress.migration)")
+        }
+        let problem = "\(count) states of \(kind) still have a version below \(version)"
+        if count <= progress.migration.skippedCount {
+            let first = progress.migration.skipped.min { $0.key < $1.key }
+            let example = first.map { ". The reason for \($0.key.jsonQuoted): \($0.value)" } ?? ""
+            throw ClusterError(.incompatible, "\(problem). Correct them or the type, and migrate again\(example)")
+        }
+        guard progress.restarts < Self.restartLimit else {
+            throw ClusterError(.conflict, "\(problem), because an older build keeps storing some. Upgrade all servers")
+        }
+        progress.restarts += 1
+        progress.phase = .converting
+        progress.migration.skippedCount = 0
+        progress.migration.skipped = [:]
+    }
+
+    private var logFields: [String: String] { ["kind": kind.text, "request": request.id.text] }
+
+    private func log(_ level: LogLine.Level, _ text: String) {
+        parts.log(level, "the repair \(request.id) \(text)", logFields, printed: level == .warning)
+    }
+}
+
+extension String {
+    fileprivate var shortenedText: String { printable(limitBytes: DurableLimit.reasonBytes) }
+}
