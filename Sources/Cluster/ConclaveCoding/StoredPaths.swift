@@ -17,7 +17,9 @@ package struct StoredPaths: Sendable {
         }
     }
 
-    mutating func add(_ survey: Survey) { survey.bytes.withUnsafeBytes { add(0, Digest.root, survey, .init(checked: $0)) } }
+    mutating func add(_ survey: Survey) {
+        survey.bytes.withUnsafeBytes { add(0, Digest.root, survey, .init(checked: $0)) }
+    }
 
     private func cover(_ offset: Int, _ path: UInt64, _ input: WireBytes) -> Bool {
         guard let isRead = isRead[path] else { return false }

@@ -95,6 +95,7 @@ struct InspectTests {
             ["kinds", "--dry-run"], ["export", "a", "--plan", "p"], ["--dry-run"],
             ["send", "a", "b"], ["send", "--job", "a", "b", "{}"], ["export"], ["restore", "file", "directory"],
             ["kinds", "--replace"], ["remove", "a", "--revision", "1"], ["export", "a", "--limit", "1"],
+            ["migrate"], ["migrate", "a", "b"], ["migrate", "--job", "a"],
         ] {
             #expect(throws: UsageError.self) { try options(words) }
         }

@@ -32,14 +32,22 @@ struct MigrationBatches: Sendable {
     private var parts: ClusterParts { repairs.cluster.parts }
 
     /// Of the old states, and of the new ones. It is large, because each commit displaces the id of an earlier repair.
-    private var limitBytes: Int { max(1, min(DurableLimit.turnBytes, (parts.server.memoryLimit?.stateBytes ?? .max) / 32)) }
+    private var limitBytes: Int {
+        max(1, min(DurableLimit.turnBytes, (parts.server.memoryLimit?.stateBytes ?? .max) / 32))
+    }
 
     /// Migrates the next states. While the cluster commits turns, it then rests as long as it has converted.
     ///
     /// - Parameter willStore: is called before each commit, with its number of states.
     func run(after: ActorKey?, _ conditions: MigrationConditions, willStore: (Int) -> Void) async throws -> Batch {
         let version = UInt64(clamping: type.version)
-        var states = OlderStates(of: kind, below: version, after: after, in: repairs.cluster.durableActors, timeout: timeout)
+        var states = OlderStates(
+            of: kind,
+            below: version,
+            after: after,
+            in: repairs.cluster.durableActors,
+            timeout: timeout
+        )
         var batch = Batch()
         var changes: [Change] = []
         var count = 0
@@ -69,7 +77,9 @@ struct MigrationBatches: Sendable {
         let rest = work
         let time = try await repairs.read(timeout) { $0.time.now }
         batch.storedCount = try await store(changes, willStore)
-        if time != conditions.time, batch.last != nil { try await parts.system.clock.sleep(for: min(rest, .seconds(1))) }
+        if time != conditions.time, batch.last != nil {
+            try await parts.system.clock.sleep(for: min(rest, .seconds(1)))
+        }
         return batch
     }
 

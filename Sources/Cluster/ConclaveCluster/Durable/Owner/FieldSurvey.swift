@@ -45,7 +45,11 @@ struct FieldSurvey<Actor: DurableBehavior>: Sendable {
         let limit = decodedCount + Self.mostDecodings
         for (index, stored) in states.enumerated() {
             guard decodedCount < limit else { return index }
-            if skips, decodedCount >= Self.sampleCount, met.cover(stored.bytes) { hasSkipped = true } else { add(stored) }
+            if skips, decodedCount >= Self.sampleCount, met.cover(stored.bytes) {
+                hasSkipped = true
+            } else {
+                add(stored)
+            }
         }
         return states.count
     }
