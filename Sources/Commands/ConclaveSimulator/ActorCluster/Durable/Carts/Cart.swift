@@ -15,29 +15,32 @@ struct OldCart: DurableBehavior {
     static let kind = "cart"
 
     var count = 0
-    var euros = 0
+    var amount = 0
+    var unit = "euro"
+    var coupon = "none"
     var lines: [Line] = []
 
     mutating func receive(_ message: consuming CartMessage, _ turn: inout Turn<Self>) {
         guard case .add(let reply) = message else { return }
         if count == 0 { lines = [Line(item: turn.key)] }
         count += 1
-        euros += 1
+        amount += 1
         reply(count)
     }
 }
 
-/// The new build raises the version, converts a field, and removes a nested one.
+/// The new build raises the version, converts a field, and removes two.
+///
+/// It adds none. That would look like a renaming if the old build stored the first line after the survey.
 struct NewCart: DurableBehavior, Sendable {
     struct Line: Codable { var item: String }
-
-    private enum OldKeys: CodingKey { case euros }
 
     static let kind = OldCart.kind
     static let version = 1
 
     var count = 0
-    var cents = 0
+    var amount = 0
+    var unit = "cent"
     var lines: [Line] = []
 
     init() {}
@@ -46,16 +49,15 @@ struct NewCart: DurableBehavior, Sendable {
         let fields = try decoder.container(keyedBy: CodingKeys.self)
         count = try fields.decode(Int.self, forKey: .count)
         lines = try fields.decode([Line].self, forKey: .lines)
-        cents =
-            try fields.decodeIfPresent(Int.self, forKey: .cents)
-            ?? 100 * decoder.container(keyedBy: OldKeys.self).decode(Int.self, forKey: .euros)
+        amount = try fields.decode(Int.self, forKey: .amount)
+        if try fields.decode(String.self, forKey: .unit) == "euro" { amount *= 100 }
     }
 
     mutating func receive(_ message: consuming CartMessage, _ turn: inout Turn<Self>) {
         guard case .add(let reply) = message else { return }
         if count == 0 { lines = [Line(item: turn.key)] }
         count += 1
-        cents += 100
+        amount += 100
         reply(count)
     }
 }

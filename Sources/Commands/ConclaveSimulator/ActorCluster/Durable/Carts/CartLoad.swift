@@ -51,7 +51,7 @@ final class CartLoad: Sendable {
         for try await entry in cluster.durableActors.scan(NewCart.self) {
             let cart = entry.state
             found[entry.key] = cart.count
-            if cart.cents != 100 * cart.count || cart.lines.map(\.item) != [entry.key] {
+            if cart.amount != 100 * cart.count || cart.lines.map(\.item) != [entry.key] {
                 runState.fail("migrations", "\(entry.key) has lost a field: \(cart)")
             }
         }
