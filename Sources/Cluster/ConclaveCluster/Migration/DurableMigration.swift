@@ -64,7 +64,7 @@ public struct DurableMigration: Hashable, Codable, Sendable, CustomStringConvert
 
     /// One line with the counts.
     public var description: String {
-        let text = "migrated \(migratedCount) of \(olderCount) states of \(kind.jsonQuoted) to version \(version)"
+        let text = "migrated \(migratedCount) of \(olderCount.asStates) of \(kind.jsonQuoted) to version \(version)"
         return skippedCount == 0 ? text : text + ", and skipped \(skippedCount)"
     }
 
@@ -89,9 +89,13 @@ package struct MigrationProgress: Codable, Equatable, Sendable {
 
     /// Safe for a terminal.
     package var planLines: [String] {
-        let versions = migration.olderStates.sorted { $0.key < $1.key }.map { "version \($0): \($1) states" }
-        let action = "migrate \(migration.olderCount) states to version \(migration.version)"
+        let versions = migration.olderStates.sorted { $0.key < $1.key }.map { "version \($0): \($1.asStates)" }
+        let action = "migrate \(migration.olderCount.asStates) to version \(migration.version)"
         let summary = "plan \(plan): " + (migration.olderStates.isEmpty ? "no change" : action)
         return (versions + [summary] + migration.warnings.map { "warning: " + $0 }).map(\.printable)
     }
+}
+
+extension Int {
+    var asStates: String { self == 1 ? "1 state" : "\(self) states" }
 }

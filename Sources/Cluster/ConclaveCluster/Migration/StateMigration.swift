@@ -84,7 +84,7 @@ package struct StateMigration: Sendable {
             case .failure(let error): failures.append(error)
             }
         }
-        let subject = "in a sample of \(sample.count) states"
+        let subject = "in a sample of \(sample.count.asStates)"
         if !lost.isEmpty {
             let fields = lost.sorted().prefix(20).joined(separator: ", ")
             warnings.append("\(subject), these fields are removed: \(fields)".shortenedText)
@@ -144,7 +144,7 @@ package struct StateMigration: Sendable {
     private func convert(_ progress: inout MigrationProgress, _ conditions: MigrationConditions) async throws {
         let after = try progress.after.map { ActorKey(kind: kind, key: try ClusterName($0, as: "a key")) }
         let batch = try await batches.run(after: after, conditions) { count in
-            log(.info, "stores \(count) states of \(kind) with version \(version)")
+            log(.info, "stores \(count.asStates) of \(kind) with version \(version)")
         }
         progress.migration.migratedCount &+= batch.storedCount
         progress.migration.skippedCount &+= batch.skipped.count
@@ -162,11 +162,11 @@ package struct StateMigration: Sendable {
             progress.phase = .done
             return log(.info, "has \(progress.migration)")
         }
-        let problem = "\(count) states of \(kind) still have a version below \(version)"
+        let problem = "\(count.asStates) of \(kind) could not be brought to version \(version)"
         if count <= progress.migration.skippedCount {
             let first = progress.migration.skipped.min { $0.key < $1.key }
             let example = first.map { ". The reason for \($0.key.jsonQuoted): \($0.value)" } ?? ""
-            throw ClusterError(.incompatible, "\(problem). Correct them or the type, and migrate again\(example)")
+            throw ClusterError(.incompatible, "\(problem). Correct the data or the type, and migrate again\(example)")
         }
         guard progress.restarts < Self.restartLimit else {
             throw ClusterError(.conflict, "\(problem), because an older build keeps storing some. Upgrade all servers")

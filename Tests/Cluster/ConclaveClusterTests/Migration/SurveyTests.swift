@@ -53,7 +53,7 @@ extension BasketSuites {
             #expect(try world.hasNote() && world.hasLogged("the survey of", "was interrupted"))
         }
 
-        @Test("after a crash during the survey, the types that it has met lose their removed fields")
+        @Test("the types that an interrupted survey has met lose their removed fields")
         func removalAfterCrash() throws {
             let world = try slowWorld()
             let repairs = try world.cluster().durableRepairs
