@@ -36,6 +36,7 @@ public final class ActorCluster: Sendable {
     let routers = Guarded<[ClusterName: any AnyRoute]>([:])
     let offered = Guarded<Set<ClusterName>>([])
     let repairResources = RepairResources()
+    let typeChecks = TypeChecks()
     private let removals = RunningCalls()
     let kinds = Mutex<[ClusterName: (type: Any.Type, front: ActorHandle, isHosted: Bool)]>([:])
 

@@ -7,6 +7,7 @@ import Conclave
 struct Isolation {
     enum Use {
         case turns, jobs, inspection, surveys, repairs, indexes, migrations
+        case typeChecks
 
         /// How many traps the process survives in this use.
         var budget: Int {
@@ -15,6 +16,8 @@ struct Isolation {
             // A survey ends at its first trap.
             case .surveys: DurableLimit.kinds
             case .repairs: 8
+            // All kinds may be checked at once, in the background and for a caller.
+            case .typeChecks: 2 * DurableLimit.kinds
             // All builders may run at once.
             case .indexes: ReadLimit.indexes
             }

@@ -41,20 +41,29 @@ package struct StoredForm<Value: Codable> {
     /// Decodes stored bytes. Throws a ``Problem``, or what `defaults` throws.
     ///
     /// - Parameters:
+    ///   - audit: Is filled with the reasons for the result.
     ///   - defaults: Returns the encoded value that supplies missing fields. It is called only if one is missing.
     ///   - mayDrop: Whether an unread field was removed on purpose. It gets nil for a value that has no name, or
     ///     that the type failed to read.
-    package mutating func open(_ stored: [UInt8], defaults: () throws -> [UInt8], mayDrop: (FieldPath?) -> Bool) throws
-        -> Value
-    {
-        let decoded = try Self.decode(stored, defaults: defaults)
+    package mutating func open(
+        _ stored: [UInt8],
+        audit: FieldAudit? = nil,
+        defaults: () throws -> [UInt8],
+        mayDrop: (FieldPath?) -> Bool
+    ) throws -> Value {
+        let decoded: Decoded
+        do { decoded = try Self.decode(stored, defaults: defaults) } catch {
+            if case Problem.undecodable(let cause) = error { audit?.noteFailure(cause, in: stored) }
+            throw error
+        }
+        audit?.noteDecoding(of: decoded.bytes, decoded.log, added: decoded.added)
         mayHoldObjects = decoded.log.hasObjects
         if decoded.log.isPlainlyComplete(for: decoded.bytes) { return decoded.value }
         Self.note(decoded.added, in: decoded.bytes, decoded.log)
         let survey = Survey(decoded.bytes, decoded.log)
         if survey.unread.isEmpty { return decoded.value }
         let note = stored.withUnsafeBytes { WriterNote(in: WireBytes(checked: $0)) }
-        try keep(survey, note, of: decoded.value, hasDefaults: !decoded.added.isEmpty, mayDrop)
+        try keep(survey, note, of: decoded.value, hasDefaults: !decoded.added.isEmpty, audit, mayDrop)
         return decoded.value
     }
 
@@ -175,6 +184,7 @@ package struct StoredForm<Value: Codable> {
         _ note: WriterNote,
         of value: Value,
         hasDefaults: Bool,
+        _ audit: FieldAudit?,
         _ mayDrop: (FieldPath?) -> Bool
     ) throws {
         var unknown = survey.unread.filter { unread in
@@ -182,9 +192,16 @@ package struct StoredForm<Value: Codable> {
             let field = unread.kind == .field ? FieldPath(path: unread.path, parent: unread.parent) : nil
             return !isPlaceholder && !note.isDerived(unread.path) && !mayDrop(field)
         }
-        if unknown.isEmpty { return }
+        if unknown.isEmpty && audit == nil { return }
         let own = try survey.paths(writtenBy: value, context: nil)
-        unknown.removeAll { $0.kind != .failed && own.contains($0.path) }
+        func isOwn(_ unread: Survey.Unread) -> Bool { unread.kind != .failed && own.contains(unread.path) }
+        unknown.removeAll(where: isOwn)
+        if let audit {
+            let stays = Set(unknown.map(\.offset))
+            let dropped = survey.unread.filter { !stays.contains($0.offset) && !isOwn($0) && !note.isDerived($0.path) }
+            audit.noteDropped(dropped, in: survey, lacksFields: !survey.absent.allSatisfy(note.isNil))
+            audit.noteUnknown(unknown, in: survey)
+        }
         if unknown.isEmpty { return }
         let candidates = unknown.filter { $0.kind == .field || hasDefaults }
         guard candidates.isEmpty || survey.absent.allSatisfy(note.isNil) else {
@@ -196,6 +213,7 @@ package struct StoredForm<Value: Codable> {
         let hasPlace =
             (try? Self.check(bytes, log)) != nil
             && (try? Graft.copy(unknown, from: survey, into: Survey(bytes, log), allowsRemoval: false)) != nil
+        audit?.canKeepUnknown = hasPlace
         kept = Kept(survey: survey, unknown: unknown, note: note, hasPlace: hasPlace)
     }
 }

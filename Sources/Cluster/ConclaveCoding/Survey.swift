@@ -46,7 +46,7 @@ struct Survey {
     private(set) var unread: [Unread] = []
     /// The paths of the fields that the type asked for and did not find. They may repeat.
     private(set) var absent: [UInt64] = []
-    private var dictionaryPaths: Set<UInt64> = []
+    private(set) var dictionaryPaths: Set<UInt64> = []
 
     /// `log` comes from decoding `bytes`.
     init(_ bytes: [UInt8], _ log: ReadLog) {
@@ -229,17 +229,24 @@ extension WireFormat {
         _ type: T.Type,
         from bytes: [UInt8],
         context: AnyObject?,
-        encodingContext: @autoclosure () -> AnyObject?
+        encodingContext: @autoclosure () -> AnyObject?,
+        audit: FieldAudit? = nil
     ) throws -> T {
         let log = ReadLog(findsPairs: false)
-        let value = try decode(type, from: bytes, context: context, log: log)
+        let value: T
+        do { value = try decode(type, from: bytes, context: context, log: log) } catch {
+            audit?.noteFailure(error, in: bytes)
+            throw error
+        }
         if log.isPlainlyComplete(for: bytes) { return value }
         let survey = Survey(bytes, log)
+        audit?.noteDropped(survey.unread.filter { $0.kind == .failed }, in: survey, lacksFields: false)
         var unknown = survey.unread.filter { $0.kind != .failed && bytes[$0.offset] != Tag.null }
         if unknown.isEmpty { return value }
         let own = try survey.paths(writtenBy: value, context: encodingContext())
         unknown.removeAll { own.contains($0.path) }
         if unknown.isEmpty { return value }
+        audit?.noteUnknown(unknown, in: survey)
         throw CodingFailure(.mismatch, "it has fields that this build does not know: \(survey.describe(unknown))")
     }
 }

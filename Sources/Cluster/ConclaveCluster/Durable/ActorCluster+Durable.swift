@@ -13,6 +13,9 @@ extension ActorCluster {
     /// compared by its bytes.
     /// The reference's `keys()` lists the stored keys, and fails, like `DurableDirectory.keys`.
     ///
+    /// The log reports stored data that the type would refuse or lose. To stop such a build before it stores anything,
+    /// first call ``requireCompatibleTypes(_:)``.
+    ///
     /// Messages through one reference reach a key in order, each at most once. A move loses none. While the owners
     /// are not reachable, they wait, up to the limits below. Then 10,000 more fill the reference, which is a mailbox
     /// with the rule `suspendSender`.
@@ -61,6 +64,7 @@ extension ActorCluster {
             return kinds[kind]?.isHosted == true
         }
         guard !wasHosted else { return front }
+        checkInBackground(type, kind: kind)
         let turns = WorkCounter()
         parts.counters.withLock { $0.turns[Actor.kind] = turns }
         guard Actor.version > 0 else {

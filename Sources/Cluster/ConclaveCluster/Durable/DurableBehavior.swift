@@ -56,6 +56,11 @@ public protocol DurableBehavior: Codable, SendableMetatype {
     /// ``ActorCluster/migrate(_:isDryRun:isForced:timeout:progress:)``.
     static var version: Int { get }
 
+    /// The fields that you have removed on purpose by raising ``version``, such as `items.note`; none by default.
+    ///
+    /// A ``TypeReport`` does not report their loss. The list has no effect on turns.
+    static var removedFields: Set<String> { get }
+
     /// Whether a request id that comes again with other arguments is refused with `invalid`; false by default.
     ///
     /// Another case of the message is always refused. Leave this false if a retry may carry a fresh time stamp.
@@ -91,6 +96,9 @@ public protocol DurableBehavior: Codable, SendableMetatype {
 extension DurableBehavior {
     /// The first version.
     public static var version: Int { 0 }
+
+    /// None.
+    public static var removedFields: Set<String> { [] }
 
     /// Only the case of a retried message is compared.
     public static var comparesRetriedArguments: Bool { false }

@@ -63,6 +63,9 @@ package struct DurableInspection: Sendable {
             let indexes = cluster.parts.replicaView.reads.reports(of: name)
             if !indexes.isEmpty { reports[name]?.indexes = indexes }
         }
+        for (name, findings) in try await cluster.currentTypeFindings(timeout: timeout) {
+            reports[name]?.typeFindings = findings.map(TypeFindingReport.init)
+        }
         kinds = reports.sorted { $0.key < $1.key }.map(\.value)
         setAside.sort { $0.item.id < $1.item.id }
         failingJobs.sort { $0.record.job.id.key < $1.record.job.id.key }

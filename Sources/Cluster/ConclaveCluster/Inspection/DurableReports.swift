@@ -35,6 +35,27 @@ package struct KindReport: Codable, Equatable, Sendable {
     package var shares: [Share] = []
     /// Those of the server that answers. Nil if it has none.
     package var indexes: [IndexReport]?
+    /// How the type of the server that answers differs from the stored data. Nil if no difference is known.
+    package var typeFindings: [TypeFindingReport]?
+}
+
+/// See `TypeReport.Finding`.
+package struct TypeFindingReport: Codable, Equatable, Sendable {
+    package let key: String
+    package let subject: String
+    package let effect: String
+    package let fields: [String]
+    package let isProblem: Bool
+    package let text: String
+
+    init(_ finding: TypeReport.Finding) {
+        key = finding.key
+        subject = finding.subject.description
+        effect = finding.effect.description
+        fields = finding.fields
+        isProblem = finding.isProblem
+        text = finding.description
+    }
 }
 
 package struct IndexReport: Codable, Equatable, Sendable {

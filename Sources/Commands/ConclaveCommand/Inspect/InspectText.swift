@@ -47,7 +47,14 @@ enum InspectText {
                 + [kind.isJob ? "\(kind.failingJobs)" : "", shares.isEmpty ? "NO server hosts it" : shares]
         }
         return AdminTable(["kind", "keys", "waiting", "timers", "set aside", "failing", "keys by server"], rows).text
-            + indexes(page.rows)
+            + indexes(page.rows) + typeFindings(page.rows)
+    }
+
+    private static func typeFindings(_ kinds: [KindReport]) -> String {
+        let lines = kinds.flatMap { $0.typeFindings ?? [] }.map { finding in
+            (finding.isProblem ? "this build does NOT fit the stored data: " : "note: ") + finding.text.printable + "\n"
+        }
+        return lines.isEmpty ? "" : "\n" + lines.joined()
     }
 
     private static func indexes(_ kinds: [KindReport]) -> String {

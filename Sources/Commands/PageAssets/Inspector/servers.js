@@ -118,6 +118,7 @@ export function notesView(cluster, events) {
 export function kindsView(cluster, kinds, ageSeconds, choose) {
   const row = kind => {
     const name = text(kind.name);
+    const findings = kind.typeFindings ?? [];
     const facts = [
       kind.waiting > 0 && `${number(kind.waiting)} waiting`,
       kind.timers > 0 && count(kind.timers, "timer"),
@@ -128,9 +129,11 @@ export function kindsView(cluster, kinds, ageSeconds, choose) {
       element("p", { class: "row" },
         button(name, () => choose(kindID(kind.name, kind.isJob)), { class: "plain name" }),
         kind.shares.length === 0 && pill("bad", "no server hosts it"),
+        findings.some(finding => finding.isProblem) && pill("bad", "this build does not fit the stored data"),
         kind.setAside > 0 && pill("gold", `${number(kind.setAside)} set aside`),
         kind.failingJobs > 0 && pill("gold", `${number(kind.failingJobs)} failing`),
         element("small", {}, [count(kind.keys, kind.isJob ? "job" : "key"), ...facts].filter(Boolean).join(" · "))),
+      findings.map(finding => hint(text(finding.text))),
       !kind.isJob
         && bar(kind.shares.map(share => [colour(cluster, share.server), share.keys / Math.max(1, kind.keys)])));
   };

@@ -20,7 +20,13 @@ final class OpenedState<Actor: DurableBehavior> {
     /// - Parameter fieldsOfVersion: The fields that all builds of this version have recorded. State of a lower version
     ///   loses only others. It is empty while servers of release 0.2.0 are members.
     /// - Throws: `ClusterError`, with `incompatible` if this build must not use the state at all.
-    init(_ stored: StoredState?, of actor: ActorKey, fieldsOfVersion: Set<UInt64> = [], willSave: Bool = true) throws {
+    init(
+        _ stored: StoredState?,
+        of actor: ActorKey,
+        fieldsOfVersion: Set<UInt64> = [],
+        willSave: Bool = true,
+        audit: FieldAudit? = nil
+    ) throws {
         self.actor = actor
         areFieldsDeclared = !fieldsOfVersion.isEmpty
         guard let stored else {
@@ -38,7 +44,7 @@ final class OpenedState<Actor: DurableBehavior> {
         var defaults: [UInt8]?
         let value: Actor
         do {
-            value = try form.open(stored.bytes) {
+            value = try form.open(stored.bytes, audit: audit) {
                 let bytes = try Self.encode(Actor(), limit: .max)
                 defaults = bytes
                 return bytes

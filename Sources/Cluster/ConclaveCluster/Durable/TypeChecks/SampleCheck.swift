@@ -1,0 +1,93 @@
+import Conclave
+import ConclaveCoding
+
+/// Compares a type with the states, sends and timers of its kind. It decodes only those that `ShapeSet` finds new.
+final class SampleCheck: @unchecked Sendable {
+    // SAFETY: only `examine` uses the variables, and its calls follow each other. None follows a trap or a timeout.
+
+    /// Some consecutive shards.
+    struct Batch: Sendable {
+        private(set) var shards: [KeyedParts] = []
+        /// The index of the next shard.
+        private(set) var end: Int
+        let recordedFields: [UInt64: Set<UInt64>]
+
+        /// Runs on the applier. The batch ends with the shard that reaches `keys`.
+        init(of kind: ClusterName, from start: Int, keys: Int, in table: DurableTable) {
+            recordedFields = table.map.kinds[kind]?.fields ?? [:]
+            end = start
+            var count = 0
+            while end < ShardID.count, count < keys {
+                let shard = KeyedParts(ShardID(kind: kind, index: end), in: table)
+                if shard.count > 0 { shards.append(shard) }
+                count += shard.count
+                end += 1
+            }
+        }
+    }
+
+    /// Of states, and again of messages.
+    static let mostDecodings = 10_000
+
+    private let type: any DurableBehavior.Type
+    private let sortsKeys: Bool
+    private var shapes = ShapeSet()
+    private var decodedStates = 0
+    private var decodedMessages = 0
+    private let list = Guarded(FindingList(isForTest: false))
+    /// The value that is being decoded.
+    private let current = Guarded<StoredValue?>(nil)
+
+    /// - Parameter sortsKeys: whether each run must name the same keys, as in a simulation.
+    init(_ type: any DurableBehavior.Type, sortsKeys: Bool) {
+        self.type = type
+        self.sortsKeys = sortsKeys
+    }
+
+    var entries: [FindingList.Entry] { list.withLock { $0.entries } }
+
+    /// Runs the program's code.
+    func examine(_ batch: Batch) {
+        let fields = type.fieldsOnceHosted(batch.recordedFields)
+        for shard in batch.shards {
+            forEach(in: shard.states) { key, state in
+                guard shapes.insert(state.bytes, group: state.version) else { return }
+                decodedStates += 1
+                decode(StoredValue(state, of: ActorKey(key, in: shard.id)), number: decodedStates, fields)
+            }
+            forEach(in: shard.inboxes) { key, inbox in
+                for item in [inbox.mail, inbox.timers[...]].joined() where shapes.insert(item.message, group: .max) {
+                    // It may be the reason for this start.
+                    if item.mayTrap { continue }
+                    decodedMessages += 1
+                    decode(StoredValue(item, of: ActorKey(key, in: shard.id)), number: decodedMessages, fields)
+                }
+            }
+        }
+    }
+
+    /// Call this after `examine` has trapped. Returns false if that was not in the decoding of a value.
+    func noteTrap() -> Bool {
+        guard let value = current.withLock({ $0 }) else { return false }
+        list.withLock { $0.add(.trap, in: value) }
+        return true
+    }
+
+    private func decode(_ value: StoredValue, number: Int, _ fields: Set<UInt64>) {
+        guard number <= Self.mostDecodings else { return list.withLock { $0.add(.beyondLimit, in: value) } }
+        let audit = FieldAudit()
+        current.withLock { $0 = value }
+        let differences = type.differences(in: value, fieldsOfVersion: fields, audit: audit)
+        current.withLock { $0 = nil }
+        shapes.noteDictionaries(of: audit)
+        list.withLock { for difference in differences { $0.add(difference, in: value) } }
+    }
+
+    private func forEach<Value>(in values: [ClusterName: Value], _ body: (ClusterName, Value) -> Void) {
+        if sortsKeys {
+            for (key, value) in values.sorted(by: { $0.key < $1.key }) { body(key, value) }
+        } else {
+            for (key, value) in values { body(key, value) }
+        }
+    }
+}

@@ -1,0 +1,177 @@
+import ConclaveCoding
+import ConclaveText
+
+/// How one stored value differs from this build's type. The code of turns and jobs decides, and this explains it.
+struct TypeDifference: Sendable {
+    enum Severity {
+        case note
+        /// A server starts with it, but a test reports it as a problem.
+        case doubt
+        case problem
+    }
+
+    let effect: TypeReport.Effect
+    let severity: Severity
+    var fields: [String] = []
+    /// Follows "the state of KIND KEY".
+    let cause: String
+    let remedy: String
+}
+
+// MARK: Values
+
+// All of these run the program's code.
+extension TypeDifference {
+    /// - Parameter fieldsOfVersion: see `DurableBehavior.fieldsOnceHosted`.
+    static func all<Actor: DurableBehavior>(
+        in stored: StoredState,
+        of actor: ActorKey,
+        as type: Actor.Type,
+        fieldsOfVersion: Set<UInt64>,
+        audit: FieldAudit
+    ) -> [Self] {
+        do {
+            _ = try OpenedState<Actor>(
+                stored,
+                of: actor,
+                fieldsOfVersion: fieldsOfVersion,
+                willSave: false,
+                audit: audit
+            )
+        } catch {
+            if stored.version > UInt64(clamping: Actor.version) { return [higher(stored.version, than: Actor.version)] }
+            return [audit.unknown.isEmpty ? unreadable(audit, error) : renamed(audit)]
+        }
+        guard audit.canKeepUnknown else { return [unkeepable(audit)] }
+        let lost = audit.dropped.filter { !Actor.removedFields.contains($0) }
+        return (lost.isEmpty ? [] : [dropped(lost, audit)]) + (audit.unknown.isEmpty ? [] : [kept(audit)])
+    }
+
+    /// For a stored message, or the input of a job.
+    static func all(in bytes: [UInt8], as type: (some Codable).Type) -> [Self] {
+        let audit = FieldAudit()
+        do {
+            _ = try WireFormat.decodeWhole(
+                type,
+                from: bytes,
+                context: nil,
+                encodingContext: IgnoredReplies(),
+                audit: audit
+            )
+        } catch {
+            guard !audit.unknown.isEmpty else { return [unreadable(audit, error)] }
+            let cause = "is refused, because it sets fields that this build does not know: \(list(audit.unknown))"
+            let remedy = "Keep each field and its stored name until no stored message or job has it"
+            return [Self(effect: .refused, severity: .problem, fields: audit.unknown, cause: cause, remedy: remedy)]
+        }
+        guard !audit.dropped.isEmpty else { return [] }
+        let cause = "loses fields whose error init(from:) catches: \(list(audit.dropped))"
+        let remedy = "Read their old form in init(from:)"
+        return [Self(effect: .dropped, severity: .doubt, fields: audit.dropped, cause: cause, remedy: remedy)]
+    }
+}
+
+extension DurableBehavior {
+    /// For a state or a stored message.
+    static func differences(in value: StoredValue, fieldsOfVersion: Set<UInt64>, audit: FieldAudit = FieldAudit())
+        -> [TypeDifference]
+    {
+        guard let state = value.state else { return TypeDifference.all(in: value.bytes, as: Message.self) }
+        return TypeDifference.all(in: state, of: value.actor, as: self, fieldsOfVersion: fieldsOfVersion, audit: audit)
+    }
+
+    /// The fields that a turn of this build must not drop, given those that the cluster has recorded for its version.
+    ///
+    /// A first survey adds only fields that this build reads, so it need not have run.
+    static func fieldsOnceHosted(_ recorded: [UInt64: Set<UInt64>]) -> Set<UInt64> {
+        recorded[UInt64(clamping: version), default: []].union(declaredFields(of: Self.self))
+    }
+}
+
+// MARK: Words
+
+extension TypeDifference {
+    static let trap = Self(
+        effect: .refused,
+        severity: .problem,
+        cause: "traps when this build decodes it, so the check of its kind has ended",
+        remedy: "Let init(from:) read this value, or throw an error"
+    )
+
+    static let unnamed = Self(
+        effect: .unchecked,
+        severity: .doubt,
+        cause: "is stored, and the check has no type for its kind",
+        remedy: "Pass that type, or remove the kind with 'conclave inspect remove'"
+    )
+
+    static let beyondLimit = Self(
+        effect: .unchecked,
+        severity: .note,
+        cause: "is not checked, because its kind has too many different forms",
+        remedy: "Check a backup with TypeReport(checking:jobs:jobInputs:against:)"
+    )
+
+    private static func higher(_ stored: UInt64, than own: Int) -> Self {
+        let cause = "is refused, because it has version \(stored), and this build has \(own)"
+        let remedy = "Deploy a build with version \(stored) or higher. A raised version cannot be rolled back"
+        return Self(effect: .refused, severity: .problem, cause: cause, remedy: remedy)
+    }
+
+    private static func unreadable(_ audit: FieldAudit, _ error: any Error) -> Self {
+        var cause = "is refused, because this build cannot decode it: \(audit.mismatch?.cause ?? "\(error)")"
+        var remedy = "Keep the stored type or enum case, or read the stored form in init(from:)"
+        if let neighbours = audit.mismatch?.neighbours {
+            if !neighbours.isEmpty { cause += ". The stored fields there are \(list(neighbours.sorted()))" }
+            remedy = "Make a new field optional, or keep a renamed field's stored name with CodingKeys"
+        }
+        let fields = audit.mismatch?.field.map { [$0] } ?? []
+        return Self(effect: .refused, severity: .problem, fields: fields, cause: cause, remedy: remedy)
+    }
+
+    private static func renamed(_ audit: FieldAudit) -> Self {
+        let cause =
+            "is refused, because a field seems renamed: it has \(list(audit.unknown)), and lacks \(lacking(audit))"
+        let remedy = "Keep a renamed field's stored name with CodingKeys, or raise `version` to remove the field"
+        return Self(effect: .refused, severity: .problem, fields: audit.unknown, cause: cause, remedy: remedy)
+    }
+
+    private static func unkeepable(_ audit: FieldAudit) -> Self {
+        let cause = "cannot be changed, because this build neither reads nor can keep \(list(audit.unknown))"
+        let remedy = "Read the stored form in init(from:), or raise `version` to remove the field"
+        return Self(effect: .refused, severity: .problem, fields: audit.unknown, cause: cause, remedy: remedy)
+    }
+
+    private static func dropped(_ fields: [String], _ audit: FieldAudit) -> Self {
+        var cause = "loses \(list(fields)) at its next change, because it has a lower version"
+        if !audit.defaulted.isEmpty { cause += ". It gets the default of \(list(audit.defaulted))" }
+        return Self(
+            effect: .dropped,
+            severity: audit.mayReplaceDropped ? .problem : .doubt,
+            fields: fields,
+            cause: cause,
+            remedy: "Keep a renamed field's stored name with CodingKeys, or list a removed field in `removedFields`"
+        )
+    }
+
+    private static func kept(_ audit: FieldAudit) -> Self {
+        var cause = "has fields that this build does not know, and keeps: \(list(audit.unknown))"
+        if audit.hasUnknownInElements { cause += ". A turn that changes such an element of a list or set is refused" }
+        return Self(
+            effect: .kept,
+            severity: audit.hasUnknownInElements ? .doubt : .note,
+            fields: audit.unknown,
+            cause: cause,
+            remedy: "That is normal for an older build. To remove the fields, raise `version`"
+        )
+    }
+
+    private static func lacking(_ audit: FieldAudit) -> String {
+        audit.defaulted.isEmpty ? "an optional field of this build" : list(audit.defaulted)
+    }
+
+    private static func list(_ fields: [String]) -> String {
+        let shown = fields.prefix(16).map { "'\($0.printable(limitBytes: 130))'" }.joined(separator: ", ")
+        return fields.count > 16 ? "\(shown) and \(fields.count - 16) more" : shown
+    }
+}
