@@ -16,8 +16,10 @@ package struct ShownValue: Sendable {
 
     /// Nil if the type cannot read a message or a job.
     init?(_ bytes: [UInt8], as type: (some Codable).Type) {
-        if let value = try? WireFormat.decodeWhole(type, from: bytes, context: nil, encodingContext: nil) {
-            self.init(value, stored: nil)
+        let audit = FieldAudit()
+        if let value = try? WireFormat.decodeWhole(type, from: bytes, context: nil, encodingContext: nil, audit: audit)
+        {
+            self.init(value, stored: audit.hasCaughtErrors ? bytes : nil)
         } else if let value = try? bytes.withUnsafeBytes({ try WireFormat.decode(type, from: $0, context: nil) }) {
             self.init(value, stored: bytes)
         } else {

@@ -1,5 +1,6 @@
 import Conclave
 import ConclaveCoding
+import ConclaveText
 
 /// An operator's message, ready for the router.
 struct PreparedMessage: Sendable {
@@ -21,7 +22,7 @@ extension DurableBehavior {
             try encodeDurable(Self(), limit: .max)
         } mayDrop: { _ in
             hasOtherFields = true
-            return true
+            return stored.version < UInt64(clamping: version)
         }
         guard let value, let json = try? TypedJSON.text(of: value) else { return nil }
         guard mustBeExact else { return json }
@@ -29,6 +30,15 @@ extension DurableBehavior {
             let digest = try? WireFormat.contentDigest(of: value)
         else { return nil }
         return (try? WireFormat.contentDigest(of: copy)) == digest ? json : nil
+    }
+
+    /// The JSON to edit. It is the stored form if a turn would refuse the state, or lose one of its fields.
+    static func editableJSON(of stored: StoredState, _ actor: ActorKey) -> String? {
+        let audit = FieldAudit()
+        guard let opened = try? OpenedState<Self>(stored, of: actor, willSave: false, audit: audit),
+            audit.dropped.isEmpty, audit.canKeepUnknown
+        else { return shownState(stored)?.json }
+        return try? TypedJSON.text(of: opened.value)
     }
 
     /// The state for a line of an import.
@@ -56,20 +66,28 @@ extension DurableBehavior {
         fieldsOfVersion: Set<UInt64>
     ) throws -> (state: StoredState, isFresh: Bool, hints: TypeHints) {
         guard old.version <= UInt64(clamping: version) else { throw higherVersion(old.version) }
-        guard mayOpen, let opened = try? OpenedState<Self>(old, of: actor, fieldsOfVersion: fieldsOfVersion) else {
+        let audit = FieldAudit()
+        guard mayOpen,
+            let opened = try? OpenedState<Self>(old, of: actor, fieldsOfVersion: fieldsOfVersion, audit: audit),
+            audit.canKeepUnknown
+        else {
             let value = try TypedJSON.decode(Self.self, from: tree, dates: NumericDates(inUnreadable: old.bytes))
+            if audit.hasCaughtErrors { try TypedJSON.requireValues(of: tree, in: value) }
             return (try stored(value), true, TypeHints(of: value))
         }
         let dates = NumericDates(of: opened.value)
         var hints = TypeHints(of: opened.value)
         let edited: Self
         do { edited = try TypedJSON.decode(Self.self, from: tree, dates: dates) } catch {
-            // The inspector shows the stored form if the type has other fields than the state.
-            guard let shown = try? JSONTree(parsing: Array(DurableDirectory.json(old.bytes).utf8)),
+            // The inspector shows the stored form if the type has other fields than the state. A default must not take
+            // the place of a value that the operator has seen.
+            guard !audit.mayReplaceDropped || Set(audit.dropped).isSubset(of: removedFields),
+                let shown = try? JSONTree(parsing: Array(DurableDirectory.json(old.bytes).utf8)),
                 let typed = try? JSONTree(parsing: Array(TypedJSON.text(of: opened.value).utf8))
             else { throw error }
             edited = try TypedJSON.decode(Self.self, from: tree.carried(from: shown, to: typed), dates: dates)
         }
+        if audit.hasCaughtErrors { try TypedJSON.requireValues(of: tree, in: edited) }
         opened.value = try TypedJSON.keepingUnedited(of: opened.value, in: edited)
         hints.add(opened.value)
         return (try opened.save() ?? old, false, hints)
@@ -114,14 +132,21 @@ struct JobJSON: Sendable {
     let stored: @Sendable (JSONTree, _ old: [UInt8], _ mayOpen: Bool) throws -> Stored
 
     init<Input, Value, Message>(_ kind: JobKind<Input, Value, Message>, limitBytes: Int) {
-        text = {
-            try? TypedJSON.text(of: WireFormat.decodeWhole(Input.self, from: $0, context: nil, encodingContext: nil))
+        @Sendable func open(_ bytes: [UInt8], _ audit: FieldAudit) throws -> Input {
+            try WireFormat.decodeWhole(Input.self, from: bytes, context: nil, encodingContext: nil, audit: audit)
+        }
+        text = { bytes in
+            let audit = FieldAudit()
+            guard let input = try? open(bytes, audit) else { return nil }
+            return audit.hasCaughtErrors ? TypeHints(of: input).json(bytes) : try? TypedJSON.text(of: input)
         }
         stored = { tree, old, mayOpen in
             let input: Input
             if mayOpen {
-                let original = try WireFormat.decodeWhole(Input.self, from: old, context: nil, encodingContext: nil)
+                let audit = FieldAudit()
+                let original = try open(old, audit)
                 let edited = try TypedJSON.decode(Input.self, from: tree, dates: NumericDates(of: original))
+                if audit.hasCaughtErrors { try TypedJSON.requireValues(of: tree, in: edited) }
                 input = try TypedJSON.keepingUnedited(of: original, in: edited)
             } else {
                 input = try TypedJSON.decode(Input.self, from: tree, dates: NumericDates(inUnreadable: old))
@@ -134,6 +159,16 @@ struct JobJSON: Sendable {
 }
 
 extension TypedJSON {
+    /// Refuses JSON with a value for which the type has taken another one, as `try?` with a default does.
+    fileprivate static func requireValues(of tree: JSONTree, in value: some Encodable) throws {
+        for field in JSONDifference.all(from: tree.text, to: try text(of: value)) {
+            guard let old = field.old, let new = field.new else { continue }
+            let problem =
+                "this server's type would store \(new.excerpt) in '\(field.path.excerpt)', and not \(old.excerpt)"
+            throw ClusterError(.invalid, "\(problem). Write the value in the form of this build")
+        }
+    }
+
     /// Gives the fields that were not edited their exact values again. JSON does not show all of some values, such as
     /// the base of a URL.
     fileprivate static func keepingUnedited<Value: Codable>(of original: Value, in edited: Value) throws -> Value {

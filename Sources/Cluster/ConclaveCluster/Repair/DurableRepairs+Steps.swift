@@ -64,11 +64,19 @@ extension DurableRepairs {
     func typedJSON(of state: StoredState, kind: ClusterName, mustBeExact: Bool, _ timeout: Duration) async throws
         -> String?
     {
+        try await json(of: state, kind: kind, timeout) { $0.json(of: state, mustBeExact: mustBeExact) }
+    }
+
+    /// Nil if this server has no type for the kind, or if `text` traps.
+    func json(
+        of state: StoredState,
+        kind: ClusterName,
+        _ timeout: Duration,
+        text: @escaping @Sendable (any DurableBehavior.Type) -> String?
+    ) async throws -> String? {
         guard let type = type(of: kind) else { return nil }
         do {
-            return try await cluster.isolated((kind.bytes + state.bytes).revision, timeout: timeout) {
-                type.json(of: state, mustBeExact: mustBeExact)
-            }
+            return try await cluster.isolated((kind.bytes + state.bytes).revision, timeout: timeout) { text(type) }
         } catch is CoderTrap {
             return nil
         }

@@ -36,7 +36,7 @@ extension ActorCluster {
 public struct DurableRepairs: Sendable {
     /// A state or a job, to be edited.
     public struct Value: Hashable, Sendable {
-        /// The JSON of this server's type, or the stored form if that type cannot read the value.
+        /// The JSON of this server's type, or the stored form if that type cannot read all of the value.
         public let json: String
         /// Names the stored value for a later change.
         public let revision: String
@@ -82,10 +82,12 @@ public struct DurableRepairs: Sendable {
     // MARK: Durable actors
 
     /// Reads a state. Fields that the stored state lacks have their defaults.
+    ///
+    /// If this server's type would refuse the state or lose one of its fields, the result is the stored form.
     public func state(_ key: String, of kind: String, timeout: Duration = .seconds(10)) async throws -> Value {
         let actor = try ActorKey(kind: Self.kindOfActors(kind), key: ClusterName(key, as: "a key"))
         guard let stored = try await read(timeout, { $0.state(of: actor) }) else { throw Self.noState(actor) }
-        let json = try await typedJSON(of: stored, kind: actor.kind, mustBeExact: false, timeout)
+        let json = try await json(of: stored, kind: actor.kind, timeout) { $0.editableJSON(of: stored, actor) }
         return Value(json: Self.safe(json ?? DurableDirectory.json(stored.bytes)), revision: stored.bytes.revisionText)
     }
 
