@@ -81,13 +81,15 @@ extension Teller {
         let peers = Dictionary(uniqueKeysWithValues: plan.ports.map { (NodeID($0), "127.0.0.1:\($1)") })
         let options = ActorClusterOptions(id: id, peers: peers, directory: plan.directory.appending(path: "\(id)").path)
         let system = ActorSystem("\(id)", workers: 2, failureOutput: .none)
-        let teller = try await Teller(ActorCluster(options, in: system))
+        let cluster = try await ActorCluster(options, in: system)
         let (orders, input) = AsyncStream.makeStream(of: String.self)
         Thread.detachNewThread {
             while let line = readLine() { input.yield(line) }
             try? FileManager.default.removeItem(at: plan.directory)
             _exit(0)
         }
+        try await cluster.requireCompatibleTypes([Account.self])
+        let teller = try Teller(cluster)
         for await line in orders {
             let answer = try await teller.follow(Order(line: line))
             try? FileHandle.standardOutput.writeLine(answer)

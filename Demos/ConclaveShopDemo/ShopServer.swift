@@ -68,9 +68,6 @@ actor ShopServer: Partners {
         var options = ActorClusterOptions(id: id, peers: peers, directory: plan.directory.appending(path: "\(id)").path)
         options.lease = .seconds(1)
         let cluster = try await ActorCluster(options, in: ActorSystem("\(id)", workers: 2, failureOutput: .none))
-        let server = try ShopServer(cluster)
-        try openShop(on: cluster, server)
-        try serveCustomers(on: cluster)
         let address = SocketAddress.loopback(port: plan.inspectorPorts[id.rawValue] ?? 0)
         try Inspector.start(on: address, in: cluster.system, cluster: cluster, allowsChanges: true)
         let (lines, input) = AsyncStream.makeStream(of: String.self)
@@ -79,6 +76,10 @@ actor ShopServer: Partners {
             try? FileManager.default.removeItem(at: plan.directory)
             _exit(0)
         }
+        try await cluster.requireCompatibleTypes([Order.self, Stock.self, Customer.self])
+        let server = try ShopServer(cluster)
+        try openShop(on: cluster, server)
+        try serveCustomers(on: cluster)
         try await withThrowingDiscardingTaskGroup { group in
             for await line in lines { group.addTask { try await server.follow(Command(line: line)) } }
         }

@@ -44,6 +44,7 @@ struct TroubledShop: Partners {
             try await runPreviousBuild(options)
         }
         let cluster = try await ActorCluster(options, in: ActorSystem("shop", workers: 2))
+        try await cluster.requireCompatibleTypes([Order.self, Stock.self, Customer.self])
         try openShop(on: cluster, Self())
         _ = try cluster.host(Customer.self)
         try cluster.run(Greeting.self) { _, _ in Done() }

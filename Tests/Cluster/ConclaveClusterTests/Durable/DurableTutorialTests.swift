@@ -62,7 +62,9 @@ private func serve() async throws {
     let peers = [NodeID(1): "127.0.0.1:7101", NodeID(2): "127.0.0.1:7102", NodeID(3): "127.0.0.1:7103"]
     let system = ActorSystem("bank")
     let options = ActorClusterOptions(id: id, peers: peers, directory: "data-\(id)")
-    let bank = try await Bank(ActorCluster(options, in: system))
+    let cluster = try await ActorCluster(options, in: system)
+    try await cluster.requireCompatibleTypes([Account.self])  // stops a build that cannot read the accounts
+    let bank = try Bank(cluster)
     while let words = readLine()?.split(separator: " ").map(String.init) {
         if words.count == 4, let amount = Int(words[0]) {
             print(try await bank.pay(amount, from: words[1], to: words[2], id: words[3]) ? "paid" : "refused")

@@ -1,0 +1,96 @@
+// Examples of Sources/Manual/Durable/ChangingYourTypes.md
+
+import ConclaveCluster
+import Foundation
+import Testing
+
+private enum OrderMessage: Codable { case place(Reply<Done>) }
+
+private struct FirstOrder: DurableBehavior {
+    static let kind = "order"
+    var client = ""
+    var items: [String] = []
+    var price = 0
+
+    mutating func receive(_ message: consuming OrderMessage, _ turn: inout Turn<Self>) {
+        self = Self(client: "ann", items: ["lamp"], price: 1999)
+        if case .place(let reply) = message { reply() }
+    }
+}
+
+private struct Order: DurableBehavior {
+    static let kind = "order"
+    static let version = 1
+    var customer = ""
+    var items: [String] = []
+    var price = Money(cents: 0, currency: "EUR")
+
+    enum CodingKeys: String, CodingKey {
+        case customer = "client"
+        case items, price
+    }
+}
+
+private struct Money: Codable {
+    var cents: Int
+    var currency: String
+}
+
+extension Money {
+    init(from decoder: any Decoder) throws {
+        if let old = try? Int(from: decoder) {
+            cents = old
+            currency = "EUR"
+        } else {
+            let fields = try decoder.container(keyedBy: CodingKeys.self)
+            cents = try fields.decode(Int.self, forKey: .cents)
+            currency = try fields.decode(String.self, forKey: .currency)
+        }
+    }
+}
+
+extension Order: Sendable {
+    mutating func receive(_ message: consuming OrderMessage, _ turn: inout Turn<Self>) {
+        price.cents += 1
+        if case .place(let reply) = message { reply() }
+    }
+}
+
+private struct Stock: DurableBehavior {
+    static let kind = "stock"
+    func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
+}
+
+private struct Charge: DurableJob {
+    static let kind = "charge"
+    func message(for outcome: JobOutcome<Done>) -> Done { Done() }
+}
+
+@Suite struct ChangingTypesTests {
+    private func typesFit(_ backup: String) throws {
+        let report = try TypeReport(checking: [Order.self, Stock.self], jobs: [Charge.self], against: backup)
+        #expect(report.problems.isEmpty)
+    }
+
+    @Test("the guide's second build reads and converts the orders of its first")
+    func secondBuild() async throws {
+        let folder = FileManager.default.temporaryDirectory.appending(path: "types-\(UUID())").path
+        defer { try? FileManager.default.removeItem(atPath: folder) }
+        let patience = Duration.seconds(120)
+        let first = try await ActorCluster(directory: folder, in: ActorSystem("first", failureOutput: .none))
+        for key in ["1", "2"] { _ = try await first.host(FirstOrder.self).ask(key, timeout: patience) { .place($0) } }
+        await first.system.shutdown()
+        try typesFit(folder)
+
+        let cluster = try await ActorCluster(directory: folder, in: ActorSystem("second"))
+        try await cluster.requireCompatibleTypes([Order.self, Stock.self])
+        let orders = try cluster.host(Order.self)
+        _ = try await orders.ask("1", timeout: patience) { .place($0) }
+        for (key, cents) in [("1", 2000), ("2", 1999)] {
+            let order = try await cluster.state(of: Order.self, key: key, timeout: patience)
+            #expect(order.customer == "ann" && order.price.cents == cents && order.price.currency == "EUR")
+        }
+        await cluster.system.shutdown()
+        try typesFit(folder)
+    }
+}
