@@ -82,11 +82,48 @@ private struct Tagged: DurableBehavior {
         while let first = largest.first {
             states[first.key] = nil
             _ = largest.follow(first.key, from: first.bytes, to: nil)
-            guard largest.needsRefill else { continue }
+            guard largest.needsRefill(above: nil) else { continue }
             read += states.count
             largest.refill(from: states)
         }
         #expect(states.isEmpty && read < 64 * 1000)
+    }
+
+    @Test("changes below a kind's largest key cause no search and no reading of a shard")
+    func belowLargest() throws {
+        var replica = Replica()
+        let keys = try (0..<4000).map { "\($0)" }.filter { try ActorKey(kind: "k", key: $0).shard.index == 0 }
+        let others = try ["a", "b", "c"].filter { try ActorKey(kind: "k", key: $0).shard.index > 0 }
+        let other = try #require(others.first)
+        try #require(keys.count > 5)
+        try replica.set(other, bytes: 1000)
+        for (size, key) in keys.enumerated() { try replica.set(key, bytes: size) }
+        _ = replica.lines()
+        for key in keys.dropFirst().reversed() {
+            try replica.set(key, bytes: nil)
+            let hasChanges = replica.table.takeSizeChanges() != nil
+            #expect(!hasChanges)
+        }
+        try replica.set(other, bytes: nil)
+        _ = replica.lines()
+        #expect(replica.ledger.largest.values.map(\.key.text) == [keys[0]])
+    }
+
+    @Test("each kind has its own largest key, until it has no state", .proves("size-1"))
+    func kinds() throws {
+        var replica = Replica()
+        func set(_ kind: String, bytes: Int?) throws -> [Int] {
+            let state = bytes.map { StoredState(version: 0, bytes: Array(repeating: 0, count: $0)) }
+            replica.table.setState(state, of: try ActorKey(kind: kind, key: "a"))
+            _ = replica.lines()
+            return replica.ledger.largest.sorted { $0.key < $1.key }.map(\.value.bytes)
+        }
+        #expect(try set("m", bytes: 2) == [2])
+        #expect(try set("z", bytes: 3) == [2, 3])
+        #expect(try set("a", bytes: 1) == [1, 2, 3])
+        #expect(try set("m", bytes: nil) == [1, 3])
+        #expect(try set("z", bytes: 2) == [1, 2])
+        #expect(try set("m", bytes: 5) == [1, 5, 2])
     }
 
     @Test("many large keys share one warning, and a later one gets its own", .proves("size-2"))

@@ -21,18 +21,22 @@ struct SizedKey: Comparable, Sendable {
 
 /// The few largest states of one shard. A pure value.
 ///
-/// It reads the shard only after all of them have shrunk or gone. Their number grows with the shard, so that costs
-/// at most about 64 states for each change, in any order of changes.
+/// It keeps three at first, so that loading is cheap. After all of them have shrunk or gone, a refill reads the shard
+/// and keeps one in 64 states. So refills read about 64 states for each change at most, in any order of changes.
 struct LargestStates: Sendable {
     /// Ascending. Invariant: these are all states of the shard that are above `floor`.
     private var largest: [SizedKey] = []
     private var floor: SizedKey?
-    private var count = 0
+    private var capacity = 3
 
-    /// Right unless `needsRefill`.
+    /// The largest state of the shard. Nil if it has none, or if only a refill can find it.
     var first: SizedKey? { largest.last }
 
-    var needsRefill: Bool { largest.isEmpty && floor != nil }
+    /// Whether a refill could find a state above `known`.
+    func needsRefill(above known: SizedKey?) -> Bool {
+        guard largest.isEmpty, let floor else { return false }
+        return known.map { floor > $0 } ?? true
+    }
 
     /// Returns whether `first` has changed.
     ///
@@ -40,7 +44,6 @@ struct LargestStates: Sendable {
     ///   - old: the size of the key's state until now. Nil if it had none.
     ///   - new: nil for a deletion.
     mutating func follow(_ key: ClusterName, from old: Int?, to new: Int?) -> Bool {
-        count += (new == nil ? 0 : 1) - (old == nil ? 0 : 1)
         var hasChanged = false
         if let old, let entry = entryAboveFloor(key, bytes: old) {
             let index = place(of: entry)
@@ -53,7 +56,7 @@ struct LargestStates: Sendable {
 
     mutating func refill(from states: [ClusterName: StoredState]) {
         self = LargestStates()
-        count = states.count
+        capacity += states.count / 64
         for (key, state) in states { _ = add(key, bytes: state.bytes.count) }
     }
 
@@ -63,7 +66,7 @@ struct LargestStates: Sendable {
         let index = place(of: entry)
         let isLargest = index == largest.count
         largest.insert(entry, at: index)
-        if largest.count > 3 + count / 64 { floor = largest.removeFirst() }
+        if largest.count > capacity { floor = largest.removeFirst() }
         return isLargest
     }
 

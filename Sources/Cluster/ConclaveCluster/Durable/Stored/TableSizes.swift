@@ -14,10 +14,11 @@ struct TableSizes: Sendable {
     }
 
     private struct Kind: Sendable {
+        let name: ClusterName
         var shards = Array(repeating: LargestStates(), count: ShardID.count)
         /// Right unless `needsSearch`.
         var largest: SizedKey?
-        /// Whether the largest state has shrunk or gone, or a shard needs a refill.
+        /// Whether the largest state has shrunk or gone.
         var needsSearch = false
         var hasChanged = false
 
@@ -27,7 +28,7 @@ struct TableSizes: Sendable {
             guard shards[index].follow(actor.key, from: old, to: new) else { return false }
             if let first = shards[index].first, largest.map({ first > $0 }) ?? true {
                 largest = first
-            } else if largest?.key == actor.key || shards[index].needsRefill {
+            } else if largest?.key == actor.key {
                 needsSearch = true
             } else {
                 return false
@@ -41,21 +42,29 @@ struct TableSizes: Sendable {
             guard needsSearch else { return }
             needsSearch = false
             largest = nil
-            for index in shards.indices {
-                if shards[index].needsRefill { shards[index].refill(from: states(index)) }
-                if let first = shards[index].first { largest = max(first, largest ?? first) }
+            for shard in shards { consider(shard.first) }
+            for index in shards.indices where shards[index].needsRefill(above: largest) {
+                shards[index].refill(from: states(index))
+                consider(shards[index].first)
             }
+        }
+
+        private mutating func consider(_ key: SizedKey?) {
+            if let key { largest = max(key, largest ?? key) }
         }
     }
 
-    private var kinds: [ClusterName: Kind] = [:]
+    /// Sorted by name. A dictionary would hash the name for each state of a snapshot.
+    private var kinds: [Kind] = []
     private var changedKinds: [ClusterName] = []
     fileprivate var changes = Changes()
 
     /// The sizes are nil for a key without state.
     mutating func followState(of actor: ActorKey, from old: Int?, to new: Int?) {
         guard old != new, !actor.kind.isKindOfJob else { return }
-        if kinds[actor.kind, default: Kind()].follow(actor, from: old, to: new) { changedKinds.append(actor.kind) }
+        let index = place(of: actor.kind)
+        if index == kinds.count || kinds[index].name != actor.kind { kinds.insert(Kind(name: actor.kind), at: index) }
+        if kinds[index].follow(actor, from: old, to: new) { changedKinds.append(actor.kind) }
         if max(old ?? 0, new ?? 0) >= DurableLimit.stateBytes / 2 { changes.states[actor] = new ?? 0 }
     }
 
@@ -66,22 +75,25 @@ struct TableSizes: Sendable {
     fileprivate var hasChanges: Bool { !changedKinds.isEmpty || !changes.isEmpty }
 
     /// Finds the largest key of each kind that has changed.
-    fileprivate mutating func settle(_ contents: [ShardID: DurableTable.Content], _ map: ShardMap) {
+    fileprivate mutating func settle(_ contents: [ShardID: DurableTable.Content]) {
         for name in changedKinds {
-            kinds[name]?.settle { contents[ShardID(kind: name, index: $0)]?.states ?? [:] }
-            let largest = kinds[name]?.largest
+            let index = place(of: name)
+            kinds[index].settle { contents[ShardID(kind: name, index: $0)]?.states ?? [:] }
+            let largest = kinds[index].largest
             changes.largest.append((name, largest))
-            if largest == nil, map.kinds[name] == nil { kinds[name] = nil }
+            if largest == nil { kinds.remove(at: index) }
         }
         changedKinds.removeAll(keepingCapacity: true)
     }
+
+    private func place(of kind: ClusterName) -> Int { kinds.indices.partitionPoint { kinds[$0].name < kind } }
 }
 
 extension DurableTable {
     /// Call this after each batch and each restore. Nil if nothing has changed.
     mutating func takeSizeChanges() -> TableSizes.Changes? {
         guard sizes.hasChanges || !jobs.largeRecords.isEmpty else { return nil }
-        sizes.settle(shards, map)
+        sizes.settle(shards)
         var changes = sizes.changes
         changes.jobs = jobs.largeRecords
         sizes.changes = TableSizes.Changes()
