@@ -32,7 +32,8 @@ struct ClusterLog {
     var idleTime: Nanoseconds {
         let content = parts.replicaView.content
         guard content.revision == reviewedRevision else { return 0 }
-        return reportedNames == content.nameCount ? .max : parts.idleTime(until: trafficDueAt)
+        let hasLine = reportedNames != content.nameCount || parts.replicaView.sizes.hasDue
+        return hasLine ? parts.idleTime(until: trafficDueAt) : .max
     }
 
     mutating func tick(_ raft: RaftStatus, at now: Nanoseconds) {

@@ -55,7 +55,7 @@ private struct Sack: DurableBehavior {
             return try warnings(within: .seconds(5))
         }
 
-        private func warnings(within time: Duration) throws -> [String] {
+        func warnings(within time: Duration) throws -> [String] {
             try simulation.advance(by: time)
             return lines.texts.withLock { exchange(&$0, with: []) }.filter { $0.contains("of its limit") }
         }
@@ -72,6 +72,15 @@ private struct Sack: DurableBehavior {
         #expect(try world.fill("ann", 0) + world.restart() == [])
         #expect(try world.sizes.largestKeys["sack"]?.key == "small" && world.sizes.warnings == [])
         #expect(try world.sizes.processBytes == nil, "a simulation reads nothing from the machine")
+    }
+
+    @Test("an idle server that runs alone logs a postponed warning after an hour", .proves("size-2"))
+    func postponed() throws {
+        let world = try World()
+        world.servers.setRunsAlone(NodeID(1), true)
+        _ = try world.restart()
+        #expect(try (1...6).map { try world.fill("\($0)", 200_000).count } == [1, 1, 1, 1, 1, 0])
+        #expect(try world.warnings(within: .seconds(3700)).map { $0.contains(#""sack" "6""#) } == [true])
     }
 
     @Test("all state warns at three quarters of its limit, also after a restart", .proves("size-1", "size-2"))
