@@ -25,7 +25,8 @@ package enum MemorySize {
                     proc_pid_rusage(getpid(), RUSAGE_INFO_CURRENT, $0)
                 }
             }
-            return status == 0 ? Int(usage.ri_resident_size) : nil
+            // The resident size omits compressed pages, so it stops growing when memory gets scarce.
+            return status == 0 ? Int(usage.ri_phys_footprint) : nil
         #endif
     }
 }
