@@ -90,6 +90,8 @@ private struct Charge: DurableJob {
             let order = try await cluster.state(of: Order.self, key: key, timeout: patience)
             #expect(order.customer == "ann" && order.price.cents == cents && order.price.currency == "EUR")
         }
+        try await cluster.migrate(Order.self)
+        #expect(try await cluster.durableActors.actor("2", of: "order").stateJSON?.contains("EUR") == true)
         await cluster.system.shutdown()
         try typesFit(folder)
     }
