@@ -15,20 +15,43 @@ int conclave_is_zero(const void *bytes, size_t count) {
 #include <cpuid.h>
 #include <nmmintrin.h>
 
+enum { STRIPE = 448 };
+
+// Table k advances byte k of a state through a stripe of zeros.
+static uint32_t stripe_tables[4][256];
+
+static uint32_t skip_stripe(uint32_t state) {
+    return stripe_tables[0][state & 0xff] ^ stripe_tables[1][(state >> 8) & 0xff]
+         ^ stripe_tables[2][(state >> 16) & 0xff] ^ stripe_tables[3][state >> 24];
+}
+
 static int has_instructions(void) {
     unsigned int a, b, c, d;
     return __get_cpuid(1, &a, &b, &c, &d) && (c & bit_SSE4_2) != 0;
 }
 
 __attribute__((target("sse4.2")))
+static uint64_t add_word(uint64_t state, const unsigned char *p) {
+    uint64_t word;
+    memcpy(&word, p, 8);
+    return _mm_crc32_u64(state, word);
+}
+
+__attribute__((target("sse4.2")))
 static uint32_t update(uint32_t state, const void *bytes, size_t count) {
     const unsigned char *p = bytes;
     uint64_t wide = state;
-    for (; count >= 8; count -= 8, p += 8) {
-        uint64_t word;
-        memcpy(&word, p, 8);
-        wide = _mm_crc32_u64(wide, word);
+    // The instruction takes three cycles, and one can start in each cycle. So three stripes take the time of one.
+    for (; count >= 3 * STRIPE; count -= 3 * STRIPE, p += 3 * STRIPE) {
+        uint64_t second = 0, third = 0;
+        for (int offset = 0; offset < STRIPE; offset += 8) {
+            wide = add_word(wide, p + offset);
+            second = add_word(second, p + STRIPE + offset);
+            third = add_word(third, p + 2 * STRIPE + offset);
+        }
+        wide = skip_stripe(skip_stripe((uint32_t)wide) ^ (uint32_t)second) ^ third;
     }
+    for (; count >= 8; count -= 8, p += 8) wide = add_word(wide, p);
     state = (uint32_t)wide;
     for (; count > 0; count--, p++) state = _mm_crc32_u8(state, *p);
     return state;
@@ -75,6 +98,12 @@ static pthread_once_t prepared = PTHREAD_ONCE_INIT;
 
 static void prepare(void) {
     is_accelerated = has_instructions();
+#if defined(__x86_64__)
+    static const unsigned char zeros[STRIPE];
+    for (int k = 0; is_accelerated && k < 4; k++) {
+        for (uint32_t byte = 0; byte < 256; byte++) stripe_tables[k][byte] = update(byte << 8 * k, zeros, STRIPE);
+    }
+#endif
     for (uint32_t byte = 0; byte < 256; byte++) {
         uint32_t state = byte;
         for (int bit = 0; bit < 8; bit++) state = (state >> 1) ^ (state & 1 ? 0x82f63b78u : 0);

@@ -42,4 +42,19 @@ struct CRC32CTests {
             }
         }
     }
+
+    @Test("long data, which the CPU checks in three stripes, has the table's checksum")
+    func stripes() {
+        var generator = TestRandom(seed: 4)
+        let bytes = (0..<5000).map { _ in UInt8.random(in: 0...255, using: &generator) }
+        bytes.withUnsafeBytes { all in
+            for end in 9...all.count {
+                let piece = UnsafeRawBufferPointer(rebasing: all[(end % 9)..<end])
+                let previous = UInt32(end)
+                #expect(
+                    CRC32C.checksum(piece, continuing: previous) == CRC32C.tableChecksum(piece, continuing: previous)
+                )
+            }
+        }
+    }
 }
