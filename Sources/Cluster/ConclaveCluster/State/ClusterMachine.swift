@@ -1,6 +1,7 @@
 import Conclave
 import ConclaveBytes
 package import ConclaveRaft
+import ConclaveSystem
 
 /// Replicates `ClusterState` and `DurableTable` with Raft, and publishes them to this server's actors.
 ///
@@ -15,6 +16,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     private var isOnlyNames: Bool?
     private var output = DurableTable.Output()
     private var hasReleases = false
+    private var heap = HeapGrowth()
     /// Whether this batch has a command with the leader's time.
     private var hasStamp = false
     /// See `DurableOptions.countedBytes`.
@@ -55,6 +57,9 @@ package struct ClusterMachine: StateMachine, CommandStamper {
             hasStamp = true
             // A reader that comes later gets its first state after this command.
             output.isWatched = replicaView.watches.count > 0
+            let sizeBytes = durable.sizeBytes
+            // The next command probably adds as much.
+            defer { heap.expect(bytes: durable.sizeBytes - sizeBytes) }
             return try durable.apply(command, at: time, state.ownership, &output)
         }
         let command = try ClusterCommand(decoding: command)

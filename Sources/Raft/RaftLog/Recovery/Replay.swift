@@ -1,3 +1,4 @@
+import ConclaveSystem
 import RaftCore
 
 /// The log's content during recovery, built from intact batches and from what is known about lost ones.
@@ -16,6 +17,7 @@ struct Replay {
     var previousChecksum: UInt32 = 0
     /// The index after which the last batch truncated the log.
     var previousBase = LogIndex.zero
+    private var heap = HeapGrowth()
 
     init() {}
 
@@ -131,6 +133,8 @@ extension Replay {
 
     private mutating func append(_ entry: LogEntry, _ lostChecksum: UInt32?) {
         entries.append(entry)
+        // The next entry is probably as large.
+        heap.expect(bytes: entry.payload.count)
         if let lostChecksum {
             damaged[entry.index] = DamagedEntry(index: entry.index, term: entry.term, checksum: lostChecksum)
         }

@@ -1,3 +1,4 @@
+import ConclaveSystem
 import RaftCore
 
 // A snapshot of format 2 to 6 has the durable actors in chunks, and then a snapshot of format 1. Each upgrade of the
@@ -215,6 +216,7 @@ struct SnapshotSplitter {
     private var phase = Phase.start
     private var table = DurableTable()
     private var bytes: [UInt8] = []
+    private var heap = HeapGrowth()
 
     init(_ settings: DurableTable.Settings) { table.settings = settings }
 
@@ -235,6 +237,7 @@ struct SnapshotSplitter {
             let count = bytes[start..<start + 4].reversed().reduce(0) { $0 << 8 | Int($1) }
             guard count <= Self.chunkLimitBytes else { throw UnreadableClusterData() }
             guard bytes.count - start - 4 >= count else { return }
+            heap.expect(bytes: count)
             var from = FieldReader(bytes[(start + 4)...].prefix(count))
             while !from.isAtEnd { try table.readRecord(&from) }
             start += 4 + count
