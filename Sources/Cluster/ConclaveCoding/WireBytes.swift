@@ -24,7 +24,14 @@ struct WireBytes {
     }
 
     /// Checks the fields of a record, but looks only into those with these names. The caller must not enter others.
-    init(checking bytes: UnsafeRawBufferPointer, fields names: [[UInt8]]) throws {
+    ///
+    /// - Parameter found: gets the position of each such name, and the offset of its value. The last call counts.
+    @inline(__always)
+    init(
+        checking bytes: UnsafeRawBufferPointer,
+        fields names: [[UInt8]],
+        found: (_ position: Int, _ offset: Int) -> Void = { _, _ in }
+    ) throws {
         guard bytes.first == Tag.record, bytes.count <= WireFormat.maximumSizeBytes else {
             try self.init(checking: bytes)
             return
@@ -36,7 +43,13 @@ struct WireBytes {
             let name = try checkSpan(at: cursor, before: content.upperBound)
             cursor = name.upperBound
             let isContainer = cursor < content.upperBound && (Tag.list...Tag.record).contains(bytes[cursor])
-            if isContainer, !names.contains(where: { $0.count == name.count && self[name].elementsEqual($0) }) {
+            var isWanted = false
+            for position in names.indices
+            where names[position].count == name.count && self[name].elementsEqual(names[position]) {
+                isWanted = true
+                found(position, cursor)
+            }
+            if isContainer, !isWanted {
                 cursor = try checkSpan(at: cursor + 1, before: content.upperBound).upperBound
             } else {
                 cursor = try checkValue(at: cursor, before: content.upperBound, depth: 1)

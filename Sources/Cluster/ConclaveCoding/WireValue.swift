@@ -60,6 +60,30 @@ package struct WireValue {
         }
     }
 
+    /// The values of the fields that a caller has named.
+    package struct NamedFields {
+        fileprivate let input: WireBytes
+        /// 0 for a field that is missing.
+        fileprivate let offsets: SIMD4<Int32>
+
+        /// Nil if the whole value is no record with this field.
+        package subscript(position: Int) -> WireValue? {
+            offsets[position] == 0 ? nil : WireValue(at: Int(offsets[position]), in: input)
+        }
+    }
+
+    /// The same for at most four fields. It finds them in the pass that checks them.
+    package static func holds(in bytes: [UInt8], finding fields: [[UInt8]], _ test: (WireValue, NamedFields) -> Bool)
+        -> Bool
+    {
+        bytes.withUnsafeBytes { bytes in
+            var offsets = SIMD4<Int32>.zero
+            let input = try? WireBytes(checking: bytes, fields: fields) { offsets[$0] = Int32($1) }
+            guard let input else { return false }
+            return test(WireValue(at: 0, in: input), NamedFields(input: input, offsets: offsets))
+        }
+    }
+
     /// The encoding of this part.
     package var bytes: UnsafeRawBufferPointer { input[offset..<input.end(at: offset)] }
 
@@ -90,7 +114,9 @@ package struct WireValue {
         case Tag.null: return .null
         case Tag.no, Tag.yes: return .bool(input[offset] == Tag.yes)
         case Tag.float: return .float(Float(bitPattern: UInt32(truncatingIfNeeded: bits)))
-        case Tag.double: return .double(Double(bitPattern: UInt64(truncatingIfNeeded: bits)))
+        case Tag.double:
+            let stored = input[offset + 1..<offset + 9].loadUnaligned(as: UInt64.self)
+            return .double(Double(bitPattern: UInt64(littleEndian: stored)))
         case Tag.string: return .text(input[input.content(at: offset)])
         case Tag.list: return .list
         case Tag.record: return recordContent

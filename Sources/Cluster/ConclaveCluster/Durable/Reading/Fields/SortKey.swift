@@ -13,38 +13,55 @@ struct SortKey: Hashable, Comparable, Sendable {
 
     init(bytes: [UInt8] = []) { self.bytes = bytes }
 
-    init(_ family: Family, capacity: Int = 16) {
-        bytes.reserveCapacity(capacity)
-        bytes.append(family.rawValue)
-    }
+    init(_ family: Family) { bytes = [family.rawValue] }
 
     init(_ content: WireValue.Content) {
-        switch content {
-        case .null: self.init(Family.null)
-        case .bool(let value): self.init(bytes: [Family.bool.rawValue, value ? 1 : 0])
-        case .exact(let number):
-            self.init(Family.exact)
-            number.appendOrderedBytes(to: &bytes)
-        case .float(let number): self.init(.float, number: Double(number))
-        case .double(let number): self.init(.double, number: number)
-        case .text(let text): self.init(.text, text: text)
-        case .enumCase(let name): self.init(.enumCase, text: name)
-        case .list, .record, .other: self.init(Family.other)
-        }
+        if case .text(let text) = content { bytes.reserveCapacity(text.count + 2) } else { bytes.reserveCapacity(16) }
+        append(content)
     }
 
     init(_ family: Family, text: some Collection<UInt8>) {
-        self.init(family, capacity: text.count + 2)
+        bytes.reserveCapacity(text.count + 2)
+        append(family, text: text)
+    }
+
+    /// Joins the key of a value to this one.
+    mutating func append(_ content: WireValue.Content) {
+        switch content {
+        case .null: bytes.append(Family.null.rawValue)
+        case .bool(let value):
+            bytes.append(Family.bool.rawValue)
+            bytes.append(value ? 1 : 0)
+        case .exact(let number):
+            bytes.append(Family.exact.rawValue)
+            number.appendOrderedBytes(to: &bytes)
+        case .float(let number): append(.float, number: Double(number))
+        case .double(let number): append(.double, number: number)
+        case .text(let text): append(.text, text: text)
+        case .enumCase(let name): append(.enumCase, text: name)
+        case .list, .record, .other: bytes.append(Family.other.rawValue)
+        }
+    }
+
+    /// UTF-8 has no byte 255, so adding 1 to each byte frees 0 for the end.
+    mutating func append(text: some Collection<UInt8>) {
+        let start = bytes.count
+        bytes.append(contentsOf: text)
+        // SAFETY: the indexes are those of the appended bytes.
+        bytes.withUnsafeMutableBufferPointer { bytes in
+            for index in start..<bytes.count { bytes[index] = min(bytes[index], 254) &+ 1 }
+        }
+    }
+
+    private mutating func append(_ family: Family, text: some Collection<UInt8>) {
+        bytes.append(family.rawValue)
         append(text: text)
         bytes.append(0)
     }
 
-    /// UTF-8 has no byte 255, so adding 1 to each byte frees 0 for the end.
-    mutating func append(text: some Collection<UInt8>) { bytes.append(contentsOf: text.lazy.map { min($0, 254) + 1 }) }
-
-    private init(_ family: Family, number: Double) {
-        self.init(number.isNaN ? Family.other : family)
-        guard !number.isNaN else { return }
+    private mutating func append(_ family: Family, number: Double) {
+        guard !number.isNaN else { return bytes.append(Family.other.rawValue) }
+        bytes.append(family.rawValue)
         let bits = number < 0 ? ~number.bitPattern : number.bitPattern | 1 << 63
         withUnsafeBytes(of: bits.bigEndian) { bytes.append(contentsOf: $0) }
     }
@@ -60,19 +77,22 @@ struct SortKey: Hashable, Comparable, Sendable {
     static func < (a: Self, b: Self) -> Bool { a.bytes.withUnsafeBytes { b.isAbove($0) } }
 
     func isAbove(_ other: UnsafeRawBufferPointer) -> Bool {
-        bytes.withUnsafeBytes { own in
-            let common = min(own.count, other.count)
-            var offset = 0
-            // SAFETY: both buffers have `common` bytes.
-            while offset + 8 <= common,
-                own.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
-                    == other.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
-            {
-                offset += 8
-            }
-            while offset < common, own[offset] == other[offset] { offset += 1 }
-            return offset < common ? own[offset] > other[offset] : own.count > other.count
+        bytes.withUnsafeBytes { Self.isOrdered(other, before: $0) }
+    }
+
+    @inline(__always)
+    static func isOrdered(_ a: UnsafeRawBufferPointer, before b: UnsafeRawBufferPointer) -> Bool {
+        let common = min(a.count, b.count)
+        var offset = 0
+        // SAFETY: both buffers have `common` bytes.
+        while offset + 8 <= common {
+            let first = a.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
+            let second = b.loadUnaligned(fromByteOffset: offset, as: UInt64.self)
+            if first != second { return first.bigEndian < second.bigEndian }
+            offset += 8
         }
+        while offset < common, a[offset] == b[offset] { offset += 1 }
+        return offset < common ? a[offset] < b[offset] : a.count < b.count
     }
 }
 

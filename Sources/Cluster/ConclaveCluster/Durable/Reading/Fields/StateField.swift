@@ -45,6 +45,11 @@ struct StateField: Sendable {
         visit(state, depth: 0, lists: 0, of: state, withNil: includingNil, body) || type == .untyped
     }
 
+    /// The same without a search, if the caller has found `top`, the value of the path's first step.
+    func forEachValue(in state: WireValue, top: WireValue?, _ body: (WireValue.Content) -> Void) -> Bool {
+        visit(top ?? state, depth: top == nil ? 0 : 1, lists: 0, of: state, body) || type == .untyped
+    }
+
     /// Compares the whole field of the state in which the path begins.
     func isPlainAndEqual(in a: WireValue, _ b: WireValue) -> Bool {
         let none = UnsafeRawBufferPointer(start: nil, count: 0)

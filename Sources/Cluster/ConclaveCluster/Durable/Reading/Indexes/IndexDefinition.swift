@@ -100,24 +100,30 @@ final class IndexDefinition: Sendable, CustomStringConvertible {
         return entries(for: found.key, values, in: found.state.bytes)
     }
 
-    /// Nil unless each field is plain and has at most one value. That usual case needs no lists of values.
+    /// Nil unless each field is plain and has at most one short value. That usual case needs no lists of values.
     private func onlyEntry(of found: KeyedState) -> SortKey? {
         var entry = SortKey()
         entry.bytes.reserveCapacity(IndexEntry.usualBytes)
-        let isSingle = WireValue.holds(in: found.state.bytes, fields: topNames) { state in
-            converter.fields.allSatisfy { field in
-                guard field.listDepth == 0 else { return false }
-                var value = SortKey.null
-                guard field.forEachValue(in: state, { value = SortKey($0) }), field.type != .untyped else {
-                    return false
-                }
-                entry.bytes += IndexEntry.shortened(value).bytes
-                return true
+        return makeOnlyEntry(of: found, fields: converter.fields, in: &entry) ? entry : nil
+    }
+
+    /// Like `onlyEntry`, but it reuses the memory of `entry`.
+    func makeOnlyEntry(of found: KeyedState, fields: [StateField], in entry: inout SortKey) -> Bool {
+        entry.bytes.removeAll(keepingCapacity: true)
+        let isSingle = WireValue.holds(in: found.state.bytes, finding: topNames) { state, tops in
+            for position in fields.indices {
+                let field = fields[position]
+                let start = entry.bytes.count
+                guard field.listDepth == 0, field.type != .untyped,
+                    field.forEachValue(in: state, top: tops[position], { entry.append($0) }),
+                    entry.bytes.count - start <= IndexEntry.valueBytes
+                else { return false }
+                if entry.bytes.count == start { entry.append(.null) }
             }
+            return true
         }
-        guard isSingle else { return nil }
-        IndexEntry.complete(&entry, for: found.key, previous: [])
-        return entry
+        if isSingle { IndexEntry.complete(&entry, for: found.key, previous: []) }
+        return isSingle
     }
 
     private func entries(for key: ClusterName, _ values: [[SortKey]], in state: [UInt8]) -> Entries {

@@ -22,6 +22,8 @@ enum ReadLimit {
 /// SAFETY: it must not outlive `bytes`.
 struct IndexEntry {
     static let usualBytes = 96
+    /// A longer value is shortened.
+    static let valueBytes = ReadLimit.textBytes + 2
 
     let bytes: UnsafeRawBufferPointer
 
@@ -55,15 +57,16 @@ struct IndexEntry {
         entry.bytes.append(SortKey.Family.text.rawValue)
         key.forEachPiece { entry.append(text: $0) }
         entry.bytes.append(0)
-        entry.bytes += previous
-        withUnsafeBytes(of: length.bigEndian) { entry.bytes += $0 }
+        if !previous.isEmpty { entry.bytes += previous }
+        entry.bytes.append(UInt8(length >> 8))
+        entry.bytes.append(UInt8(length & 0xFF))
     }
 
     /// Whether a query may have this value.
-    static func admits(_ value: SortKey) -> Bool { value.bytes.count <= ReadLimit.textBytes + 2 }
+    static func admits(_ value: SortKey) -> Bool { value.bytes.count <= valueBytes }
 
     static func shortened(_ value: SortKey) -> SortKey {
-        admits(value) ? value : SortKey(bytes: value.bytes.prefix(ReadLimit.textBytes + 2) + [0])
+        admits(value) ? value : SortKey(bytes: value.bytes.prefix(valueBytes) + [0])
     }
 
     var key: ClusterName {
