@@ -189,6 +189,18 @@ final class ReplicaReads: Sendable {
         state.withLock { $0.indexes.filter { $0.definition.kind == kind }.map(IndexReport.init) }
     }
 
+    /// Returns true once in each build of an index.
+    func beginLoad(of number: Int) -> Bool { state.withLock { !$0.isClosed && $0.indexes[number].beginLoad() } }
+
+    /// Returns nil if the load has ended, or if the index was reset or discarded.
+    func continueLoad<Value: Sendable>(of number: Int, _ step: (inout StateIndex) -> Value) -> Value? {
+        state.withLock { state in
+            guard !state.isClosed, state.indexes[number].isLoading else { return nil }
+            defer { state.keepLimit() }
+            return step(&state.indexes[number])
+        }
+    }
+
     /// After nil, the next pending state starts a new builder.
     func takePendingShard(of number: Int) -> (shard: Int, states: [ClusterName: StoredState])? {
         update { state in

@@ -3,7 +3,7 @@ import Conclave
 /// Enters the pending states of one index, in slices. It works outside the applier, so turns continue.
 struct IndexBuilder: Sendable {
     /// A slice ends with the state that reaches this many entries. The memory limit is checked after each slice.
-    private static let sliceEntries = 128
+    static let sliceEntries = 128
 
     let number: Int
     let definition: IndexDefinition
@@ -12,20 +12,31 @@ struct IndexBuilder: Sendable {
     /// Ends when nothing is pending.
     func run() async {
         let reads = parts.replicaView.reads
-        while let (shard, states) = reads.takePendingShard(of: number) {
-            do {
-                // Sorted, so that a simulation repeats.
-                let sorted: [KeyedState] = states.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
-                let others = await enter(sorted, in: shard) { definition.plainListing(of: sorted[$0]) }
-                let outcomes = try await definition.converter.convert(others, for: .indexes, parts)
-                _ = await enter(others, in: shard) { definition.listing(of: others[$0], converted: outcomes[$0]) }
-            } catch {
-                guard !parts.isStopped else { return }
-                parts.log(.warning, "\(definition) cannot decode older states, and tries again: \(error)")
-                guard (try? await parts.system.clock.sleep(for: .nanoseconds(parts.times.lease))) != nil else { return }
-                reads.restartPass(of: number)
-            }
+        while true {
+            while reads.beginLoad(of: number) { guard await load() else { return } }
+            guard let (shard, states) = reads.takePendingShard(of: number) else { return }
+            guard await enter(states, in: shard) else { return }
         }
+    }
+
+    /// Enters states one by one. Returns false if the server stops.
+    func enter(_ states: [ClusterName: StoredState], in shard: Int) async -> Bool {
+        guard !states.isEmpty else { return true }
+        do {
+            // Sorted, so that a simulation repeats.
+            let sorted: [KeyedState] = states.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
+            let others = await enter(sorted, in: shard) { definition.plainListing(of: sorted[$0]) }
+            let outcomes = try await definition.converter.convert(others, for: .indexes, parts)
+            _ = await enter(others, in: shard) { definition.listing(of: others[$0], converted: outcomes[$0]) }
+        } catch {
+            guard !parts.isStopped else { return false }
+            parts.log(.warning, "\(definition) cannot decode older states, and tries again: \(error)")
+            guard (try? await parts.system.clock.sleep(for: .nanoseconds(parts.times.lease))) != nil else {
+                return false
+            }
+            parts.replicaView.reads.restartPass(of: number)
+        }
+        return true
     }
 
     /// Returns the states that have no listing.

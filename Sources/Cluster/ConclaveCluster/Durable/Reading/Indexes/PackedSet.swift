@@ -141,3 +141,30 @@ struct PackedSet: Sendable {
         memoryBytes += sign * leaf.memoryBytes
     }
 }
+
+extension PackedSet {
+    /// Makes a set of keys that arrive in ascending order. It searches nothing, and leaves no spare room.
+    struct Packer {
+        private var set = PackedSet()
+        private var last = Leaf(bytes: [], ends: [])
+
+        /// - Parameter key: is higher than all before it.
+        mutating func append(_ key: UnsafeRawBufferPointer) {
+            precondition(key.count <= PackedSet.leafBytes, "a key is too long for a packed set")
+            if last.bytes.count + key.count > PackedSet.leafBytes { endLeaf() }
+            last.bytes.append(contentsOf: key)
+            last.ends.append(UInt16(last.bytes.count))
+        }
+
+        mutating func takeSet() -> PackedSet {
+            if !last.ends.isEmpty { endLeaf() }
+            return exchange(&set, with: PackedSet())
+        }
+
+        private mutating func endLeaf() {
+            set.replace(set.leaves.count..<set.leaves.count, with: [last.part(last.ends.indices)])
+            last.bytes.removeAll(keepingCapacity: true)
+            last.ends.removeAll(keepingCapacity: true)
+        }
+    }
+}

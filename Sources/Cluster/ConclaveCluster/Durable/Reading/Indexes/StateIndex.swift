@@ -31,10 +31,13 @@ struct StateIndex: Sendable {
     private var otherBytes = 0
     private var keyCount = 0
     private var nextShard = 0
+    /// Only while it is building. `entries` is incomplete meanwhile, so only `insert` and `remove` may change it.
+    private var load: IndexLoad?
+    private var hasBegunLoad = false
 
     init(_ definition: IndexDefinition) { self.definition = definition }
 
-    var memoryBytes: Int { entries.memoryBytes + otherBytes }
+    var memoryBytes: Int { entries.memoryBytes + otherBytes + (load?.memoryBytes ?? 0) }
 
     var pendingCount: Int { pending.values.reduce(0) { $0 + $1.count } }
 
@@ -61,9 +64,10 @@ struct StateIndex: Sendable {
         let key = change.actor.key
         let shard = change.actor.shard.index
         if change.new == nil { noteEntries(0, of: key) }
+        if load?.shard == shard { load?.changedKeys.insert(key) }
         if let old = change.old, !removePending(key, in: shard), !removeRemembered(key) {
             if let new = change.new, definition.haveEqualFields(old, new) || PlantedBug.staleIndex.fires { return }
-            for entry in (try? definition.storedEntries(of: (key, old)).get()) ?? [] { entries.remove(entry) }
+            for entry in (try? definition.storedEntries(of: (key, old)).get()) ?? [] { remove(entry) }
         }
         if let new = change.new {
             if let listing = definition.plainListing(of: (key, new)) {
@@ -103,7 +107,7 @@ struct StateIndex: Sendable {
         noteEntries((try? listing.entries.get().count) ?? 0, of: key)
         switch listing.entries {
         case .success(let new):
-            for entry in new { entries.insert(entry) }
+            for entry in new { insert(entry) }
             if new.count > 1 { hasRepeatedKeys = true }
             guard !listing.isDerivable else { return }
             converted[shard(of: key), default: [:]][key] = new
@@ -134,7 +138,7 @@ struct StateIndex: Sendable {
         }
         let shard = shard(of: key)
         guard let old = converted[shard]?.removeValue(forKey: key) else { return false }
-        for entry in old { entries.remove(entry) }
+        for entry in old { remove(entry) }
         otherBytes -= Self.memoryBytes(of: old, for: key)
         converted[shard]?.shrinkIfSparse()
         return true
@@ -149,6 +153,62 @@ struct StateIndex: Sendable {
 
     private static func memoryBytes(of error: ClusterError, for key: ClusterName) -> Int {
         MemoryCost.slot(ClusterError.self, for: key) + MemoryCost.array(error.description.utf8.count)
+    }
+}
+
+// The steps of a load, in their order.
+extension StateIndex {
+    var isLoading: Bool { load != nil }
+
+    /// Returns false unless a load is due.
+    mutating func beginLoad() -> Bool {
+        guard phase == .building, !exchange(&hasBegunLoad, with: true) else { return false }
+        load = IndexLoad(exchange(&entries, with: PackedSet()))
+        return true
+    }
+
+    /// Returns the pending states of a shard.
+    mutating func beginLoading(_ shard: Int) -> [ClusterName: StoredState] {
+        load?.shard = pending[shard] == nil ? nil : shard
+        return pending[shard] ?? [:]
+    }
+
+    mutating func noteSorter(bytes: Int) { load?.sorterBytes = bytes }
+
+    /// The builder has the entries of the shard's `states`, except for those of `rest`, which stay pending.
+    mutating func endLoading(
+        _ states: [ClusterName: StoredState],
+        except rest: [ClusterName: StoredState],
+        hasRepeatedKeys: Bool
+    ) {
+        guard let shard = load?.shard, let changedKeys = load?.changedKeys else { return }
+        load?.shard = nil
+        load?.changedKeys = []
+        var rest = rest
+        for key in changedKeys.sorted() {
+            if let outdated = states[key], rest[key] == nil {
+                for entry in (try? definition.storedEntries(of: (key, outdated)).get()) ?? [] { remove(entry) }
+            }
+            rest[key] = pending[shard]?[key]
+        }
+        pending[shard] = rest.isEmpty ? nil : rest
+        if hasRepeatedKeys { self.hasRepeatedKeys = true }
+    }
+
+    mutating func install(_ sorted: PackedSet) { load?.install(sorted, as: &entries) }
+
+    /// Applies a slice of the changes that have arrived during the load. Returns false once that has ended the load.
+    mutating func catchUp(limit: Int) -> Bool {
+        if load?.catchUp(&entries, limit: limit) == false { load = nil }
+        return isLoading
+    }
+
+    private mutating func insert(_ entry: SortKey) {
+        if isLoading { load?.insert(entry, into: &entries) } else { entries.insert(entry) }
+    }
+
+    private mutating func remove(_ entry: SortKey) {
+        if isLoading { load?.remove(entry, from: &entries) } else { entries.remove(entry) }
     }
 }
 
