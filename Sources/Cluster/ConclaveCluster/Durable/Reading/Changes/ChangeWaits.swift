@@ -17,17 +17,22 @@ final class ChangeWaits: Sendable {
     private struct State {
         /// See `Feed.changedAt`.
         var changedAt: [ClusterName: Microseconds] = [:]
-        var waiters: [ClusterName: [Waiter]] = [:]
+        /// By their numbers, so that a cancellation visits no other waiter.
+        var waiters: [ClusterName: [Int: Waiter]] = [:]
         var count = 0
         var lastNumber = 0
         var isClosed = false
 
         mutating func take(of kind: ClusterName, where isTaken: (Waiter) -> Bool) -> [Waiter] {
-            guard let all = waiters.removeValue(forKey: kind) else { return [] }
-            let kept = all.filter { !isTaken($0) }
-            if !kept.isEmpty { waiters[kind] = kept }
-            count -= all.count - kept.count
-            return all.filter(isTaken)
+            let taken = waiters[kind]?.values.filter(isTaken) ?? []
+            for waiter in taken { remove(waiter.number, of: kind) }
+            return taken
+        }
+
+        mutating func remove(_ number: Int, of kind: ClusterName) {
+            guard waiters[kind]?.removeValue(forKey: number) != nil else { return }
+            count -= 1
+            waiters[kind]?.shrinkIfSparse()
         }
     }
 
@@ -50,13 +55,13 @@ final class ChangeWaits: Sendable {
             state.count += 1
             state.lastNumber += 1
             let waiter = Waiter(number: state.lastNumber, stamp: stamp, beganAt: now, continuation: continuation)
-            state.waiters[kind, default: []].append(waiter)
+            state.waiters[kind, default: [:]][waiter.number] = waiter
             return waiter.number
         }
         guard let number else { return }
         defer { noteEndOfWait() }
         for try await _ in stream { return }
-        _ = state.withLock { $0.take(of: kind) { $0.number == number } }
+        state.withLock { $0.remove(number, of: kind) }
         throw CancellationError()
     }
 
