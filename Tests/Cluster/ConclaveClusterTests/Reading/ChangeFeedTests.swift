@@ -169,6 +169,17 @@ private func reason(_ call: () async throws -> Any?) async -> ClusterError.Reaso
         #expect(throws: ClusterError.expiredPosition) { try world.pages(after: old) }
     }
 
+    @Test("a position that is ahead of the cluster is refused, also in the middle of a round", .proves("feed-2"))
+    func futurePositions() throws {
+        let world = try DurableWorld(servers: 1)
+        try world.ask("a", .append(1))
+        let (current, origin) = try ChangePosition.read(#require(try world.pages().end))
+        let next = try Timed(time: current.since + 1, value: ClusterName("a"))
+        for position in [ChangePosition(since: next.time), current.advanced(to: next)] {
+            #expect(throws: ClusterError.foreignPosition) { try world.pages(after: position.text(origin: origin)) }
+        }
+    }
+
     @Test("a copy of a kind writes nothing, and shows one moment", .proves("feed-5"))
     func copying() throws {
         let world = try DurableWorld(servers: 1) { $0.durable.feedLimits.pageChanges = 2 }

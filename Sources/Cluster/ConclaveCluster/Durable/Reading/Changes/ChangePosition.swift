@@ -1,8 +1,8 @@
-/// How far a reader has got in a feed. A pure value.
+/// The progress of a reader in a feed. A pure value.
 struct ChangePosition: Equatable, Sendable {
     /// The reader needs no deletion up to this stamp: it has applied them, or its first load began after them.
     let since: Microseconds
-    /// The last change that the reader has got. Nil if it has all changes up to `since`.
+    /// The last change that the reader has received. Nil if it has all changes up to `since`.
     ///
     /// In a first load, it may be much older than `since`.
     var cursor: Timed<ClusterName>?
@@ -17,6 +17,9 @@ struct ChangePosition: Equatable, Sendable {
     /// Whether all changes that the reader lacks are later than this stamp.
     func lacksOnlyChanges(after stamp: Microseconds) -> Bool { cursor.map { $0.time > stamp } ?? (since >= stamp) }
 
+    /// Whether the position cannot be from a feed whose last change has this stamp.
+    func isLater(than stamp: Microseconds) -> Bool { max(since, cursor?.time ?? 0) > stamp }
+
     /// After a page that ends with this change. Further changes may have the same stamp.
     func advanced(to place: Timed<ClusterName>) -> Self { Self(since: max(since, place.time.since(1)), cursor: place) }
 }
@@ -26,6 +29,7 @@ extension ChangePosition {
     private static let format: UInt8 = 1
     private static let limitBytes = 600
     private static let checkBytes = 4
+    private static let digits = Array("0123456789abcdef".utf8)
 
     /// Names the history of a kind that a position belongs to. A restore begins another one.
     static func origin(ofFeed id: UInt64, kind: ClusterName, restoreTime: Microseconds?) -> UInt64 {
@@ -45,15 +49,19 @@ extension ChangePosition {
             fields.put(cursor.value)
         }
         fields.put(fields.bytes.revision.mixed)
-        return fields.bytes.dropLast(8 - Self.checkBytes).map {
-            String($0 >> 4, radix: 16) + String($0 & 15, radix: 16)
+        // A reader that stays current needs a text for each write.
+        var text: [UInt8] = []
+        text.reserveCapacity(2 * fields.bytes.count)
+        for byte in fields.bytes.dropLast(8 - Self.checkBytes) {
+            text.append(Self.digits[Int(byte >> 4)])
+            text.append(Self.digits[Int(byte & 15)])
         }
-        .joined()
+        return String(decoding: text, as: UTF8.self)
     }
 
     static func read(_ text: String) throws(ClusterError) -> (position: Self, origin: UInt64) {
-        let digits = text.utf8.prefix(limitBytes).compactMap { Character(Unicode.Scalar($0)).hexDigitValue }
-        let bytes = stride(from: 1, to: digits.count, by: 2).map { UInt8(16 * digits[$0 - 1] + digits[$0]) }
+        let values = text.utf8.prefix(limitBytes).compactMap { digits.firstIndex(of: $0) }
+        let bytes = stride(from: 1, to: values.count, by: 2).map { UInt8(16 * values[$0 - 1] + values[$0]) }
         guard let found = try? read(bytes.dropFirst().dropLast(checkBytes)),
             found.position.text(origin: found.origin).utf8.elementsEqual(text.utf8)
         else {

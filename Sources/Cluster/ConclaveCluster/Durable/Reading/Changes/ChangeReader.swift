@@ -63,7 +63,7 @@ struct ChangeReader: Sendable {
         var moment = try await call.look(lookup(after: start?.position))
         let origin = ChangePosition.origin(ofFeed: moment.feedID, kind: kind, restoreTime: restoreTime)
         // A position from the future shows that older data was put back by other means than a restore.
-        if let start, start.origin != origin || start.position.since > moment.changedAt {
+        if let start, start.origin != origin || start.position.isLater(than: moment.changedAt) {
             throw ClusterError.foreignPosition
         }
         try await beginRound(at: &moment, after: start?.position, origin: origin)
@@ -85,7 +85,8 @@ struct ChangeReader: Sendable {
             let command = DurableCommand.follow(kind, id: parts.process)
             answer = try await directory.client.submit(command.encoded, timeout: timeout)
         } catch let error as NotDone where error.reason == .unreadable {
-            throw ClusterError(.incompatible, "to follow a kind, all servers must run a release after 0.5.0; \(error)")
+            let need = "to follow a kind, all servers must be running, with a release after 0.5.0"
+            throw ClusterError(.incompatible, "\(need); \(error)")
         } catch let error as NotDone where error.reason == .diskFull || error.reason == .outOfMemory {
             throw ClusterError(.limit, "the cluster cannot begin to follow \(kind); \(error)")
         } catch {
@@ -136,7 +137,7 @@ struct ChangeReader: Sendable {
         try await beginRound(at: &moment, after: progress.position, origin: progress.origin)
     }
 
-    /// It gives nil until this server's replica has the feed.
+    /// The lookup returns nil until this server's replica has the feed.
     private func lookup(after position: ChangePosition?) -> ReplicaReads.Lookup<Moment> {
         { [kind] table, _ in
             table.feeds.kinds[kind].map { feed in
