@@ -360,6 +360,13 @@ let package = Package(
         ),
         .executableTarget(name: "CrowdLoad", dependencies: ["ConclaveInspector"], path: "Tests/Programs/CrowdLoad"),
         .executableTarget(name: "OrderLoad", dependencies: ["ConclaveCluster"], path: "Tests/Programs/OrderLoad"),
+        .executableTarget(
+            name: "ColdLoad",
+            dependencies: ["ConclaveCluster"],
+            path: "Tests/Programs/ColdLoad",
+            // `Scripts/bench/cold-orders` sets the variable.
+            swiftSettings: Context.environment["CONCLAVE_HAS_MIGRATION"] == nil ? [] : [.define("HAS_MIGRATION")]
+        ),
         .executableTarget(name: "SeedLoad", dependencies: ["ConclaveSimulation"], path: "Tests/Programs/SeedLoad"),
         .executableTarget(
             name: "InspectedBank",

@@ -1,6 +1,7 @@
 """What the rolling upgrades share: the programs of releases, and a folder for their servers."""
 
 import contextlib
+import os
 import shutil
 import subprocess
 import tempfile
@@ -39,6 +40,30 @@ def build_release(release: str, product: str, own_folder: str | None = None) -> 
     done = subprocess.run(command, cwd=folder, stdout=subprocess.PIPE, text=True, check=False)
     check(done.returncode == 0, f"{product} does not build with release {release}:\n{done.stdout[-2000:]}")
     return str(folder / ".build" / "release" / product)
+
+
+def sources_with(release: str, program: str, dependency: str) -> Path:
+    """The sources of a release, with this checkout's version of a program in Tests/Programs."""
+    package = sources(release)
+    folder = f"Tests/Programs/{program}"
+    shutil.copytree(Path(ROOT, folder), package / folder, dirs_exist_ok=True)
+    manifest = package / "Package.swift"
+    if folder not in manifest.read_text():
+        target = f'.executableTarget(name: "{program}", dependencies: ["{dependency}"], path: "{folder}")'
+        manifest.write_text(f"{manifest.read_text()}package.targets.append({target})\n")
+    return package
+
+
+def build_program(package: Path, program: str, configuration: str, variables: dict[str, str]) -> str:
+    """Builds in this checkout or in the sources of a release. The manifest also sees `variables`."""
+    command = [require_tool("swift"), "build", "-c", configuration, "--product", program]
+    if package != Path(ROOT):
+        command += ["-debug-info-format", "none"]
+    say(f"building in {package}: {' '.join(command)}")
+    done = subprocess.run(command, cwd=package, env={**os.environ, **variables}, stdout=subprocess.PIPE, text=True,
+                          check=False)
+    check(done.returncode == 0, f"{program} does not build in {package}:\n{done.stdout[-2000:]}")
+    return str(package / ".build" / configuration / program)
 
 
 def check_refusal(server: Server, release: str) -> None:
