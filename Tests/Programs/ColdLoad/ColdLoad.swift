@@ -108,7 +108,7 @@ struct ColdLoad {
         #if HAS_MIGRATION
             let migration = try await cluster.migrate(Order.self, timeout: patience)
             guard migration.migratedCount == orderCount else { throw Failure(description: "\(migration)") }
-            // The next start must not repeat a snapshot that the shutdown would end.
+            // Otherwise the shutdown abandons the snapshot, and each restart takes it again.
             try await awaitSnapshot()
             return [:]
         #else

@@ -135,7 +135,7 @@ extension PackedSet {
         }
     }
 
-    @Test("a load ends when a snapshot replaces the table, or when it exceeds the memory limit", .proves("read-4"))
+    @Test("a load ends when a snapshot replaces the table, or beyond the memory limit", .proves("read-4"))
     func endedLoad() throws {
         var table = DurableTable()
         let actor = try ActorKey(kind: Crate.kind, key: "a")
