@@ -127,7 +127,7 @@ import Testing
             let state = StateSize(snapshotBytes: stateBytes, memoryBytesAtSnapshot: reported, memoryBytes: reported)
             return policy.isDue(after: log, of: state) { true }
         }
-        let half = HostMemory.totalBytes / 2
+        let half = ProcessMemory.firstLimitBytes / 2
         #expect(!isDue(logBytes: 128 << 20, stateBytes: half - (129 << 20)))
         #expect(isDue(logBytes: 129 << 20, stateBytes: half - (129 << 20)))
         #expect(isDue(logBytes: 128 << 20, stateBytes: half, isReported: false))

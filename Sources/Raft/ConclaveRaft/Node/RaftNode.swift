@@ -132,7 +132,7 @@ public struct RaftNodeOptions: Sendable {
         consensus.ignoresUnseenFounders = internals.ignoresUnseenFounders
         consensus.snapshotPolicy = snapshotPolicy
         // A long log only saves writes. It must not get a server killed that would run with a short one.
-        if memoryLimitBytes == nil { consensus.snapshotPolicy.mostMemoryBytes = HostMemory.totalBytes / 2 }
+        if memoryLimitBytes == nil { consensus.snapshotPolicy.mostMemoryBytes = ProcessMemory.firstLimitBytes / 2 }
         consensus.logTail = LogTail(entries: logTailEntries, bytes: logTailBytes)
         return consensus
     }

@@ -17,6 +17,9 @@ package struct ProcessMemory: Hashable, Sendable {
         isOfContainer = limitBytes < machineBytes
     }
 
+    /// The limit at the first use.
+    static let firstLimitBytes = current?.limitBytes ?? .max
+
     /// Reads the limit too, because that of a container can change while it runs.
     static var current: ProcessMemory? {
         guard let resident = MemorySize.residentBytes, let machine = MemorySize.machineBytes else { return nil }
