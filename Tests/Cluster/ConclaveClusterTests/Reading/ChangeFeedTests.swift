@@ -169,7 +169,7 @@ private func reason(_ call: () async throws -> Any?) async -> ClusterError.Reaso
         #expect(throws: ClusterError.expiredPosition) { try world.pages(after: old) }
     }
 
-    @Test("a position that is ahead of the cluster is refused, also in the middle of a round", .proves("feed-2"))
+    @Test("a position that is ahead of the cluster is refused, also within a round", .proves("feed-2"))
     func futurePositions() throws {
         let world = try DurableWorld(servers: 1)
         try world.ask("a", .append(1))
