@@ -1,7 +1,7 @@
 import Conclave
 import ConclaveRaft
 
-/// One iteration of `StoredChanges`. It begins with `follow` or `copy`.
+/// One iteration of `StoredChanges`. It begins with `follow`.
 ///
 /// Only the first round needs a majority. Each later one shows a later moment of this server's replica.
 struct ChangeReader: Sendable {
@@ -26,7 +26,7 @@ struct ChangeReader: Sendable {
     private let kind: ClusterName
     /// Nil after a current page.
     private var round: ChangeRound?
-    /// Nil for a copy.
+    /// Nil before `follow`.
     private var progress: Progress?
     private var tableOrigin: String?
 
@@ -38,15 +38,6 @@ struct ChangeReader: Sendable {
     }
 
     // MARK: The first round
-
-    mutating func copy(timeout: Duration) async throws {
-        let (source, isKnown, origin) = try await directory.read(timeout) { [kind] table in
-            (ChangeRound.Source(nil, of: kind, after: nil, in: table), table.knows(kind), table.origin)
-        }
-        guard isKnown || hasType else { throw unknownKind }
-        tableOrigin = origin
-        round = try await ChangeRound(source, after: nil, order: .byShard)
-    }
 
     mutating func follow(after text: String?, requiresKnownKind: Bool, timeout: Duration) async throws {
         let start = try text.map(ChangePosition.read)
@@ -112,13 +103,13 @@ struct ChangeReader: Sendable {
         let changes = round?.takePage(limits) ?? []
         let remainingCount = round?.count ?? 0
         if remainingCount == 0 { round = nil }
-        if let old = progress {
-            let last = remainingCount == 0 ? nil : changes.last
-            progress?.position = last.map { old.position.advanced(to: $0.place) } ?? ChangePosition(since: old.roundEnd)
-        }
+        guard let old = progress else { preconditionFailure("a reader has not begun") }
+        let last = remainingCount == 0 ? nil : changes.last
+        let position = last.map { old.position.advanced(to: $0.place) } ?? ChangePosition(since: old.roundEnd)
+        progress?.position = position
         return StoredChanges.Page(
             changes: changes.map { StoredChanges.Change(kind: kind, name: $0.place.value, stored: $0.state) },
-            end: progress.map { $0.position.text(origin: $0.origin) },
+            end: position.text(origin: old.origin),
             remainingCount: remainingCount,
             origin: tableOrigin
         )

@@ -10,18 +10,16 @@ struct ChangeRound: Sendable {
         /// The table's own dictionaries. The applier copies each that it changes before the reader has released it.
         case shards([(states: [ClusterName: StoredState], deletions: [ClusterName: Microseconds])])
 
-        init(_ feed: Feed?, of kind: ClusterName, after position: ChangePosition?, in table: DurableTable) {
-            if let feed, let position, position.lacksOnlyChanges(after: feed.recentAfter) {
+        init(_ feed: Feed, of kind: ClusterName, after position: ChangePosition?, in table: DurableTable) {
+            if let position, position.lacksOnlyChanges(after: feed.recentAfter) {
                 self = .recent(feed.recent.elements { position.hasPassed($0.place) }.filter(position.lacks))
             } else {
-                let deletions = position == nil ? nil : feed?.deletions
+                let deletions = position == nil ? nil : feed.deletions
                 let shards = ShardID.all(of: kind)
                 self = .shards(shards.map { (table.shards[$0]?.states ?? [:], deletions?.times(in: $0) ?? [:]) })
             }
         }
     }
-
-    enum Order { case byChange, byShard }
 
     /// A scan yields after the shard that reaches this many keys.
     private static let sliceKeys = 4096
@@ -30,7 +28,7 @@ struct ChangeRound: Sendable {
     private var runs: [[KeyChange]] = []
     private(set) var count = 0
 
-    init(_ source: consuming Source, after position: ChangePosition?, order: Order = .byChange) async throws {
+    init(_ source: consuming Source, after position: ChangePosition?) async throws {
         switch consume source {
         case .recent(let changes):
             count = changes.count
@@ -40,8 +38,7 @@ struct ChangeRound: Sendable {
             while let (states, deletions) = shards.popLast() {
                 var run: [KeyChange] = []
                 func add(_ key: ClusterName, _ state: StoredState?, at stamp: Microseconds) {
-                    let time = order == .byChange ? stamp : Microseconds(count: UInt64(shards.count))
-                    let change = KeyChange(place: Timed(time: time, value: key), state: state)
+                    let change = KeyChange(place: Timed(time: stamp, value: key), state: state)
                     if position?.lacks(change) != false { run.append(change) }
                 }
                 for (key, state) in states { add(key, state, at: state.turnAt) }

@@ -20,8 +20,15 @@ extension ActorCluster {
         after position: String? = nil,
         timeout: Duration = .seconds(10)
     ) -> DurableChanges<Actor> {
-        let mode = StoredChanges.Mode.following(after: position, requiresKnownKind: false)
-        return DurableChanges(stored: StoredChanges(durableActors, kind: Actor.kind, mode: mode, timeout: timeout))
+        let kind = Actor.kind
+        let stored = StoredChanges(
+            durableActors,
+            kind: kind,
+            after: position,
+            requiresKnownKind: false,
+            timeout: timeout
+        )
+        return DurableChanges(stored: stored)
     }
 }
 
@@ -85,11 +92,10 @@ public struct DurableChanges<Actor: DurableBehavior>: AsyncSequence, Sendable {
         /// Waits for the next page. Returns nil only after it has thrown.
         public mutating func next() async throws -> Page? {
             guard let page = try await stored.next() else { return nil }
-            guard let end = page.end else { preconditionFailure("a page of a followed kind has no position") }
             let version = UInt64(clamping: Actor.version)
             let fields = page.changes.first.map { directory.parts.recordedFields(of: $0.kind, version: version) } ?? []
             let changes = page.changes.map { Change(stored: $0, recordedFields: fields) }
-            return Page(changes: changes, end: end, isCurrent: page.isCurrent)
+            return Page(changes: changes, end: page.end, isCurrent: page.isCurrent)
         }
     }
 

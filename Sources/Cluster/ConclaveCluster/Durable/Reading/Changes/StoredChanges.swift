@@ -5,15 +5,7 @@ extension DurableDirectory {
     package func changes(of kind: String, after position: String? = nil, timeout: Duration = .seconds(10))
         -> StoredChanges
     {
-        StoredChanges(self, kind: kind, mode: .following(after: position, requiresKnownKind: true), timeout: timeout)
-    }
-
-    /// All states of a kind at one moment after the iteration has begun, by their shards and then by their keys.
-    ///
-    /// It writes nothing to the log, and works while servers of older releases are members. Its pages have no `end`.
-    /// The sequence ends after its only current page, which is empty if the kind has no state.
-    package func states(of kind: String, timeout: Duration = .seconds(10)) -> StoredChanges {
-        StoredChanges(self, kind: kind, mode: .copying, timeout: timeout)
+        StoredChanges(self, kind: kind, after: position, requiresKnownKind: true, timeout: timeout)
     }
 
     /// Whether the cluster records the deletions of a kind. If so, `changes` writes nothing to the log.
@@ -25,11 +17,6 @@ extension DurableDirectory {
 
 /// The stored states of one kind, in pages. ``DurableChanges`` has the guarantees and the errors.
 package struct StoredChanges: AsyncSequence, Sendable {
-    enum Mode: Sendable {
-        case following(after: String?, requiresKnownKind: Bool)
-        case copying
-    }
-
     package struct Change: Sendable {
         let kind: ClusterName
         let name: ClusterName
@@ -46,8 +33,8 @@ package struct StoredChanges: AsyncSequence, Sendable {
 
     package struct Page: Sendable {
         package let changes: [Change]
-        /// The position after this page. Nil only in the pages of `DurableDirectory.states`.
-        package let end: String?
+        /// The position after this page.
+        package let end: String
         /// How many changes follow, up to and including the next current page.
         package let remainingCount: Int
         /// `DurableTable.origin`, for the lines of an export.
@@ -69,7 +56,7 @@ package struct StoredChanges: AsyncSequence, Sendable {
 
         fileprivate init(_ sequence: StoredChanges) { self.sequence = sequence }
 
-        /// Returns nil after it has thrown, and after the last page of `DurableDirectory.states`.
+        /// Returns nil after it has thrown.
         package mutating func next() async throws -> Page? {
             var reader: ChangeReader
             switch exchange(&phase, with: .ended) {
@@ -78,20 +65,28 @@ package struct StoredChanges: AsyncSequence, Sendable {
             case .ended: return nil
             }
             let page = try await reader.nextPage()
-            if page.end != nil || !page.isCurrent { phase = .open(reader) }
+            phase = .open(reader)
             return page
         }
     }
 
     let directory: DurableDirectory
     private let kind: String
-    private let mode: Mode
+    private let position: String?
+    private let requiresKnownKind: Bool
     private let timeout: Duration
 
-    init(_ directory: DurableDirectory, kind: String, mode: Mode, timeout: Duration) {
+    init(
+        _ directory: DurableDirectory,
+        kind: String,
+        after position: String?,
+        requiresKnownKind: Bool,
+        timeout: Duration
+    ) {
         self.directory = directory
         self.kind = kind
-        self.mode = mode
+        self.position = position
+        self.requiresKnownKind = requiresKnownKind
         self.timeout = timeout
     }
 
@@ -99,11 +94,7 @@ package struct StoredChanges: AsyncSequence, Sendable {
 
     private func open() async throws -> ChangeReader {
         var reader = ChangeReader(directory, kind: try DurableRepairs.kindOfActors(kind))
-        switch mode {
-        case .following(let position, let requiresKnownKind):
-            try await reader.follow(after: position, requiresKnownKind: requiresKnownKind, timeout: timeout)
-        case .copying: try await reader.copy(timeout: timeout)
-        }
+        try await reader.follow(after: position, requiresKnownKind: requiresKnownKind, timeout: timeout)
         return reader
     }
 }
