@@ -168,12 +168,10 @@ public struct DurableRepairs: Sendable {
         let found = try await read(unlessDone: request, timeout) { table in
             (table.state(of: actor), table.map.kinds[actor.kind]?.fields[UInt64(clamping: type.version)] ?? [])
         }
-        guard let (stored, fields) = found else { return Receipt(wasRepeated: true) }
+        guard let (stored, recorded) = found else { return Receipt(wasRepeated: true) }
         guard let old = stored else { throw Self.noState(actor) }
         guard old.bytes.revisionText == revision else { throw Self.changed }
-        guard old.version >= type.version || !VersionRecord.isSurveyOpen(fields) else {
-            throw ClusterError(.conflict, "the fields of \(actor.kind) are still being surveyed. Try again in a moment")
-        }
+        let fields = try await fieldsAfterSurvey(recorded, toOpen: old, of: actor.kind, as: type, timeout)
         let mayOpen = try await typedJSON(of: old, kind: actor.kind, mustBeExact: false, timeout) != nil
         let (new, isFresh, hints) = try await decode(request.digest, timeout) {
             try type.state(from: tree, replacing: old, mayOpen: mayOpen, of: actor, fieldsOfVersion: fields)

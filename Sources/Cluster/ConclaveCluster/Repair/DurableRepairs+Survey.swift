@@ -1,0 +1,30 @@
+import Conclave
+
+extension DurableRepairs {
+    /// The record with which this server may change a state. For an older state, it waits for another server's survey.
+    ///
+    /// That server's build may know nested fields that the record still lacks, and that this build would drop.
+    func fieldsAfterSurvey(
+        _ recorded: Set<UInt64>,
+        toOpen state: StoredState,
+        of kind: ClusterName,
+        as type: any DurableBehavior.Type,
+        _ timeout: Duration
+    ) async throws -> Set<UInt64> {
+        let version = UInt64(clamping: type.version)
+        guard state.version < version, VersionRecord.isSurveyOpen(recorded) else { return recorded }
+        let parts = cluster.parts
+        let began = parts.now
+        while true {
+            let record = try await read(timeout) {
+                VersionRecord(of: kind, version: version, in: $0.map, parts.replicaView.content.ownership)
+            }
+            let surveyors = record.isSurveyOpen ? record.activeHosts.map(\.holder) : []
+            if surveyors.isEmpty || surveyors.contains(parts.own) { return record.digests }
+            guard Duration.nanoseconds(parts.now.since(began)) < timeout else {
+                throw ClusterError(.conflict, "another server is still surveying the fields of \(kind). Try again")
+            }
+            try await parts.system.clock.sleep(for: .nanoseconds(parts.times.tick))
+        }
+    }
+}
