@@ -74,13 +74,19 @@ package struct StoredForm<Value: Codable> {
     }
 
     /// Like ``knownPaths(in:defaults:)``. It also adds the stored paths to `met`.
-    package static func knownPaths(in stored: [UInt8], defaults: () throws -> [UInt8], adding met: inout StoredPaths)
-        throws -> Set<UInt64>
-    {
+    ///
+    /// - Parameter includesUnread: Whether the stored fields that the type does not read count as known.
+    package static func knownPaths(
+        in stored: [UInt8],
+        defaults: () throws -> [UInt8],
+        adding met: inout StoredPaths,
+        includesUnread: Bool = false
+    ) throws -> Set<UInt64> {
         let decoded = try decode(stored, defaults: defaults)
         let survey = Survey(decoded.bytes, decoded.log)
         met.add(survey)
-        return survey.knownPaths
+        guard includesUnread else { return survey.knownPaths }
+        return survey.knownPaths.union(survey.unread.filter { $0.kind == .field }.map(\.path))
     }
 
     /// Returns the bytes to store for the encoding of a changed value. Throws a ``Problem``.

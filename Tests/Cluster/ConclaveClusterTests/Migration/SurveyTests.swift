@@ -17,6 +17,15 @@ extension BasketSuites {
             try BasketWorld(servers: servers, keys: keys) { $0.surveySliceBytes = 1 }
         }
 
+        private func replaceRare(in world: BasketWorld, on server: UInt64) throws {
+            let repairs = try world.cluster(server).durableRepairs
+            let json = #"{"visits":5,"lines":[{"quantity":1}]}"#
+            try world.simulation.run { [key = world.rare] in
+                let revision = try await repairs.state(key, of: "basket").revision
+                _ = try await repairs.replaceState(key, of: "basket", with: json, revision: revision, requestID: "r")
+            }
+        }
+
         @Test("a raised version answers before it has decoded the older states", .proves("migration-1"))
         func servesAtOnce() throws {
             let world = try BasketWorld(keys: 600)
@@ -38,19 +47,60 @@ extension BasketSuites {
             #expect(try world.record().isSurveyOpen && !world.hasNote())
             try world.simulation.advance(by: .seconds(1))
             try world.deploy(Remarked.self)
-            #expect(try world.visit(world.rare, as: Remarked.self) == 2 && !world.hasLogged("interrupted"))
+            #expect(try world.visit(world.rare, as: Remarked.self) == 2)
         }
 
-        @Test("after a crash during the survey, no build drops a field that it has not met", .proves("migration-1"))
+        @Test("a restart during the survey repeats it, and removed fields are removed", .proves("migration-1"))
+        func restart() throws {
+            let world = try slowWorld()
+            for _ in 0..<2 {
+                try world.deploy(Remarked.self)
+                try world.visit("today", as: Remarked.self)
+                try #require(try world.record().isSurveyOpen)
+            }
+            try world.simulation.advance(by: .seconds(2))
+            try #require(try world.record().isSurveyed)
+            #expect(try world.visit(world.rare, as: Remarked.self) == 1 && !world.hasNote())
+        }
+
+        @Test("after a crash during the survey, no build drops a field that a turn stored", .proves("migration-1"))
         func crash() throws {
             let world = try slowWorld()
+            let repairs = try world.cluster().durableRepairs
+            let late = world.keys[world.keys.count - 2]
+            let line = BasketWorld.line(late, lines: #"{"quantity":1,"note":"late"}"#)
+            _ = try world.simulation.run {
+                try await repairs.importStates([line], of: "basket", replacing: true, requestID: "late")
+            }
             try world.deploy(Noted.self)
-            try world.visit("today", as: Noted.self)
+            try world.visit(late, as: Noted.self)
             try #require(try world.record().isSurveyOpen)
             try world.deploy(Bare.self)
             #expect(try world.refusal { try world.visit(world.rare, as: Bare.self) }.hasPrefix("incompatible"))
             try world.migrate(to: Bare.self)
-            #expect(try world.hasNote() && world.hasLogged("the survey of", "was interrupted"))
+            #expect(try world.hasNote())
+        }
+
+        @Test("another server repeats the survey of a server that has crashed", .proves("migration-1"))
+        func takeover() throws {
+            let world = try slowWorld(servers: 3)
+            try world.restartAll()
+            try world.visit("today", as: Remarked.self, on: 2)
+            try world.cluster().host(Basket<Remarked>.self)
+            try #require(try world.record().isSurveyOpen)
+            world.servers.kill(NodeID(2))
+            try world.simulation.advance(by: .seconds(10))
+            try #require(try world.record().isSurveyed)
+            #expect(try world.visit(world.rare, as: Remarked.self) == 1 && !world.hasNote())
+        }
+
+        @Test("the server that surveys replaces an older state at once")
+        func replacement() throws {
+            let world = try slowWorld()
+            try world.deploy(Remarked.self)
+            try world.visit("today", as: Remarked.self)
+            try replaceRare(in: world, on: 1)
+            #expect(try world.record().isSurveyOpen && !world.hasNote())
         }
 
         @Test("the types that an interrupted survey has met lose their removed fields")
@@ -78,23 +128,10 @@ extension BasketSuites {
             try world.visit("today", as: Bare.self, on: 2)
             try world.simulation.advance(by: .milliseconds(200))
             #expect(try world.record().isSurveyOpen && world.record().activeHosts.count == 1)
-            let repairs = try world.cluster(2).durableRepairs
-            let refusal = try world.refusal {
-                try world.simulation.run { [key = world.rare] in
-                    let old = try await repairs.state(key, of: "basket")
-                    let json = #"{"visits":5,"lines":[{"quantity":1}]}"#
-                    try await repairs.replaceState(
-                        key,
-                        of: "basket",
-                        with: json,
-                        revision: old.revision,
-                        requestID: "r"
-                    )
-                }
-            }
-            #expect(refusal.hasPrefix("conflict"), "\(refusal)")
+            try replaceRare(in: world, on: 2)
+            #expect(try world.record().isSurveyed && world.hasNote())
             try world.simulation.advance(by: .seconds(2))
-            #expect(try world.record().activeHosts.count == 2 && !world.hasLogged("interrupted"))
+            #expect(try world.record().activeHosts.count == 2)
             try world.deploy(Bare.self)
             #expect(try world.refusal { try world.visit(world.rare, as: Bare.self) }.hasPrefix("incompatible"))
         }

@@ -55,11 +55,18 @@ struct FieldSurvey<Actor: DurableBehavior>: Sendable {
     }
 
     /// Adds all paths of a state or none, because a record's path stands for all its fields.
+    ///
+    /// A build of this version has stored each field of a state of this version, so all of them count.
     private mutating func add(_ stored: StoredState) {
         decodedCount += 1
         let defaults = defaults
-        guard let known = try? StoredForm<Actor>.knownPaths(in: stored.bytes, defaults: { defaults }, adding: &met)
-        else { return }
+        let known = try? StoredForm<Actor>.knownPaths(
+            in: stored.bytes,
+            defaults: { defaults },
+            adding: &met,
+            includesUnread: stored.version == UInt64(Actor.version)
+        )
+        guard let known else { return }
         let new = known.subtracting(paths)
         if paths.count + new.count <= Self.mostPaths { paths.formUnion(new) }
     }

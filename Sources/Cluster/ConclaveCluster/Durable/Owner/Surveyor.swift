@@ -6,8 +6,8 @@ import ConclaveRaft
 ///
 /// The kind is hosted after one slice of the survey. Until `FieldPath.surveyMark` is recorded, a turn drops each field
 /// that neither its build nor the record knows. That is right only for a build that surveys. So a later build does not
-/// host the kind before that mark. If the survey's server fails, the later build sets the mark, and adds no nested
-/// type: it cannot tell which fields the first build knew there.
+/// host the kind before that mark, unless the survey's server has failed. It then surveys again, and begins with the
+/// states that turns have stored meanwhile: they may have fields of the first build that the record lacks.
 struct Surveyor<Actor: DurableBehavior> {
     private let kind: ClusterName
     private let cluster: ActorCluster
@@ -25,17 +25,15 @@ struct Surveyor<Actor: DurableBehavior> {
         guard let record = await recordWithoutSurveyor() else { return }
         let own = VersionRecord.mark(of: parts.own)
         let marks: Set = record.hasRoomForHosts ? [own] : []
-        if record.isSurveyOpen {
-            let text = """
-                the survey of \(kind) was interrupted. A nested type that it has not met keeps its removed fields. If \
-                turns are refused for that reason, raise `version` again
-                """
-            parts.log(.warning, text, ["kind": kind.text], printed: true)
-            return host(marks.union([FieldPath.surveyMark]))
+        guard !record.isSurveyed else { return host(marks) }
+        guard var survey = FieldSurvey<Actor>() else {
+            // Other servers wait while a marked host leaves a survey open.
+            return host(record.isSurveyOpen ? marks.union([FieldPath.surveyMark]) : marks)
         }
-        guard !record.isSurveyed, var survey = FieldSurvey<Actor>() else { return host(marks) }
+        var isSound = true
+        if record.isSurveyOpen { isSound = await addCurrentStates(to: &survey) }
         var states = olderStates
-        var isSound = await advance(&survey, through: &states, skips: true)
+        if isSound { isSound = await advance(&survey, through: &states, skips: true) }
         guard !parts.isStopped else { return }
         if isSound, !states.isEmpty {
             host(survey.paths.union([VersionRecord.beganMark, own]))
@@ -66,6 +64,22 @@ struct Surveyor<Actor: DurableBehavior> {
             }
         } while await pause(parts.times.tick)
         return nil
+    }
+
+    /// Surveys the states that already have this version. Returns false if it has ended early.
+    private func addCurrentStates(to survey: inout FieldSurvey<Actor>) async -> Bool {
+        let timeout = Duration.nanoseconds(parts.times.lease)
+        var states = OlderStates(
+            of: kind,
+            from: version,
+            below: version + 1,
+            in: cluster.durableActors,
+            timeout: timeout
+        )
+        while !states.isEmpty {
+            guard await advance(&survey, through: &states, skips: true) else { return false }
+        }
+        return true
     }
 
     /// Surveys all further states, and records each new path at once. Returns false if it has ended early.
