@@ -113,6 +113,15 @@ struct ExportCommandTests {
         #expect(bytes == Array(("\u{FEFF}" + lines.joined(separator: "\r\n")).utf8))
     }
 
+    @Test("progress is not written to the file that gets the lines")
+    func progress() throws {
+        let folder = try Folder()
+        for name in ["lines", "log"] { try Data().write(to: URL(fileURLWithPath: folder[name])) }
+        let files = try ["lines", "lines", "log"].map { try FileDescriptor.open(folder[$0], [.readOnly]) }
+        defer { for file in files { file.close() } }
+        #expect(files.dropFirst().map { ExportRun.mixes(files[0], with: $0) } == [true, false])
+    }
+
     @Test("options that would lose changes or do nothing are errors of usage")
     func usage() {
         for line in [
@@ -192,9 +201,13 @@ struct ExportCommandTests {
         let position = folder.text("position")
         _ = try await tickets.ask("b", timeout: .seconds(120)) { .delete($0) }
         #expect(await failure(following + ["--where", "price=5"], at: address).contains("is the position of"))
+        let firstLoad = folder.text("changes")
+        #expect(await failure(following, at: address).contains("Load and remove it"))
+        #expect(folder.text("changes") == firstLoad)
         _ = await failure([folder["missing/changes"]] + following.dropFirst(), at: address)
         #expect(folder.text("position") == position)
         for expected in [#"{"key":"b","deleted":true}"# + "\n", ""] {
+            try FileManager.default.removeItem(atPath: folder["changes"])
             _ = try await export(following, at: address)
             #expect(folder.text("changes") == expected)
         }

@@ -65,10 +65,19 @@ struct ExportRun {
         guard let positionPath = options.positionPath else { return nil }
         try requireOwnFile(positionPath, path)
         guard options.begins else {
-            return try PositionFile.position(at: positionPath, kind: kind, conditions: options.conditions)
+            let position = try PositionFile.position(at: positionPath, kind: kind, conditions: options.conditions)
+            try requireNoData(at: path)
+            return position
         }
         try PositionFile.requireReplaceable(positionPath)
         return nil
+    }
+
+    /// The position has passed the changes of an earlier file, so no later export has them.
+    private func requireNoData(at path: String) throws(CommandFailure) {
+        guard let status = try? FileStatus(of: path), status.isRegular, status.sizeBytes > 0 else { return }
+        let problem = "\(path.printable) exists, and may have changes that no later export repeats"
+        throw CommandFailure(code: .ioError, message: "\(problem). Load and remove it, or choose another name")
     }
 
     /// The data is on the disk by now. After a crash before this, the next export has these changes again.
@@ -95,8 +104,7 @@ struct ExportRun {
         var table = options.dialect.map(CSVTable.init)
         var progress = ProgressLine()
         defer { progress.clear() }
-        // Progress would mix with the lines.
-        let showsProgress = options.path != nil || !FileDescriptor.standardOutput.isTerminal
+        let showsProgress = options.path != nil || !Self.mixes(.standardOutput, with: .standardError)
         var (page, isOneMoment) = try firstPage(from: position)
         if !isOneMoment {
             summary.warnings.append("an inspector of an older release may export two keys from different moments")
@@ -113,6 +121,11 @@ struct ExportRun {
         summary.position = page.position
         summary.warnings += table?.warnings ?? []
         return summary
+    }
+
+    /// Whether progress would appear among the lines: on a terminal, or after `2>&1`.
+    static func mixes(_ output: FileDescriptor, with errors: FileDescriptor) -> Bool {
+        output.isTerminal || (try? output.status())?.identity == (try? errors.status())?.identity
     }
 
     static func progress(_ count: Int, of total: Int?) -> String {
