@@ -92,10 +92,10 @@ struct ExportCommandTests {
         let changed = [
             "=1+1", "+1", "-1", "-x", "@a", "\ta", "\ra", "\na", "  =1", "\u{FEFF}=1", "＝1", "=\u{301}", "'a", "007",
             "1E5", "1.50", "1,5", "123456789012", " 17", "1-2", "3/4", "12:30", "5 PM", "50%", "(5)", "$5", "5 €",
-            "MAR1", "Sept 2", "1. März", "2026-01-31T12:00:00Z", "TRUE", "wahr", "#N/A", "#REF!", "١٢",
+            "MAR1", "Sept 2", "1. März", "2026-01-31T12:00:00Z", "TRUE", "wahr", "#N/A", "#REF!", "١٢", "17", "0",
         ]
         let kept = [
-            "", " ", "ann", "17", "0", "a=b", "order-17", "12 Main Street", "May", "#1", "[1,2]", "ann1@example.com",
+            "", " ", "ann", "a=b", "order-17", "12 Main Street", "May", "#1", "[1,2]", "ann1@example.com",
             "3F2504E0-4F89-41D3-9A0C-0305E82C3301",
         ]
         #expect(changed.filter { !SheetText.needsApostrophe($0) } == [] && kept.filter(SheetText.needsApostrophe) == [])
@@ -111,6 +111,16 @@ struct ExportCommandTests {
         try table.write { bytes += $0 }
         let lines = [#""key";"'=a";"b.c";"n""#, "\"a\"\"\r\n;\";;;-19,990", #""b";"";true;"'9007199254740993""#, ""]
         #expect(bytes == Array(("\u{FEFF}" + lines.joined(separator: "\r\n")).utf8))
+    }
+
+    @Test("the command warns of a text that the other separator would make a formula")
+    func otherSeparator() throws {
+        let texts = ["a;=1", "a; \"@b", "a,=1", "a\r\n+1", "a;b=1", "a,b-1", "=1"]
+        for (dialect, start) in [(CSVDialect.commas, "3 cells"), (.semicolons, "2 cells")] {
+            var table = CSVTable(dialect)
+            try table.add(ExportTable(columns: ["key"], rows: texts.map { [.text($0)] }))
+            #expect(table.warnings.map { $0.hasPrefix(start) } == [true])
+        }
     }
 
     @Test("progress is not written to the file that gets the lines")
@@ -178,11 +188,13 @@ struct ExportCommandTests {
         }
         let folder = try Folder()
 
-        let header = "\u{FEFF}" + #""key","[""key""]","address.city","address.zip","paid","price","seats","step""#
+        let header =
+            "\u{FEFF}" + #""key","[""key""]","address.city","address.zip","paid","paid (nanoseconds)","#
+            + #""price","seats","step""#
         let rows = [
-            "price<0": #""'=a","'007","Łódź",,1970-01-02 00:00:00,-19.99,"{""a"":1}","{""failed"":{""code"":7}}""#
-                + "\r\n",
-            "price=5": #""b","",,,,5,"{}","new""# + "\r\n", "price>5": "",
+            "price<0": #""'=a","'007","Łódź",,1970-01-02 00:00:00,500000000,-19.99,"#
+                + #""{""a"":1}","{""failed"":{""code"":7}}""# + "\r\n",
+            "price=5": #""b","",,,,,5,"{}","new""# + "\r\n", "price>5": "",
         ]
         for (condition, row) in rows {
             _ = try await export([folder["csv"], "--csv", "--where", condition], at: address)

@@ -13,6 +13,8 @@ import ConclaveText
 struct StateCells: Sendable {
     /// The column of a state that has no fields.
     private static let wholeState = "state"
+    /// Ends the name of a date's second column, because CSV has whole seconds. No field's name has a bare space.
+    private static let fractionSuffix = " (nanoseconds)"
 
     private(set) var cells: [(column: String, cell: ExportCell)] = []
     /// The columns of nil optionals whose values may have fields.
@@ -41,9 +43,13 @@ struct StateCells: Sendable {
         switch json {
         case .word("null"):
             cells.append((column, .empty))
+            if shape?.type == Date?.self { cells.append((column + Self.fractionSuffix, .empty)) }
             if let optional = shape?.type as? any OptionalValue.Type, !optional.isSimple { unseen.append(column) }
         case .word(let word): cells.append((column, .word(word)))
-        case .string(let text): cells.append((column, shape?.type == Date.self ? .date(text) : .text(text)))
+        case .string(let text) where shape?.type == Date.self:
+            cells.append((column, .date(text)))
+            cells.append((column + Self.fractionSuffix, .word(String(Self.nanoseconds(ofDate: text)))))
+        case .string(let text): cells.append((column, .text(text)))
         case .array: cells.append((column, .text(json.text)))
         case .object where shape?.type is any DictionaryValue.Type: cells.append((column, .text(json.text)))
         case .object(let members) where shape?.isEnumCase == true:
@@ -54,6 +60,12 @@ struct StateCells: Sendable {
             for (name, value) in members { add(value, absent.removeValue(forKey: name), to: Self.path(path, name)) }
             for (name, field) in absent.sorted(by: { $0.key < $1.key }) { add(.null, field, to: Self.path(path, name)) }
         }
+    }
+
+    /// - Parameter text: a `Date.exactText`.
+    private static func nanoseconds(ofDate text: String) -> Int {
+        let digits = String(text.drop { $0 != "." }.dropFirst().prefix { $0.isNumber })
+        return Int((digits + "000000000").prefix(9)) ?? 0
     }
 
     /// The text of a `StatePath`. No two fields get the same one, and none gets that of the export's own columns.

@@ -12,6 +12,8 @@ enum CSVDialect {
 
     var separator: UInt8 { UInt8(ascii: self == .commas ? "," : ";") }
 
+    var otherSeparator: Unicode.Scalar { self == .commas ? ";" : "," }
+
     func bytes(of cell: ExportCell) -> [UInt8] {
         switch cell {
         case .empty: return []
@@ -21,7 +23,7 @@ enum CSVDialect {
             let isWhole = digits.allSatisfy { $0 &- UInt8(ascii: "0") < 10 }
             if isWhole, digits.count > Self.exactDigits { return Self.quoted("'" + word) }
             return word.utf8.map { $0 == UInt8(ascii: ".") && self == .semicolons ? UInt8(ascii: ",") : $0 }
-        // Excel takes no zone, and with a fraction it shows only the minutes and seconds.
+        // Excel takes no zone, and with a fraction it shows only the minutes and seconds. The fraction has a column.
         case .date(let date): return date.utf8.prefix(19).map { $0 == UInt8(ascii: "T") ? UInt8(ascii: " ") : $0 }
         }
     }

@@ -24,6 +24,7 @@ struct CSVTable {
     private var rowCount = 0
     private var untypedRows = 0
     private var longCells = 0
+    private var cellsWithFormulas = 0
 
     init(_ dialect: CSVDialect) { self.dialect = dialect }
 
@@ -34,7 +35,7 @@ struct CSVTable {
             for index in page.columns.indices {
                 let cell = index < row.count ? row[index] : .empty
                 if cell != .empty { hasValue[index] = true }
-                if case .text(let text) = cell, text.utf16.count > Self.cellLength { longCells += 1 }
+                if case .text(let text) = cell { check(text) }
                 part.cells += dialect.bytes(of: cell)
                 part.cells.append(Self.cellEnd)
             }
@@ -48,8 +49,18 @@ struct CSVTable {
         untypedRows += page.untyped
     }
 
+    private mutating func check(_ text: String) {
+        if text.utf16.count > Self.cellLength { longCells += 1 }
+        if SheetText.hasFormula(text, after: dialect.otherSeparator) { cellsWithFormulas += 1 }
+    }
+
     var warnings: [String] {
+        let wrongReader = "a spreadsheet splits this file at '\(dialect.otherSeparator)'"
         let all = [
+            (
+                cellsWithFormulas,
+                "cells have a part that becomes a formula if \(wrongReader). Choose the separator there"
+            ),
             (untypedRows, "rows have the stored form, in which a date is a number: this server cannot decode them"),
             (longCells, "cells have more than \(Self.cellLength) characters, which is too long for Excel"),
             (rowCount - Self.sheetRows, "rows do not fit into a sheet of Excel or LibreOffice. Use --where"),

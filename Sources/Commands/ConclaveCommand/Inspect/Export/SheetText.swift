@@ -1,9 +1,8 @@
 /// Which texts a spreadsheet would turn into something else. Quotes do not prevent that, but an apostrophe does.
 enum SheetText {
-    /// Excel shows a longer number with an exponent.
-    private static let plainDigits = 11
+    private static let formulaSigns = Set("=+-@＝＋－＠".unicodeScalars)
     /// With the apostrophe itself, so that a program can remove the first one from each cell.
-    private static let formulaStarts = Set("=+-@＝＋－＠'\t\r\n".unicodeScalars)
+    private static let formulaStarts = formulaSigns.union("'\t\r\n".unicodeScalars)
     private static let signsOfValues = Set(".,:/-+()%'’".unicodeScalars)
 
     // The words of English, German, French, Spanish, Italian, Portuguese and Dutch.
@@ -24,7 +23,6 @@ enum SheetText {
         namesInDates.flatMap { name in (3...name.count).map { String(name.prefix($0)) } }
     )
 
-    /// False for a short whole number such as `17`, which looks the same as a number.
     static func needsApostrophe(_ text: String) -> Bool {
         let scalars = text.unicodeScalars
         guard let first = scalars.first(where: { formulaStarts.contains($0) || !isBlank($0) }) else { return false }
@@ -33,8 +31,19 @@ enum SheetText {
         guard scalars.contains(where: isDigit) else {
             return booleans.contains(String(text.filter { !$0.isWhitespace }).lowercased())
         }
-        let isPlain = text.utf8.count <= plainDigits && UInt64(text)?.description == text
-        return !isPlain && mayBeValue(text)
+        return mayBeValue(text)
+    }
+
+    /// Whether a formula begins after a line break or `separator`. A spreadsheet that expects this separator where the
+    /// file has another one ignores the quotes, and splits the text there.
+    static func hasFormula(_ text: String, after separator: Unicode.Scalar) -> Bool {
+        var beginsCell = false
+        for scalar in text.unicodeScalars {
+            if beginsCell, formulaSigns.contains(scalar) { return true }
+            let endsCell = scalar == separator || scalar == "\r" || scalar == "\n"
+            beginsCell = endsCell || beginsCell && (scalar == "\"" || isBlank(scalar))
+        }
+        return false
     }
 
     /// Whether a text with a digit has only what numbers, amounts, dates and times have.
