@@ -77,13 +77,20 @@ struct ExportTests {
             return response.status + " " + (response.body ?? "")
         }
         #expect(try answer(cursors[0], from: viewer).hasPrefix("409 Conflict The export has expired"))
-        #expect(try answer(cursors[1], from: world.viewer(2)).lowercased().contains(ExportPage.otherServer))
+        // The command and repair.js look for these words.
+        #expect(try answer(cursors[1], from: world.viewer(2)).contains("Another server has begun this export"))
         #expect(try answer(cursors[1], from: viewer, more: "&table=1").hasPrefix("400"))
         #expect(try answer(cursors[1], from: viewer).hasPrefix("200") && open.count == OpenExports.limit - 1)
         // The minutes of one server cost less than those of three.
         for server: UInt64 in [1, 2] { world.servers.kill(NodeID(server)) }
         try world.simulation.advance(by: OpenExports.idleTime)
         #expect(try open.count == 0 && answer(cursors[2], from: viewer).contains("has expired"))
+        try world.simulation.run {
+            _ = open.keep(export, on: cluster.parts)
+            await cluster.system.shutdown()
+        }
+        try world.simulation.advance(by: .seconds(1))
+        #expect(open.count == 0)
     }
 
     @Test("a filter exports the matching keys, and a misspelled field is an error")

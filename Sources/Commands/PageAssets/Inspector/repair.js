@@ -69,6 +69,18 @@ function retire(kind) {
   });
 }
 
+/** Only the server that has begun an export has its next page, so a request that reaches another is repeated. */
+async function exportPage(kind, after) {
+  const attempts = 256;
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await request("export", { kind, moment: 1, after });
+    } catch (error) {
+      if (attempt === attempts || !error.message.startsWith("Another server has begun this export")) throw error;
+    }
+  }
+}
+
 function exportKind(kind) {
   ask({
     title: ["Export", kind], label: "Save the file", words: "Each line has the state of one key, all from one moment.",
@@ -76,7 +88,7 @@ function exportKind(kind) {
       const lines = [];
       let after;
       do {
-        const page = await request("export", { kind, moment: 1, after });
+        const page = await exportPage(kind, after);
         lines.push(...page.rows.map(row => `${row}\n`));
         after = page.next;
         tell(count(lines.length, "key"));

@@ -30,7 +30,8 @@ final class OpenExports: Sendable {
         let cursor = Self.prefix(of: parts) + String(number)
         let clock = parts.system.clock
         let expiry = Task(executorPreference: parts.system.taskExecutor) { [weak self] in
-            guard (try? await clock.sleep(for: Self.idleTime)) != nil else { return }
+            // A shutdown ends the sleep too. An export refers to its cluster, so neither would be freed otherwise.
+            try? await clock.sleep(for: Self.idleTime)
             self?.remove(cursor)
         }
         let ended = entries.withLock { entries in
