@@ -51,7 +51,9 @@ struct ShopDemo {
         plan = Plan(
             ports: try ports(),
             inspectorPorts: try ports(),
-            directory: FileManager.default.temporaryDirectory.appending(path: "demo-shop-\(UUID())")
+            directory: FileManager.default.temporaryDirectory.appending(path: "demo-shop-\(UUID())"),
+            // The warehouse restarts each server at once, so it can afford a lease that lasts on a busy machine.
+            lease: .seconds(demo.texts["sqlite"] == nil ? 1 : 5)
         )
         try FileManager.default.createDirectory(at: plan.directory, withIntermediateDirectories: true)
     }

@@ -13,6 +13,7 @@ struct Plan: Codable {
     let ports: [UInt64: UInt16]
     let inspectorPorts: [UInt64: UInt16]
     let directory: URL
+    let lease: Duration
 }
 
 /// What the demo tells a server afterwards.
@@ -66,7 +67,7 @@ actor ShopServer: Partners {
         guard let plan = try readLine().map(Plan.init(line:)) else { return }
         let peers = Dictionary(uniqueKeysWithValues: plan.ports.map { (NodeID($0), "127.0.0.1:\($1)") })
         var options = ActorClusterOptions(id: id, peers: peers, directory: plan.directory.appending(path: "\(id)").path)
-        options.lease = .seconds(1)
+        options.lease = plan.lease
         let cluster = try await ActorCluster(options, in: ActorSystem("\(id)", workers: 2, failureOutput: .none))
         let address = SocketAddress.loopback(port: plan.inspectorPorts[id.rawValue] ?? 0)
         try Inspector.start(on: address, in: cluster.system, cluster: cluster, allowsChanges: true)
@@ -170,13 +171,15 @@ actor ShopServer: Partners {
     }
 
     /// Repeats a call while the cluster has no leader.
-    private nonisolated(nonsending) func answered<Value: Sendable>(_ call: () async throws -> Value) async throws
-        -> Value
-    {
+    private nonisolated(nonsending) func answered<Value: Sendable>(
+        alsoAfter others: [ClusterError.Reason] = [],
+        _ call: () async throws -> Value
+    ) async throws -> Value {
+        let reasons = others + [.noMajority, .timeout, .outcomeUnknown]
         while true {
             do {
                 return try await call()
-            } catch let error as ClusterError where [.noMajority, .timeout, .outcomeUnknown].contains(error.reason) {
+            } catch let error as ClusterError where reasons.contains(error.reason) {
                 continue
             }
         }
@@ -187,7 +190,8 @@ actor ShopServer: Partners {
     private nonisolated func copyOrders(to path: String, stoppingAt lastKey: String?) async throws {
         let warehouse = try Warehouse(path: path)
         var hasAnswered = false
-        try await answered {
+        // The first reader of a cluster is refused until each server has started.
+        try await answered(alsoAfter: [.incompatible]) {
             try await warehouse.follow(cluster) { key in
                 guard key == lastKey else { return }
                 tell(.answer(nil))

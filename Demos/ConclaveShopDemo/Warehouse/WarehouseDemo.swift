@@ -29,6 +29,8 @@ extension ShopDemo {
         demo.part("n2 continues at the saved position while orders arrive, and then kill -9 of all servers")
         try start(1)
         try await server(2).ask(.copy(to: path, stopsAt: nil))
+        // A job that has seen two crashes waits for many leases.
+        try await server(2).ask(.audit(1..<lastOfFirst + 1))
         try await server(3).ask(.place(lastOfFirst + 1..<lastOfSecond + 1))
         for id in Self.ids { servers.removeValue(forKey: id)?.process.crash() }
 

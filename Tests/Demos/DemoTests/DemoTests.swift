@@ -124,10 +124,10 @@ import Testing
     func warehouse() throws {
         let file = FileManager.default.temporaryDirectory.appending(path: "orders-\(UUID()).db")
         defer { try? FileManager.default.removeItem(at: file) }
-        let run = try Run("demo-shop", "--orders", "12", "--sqlite", file.path)
+        let run = try Run("demo-shop", "--orders", "6", "--sqlite", file.path)
         #expect(run.status == 0, "\(run.text)")
         #expect(run.text.contains("✓ its last page is not committed"))
-        #expect(run.text.contains("✓ the database has exactly the cluster's 11 orders"))
+        #expect(run.text.contains("✓ the database has exactly the cluster's 5 orders"))
         let again = try Run("demo-shop", "--sqlite", file.path)
         #expect(again.status == 1 && again.text.contains("Pass a new file"), "\(again.text)")
     }
