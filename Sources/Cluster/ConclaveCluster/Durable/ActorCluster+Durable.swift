@@ -13,8 +13,8 @@ extension ActorCluster {
     /// compared by its bytes.
     /// The reference's `keys()` lists the stored keys, and fails, like `DurableDirectory.keys`.
     ///
-    /// The log reports stored data that the type would refuse or lose. To stop such a build before it stores anything,
-    /// first call ``requireCompatibleTypes(_:)``.
+    /// The log reports stored states whose fields seem renamed, or have another type. To check more, and to stop a bad
+    /// build before it stores anything, first call ``requireCompatibleTypes(_:)``.
     ///
     /// Messages through one reference reach a key in order, each at most once. A move loses none. While the owners
     /// are not reachable, they wait, up to the limits below. Then 10,000 more fill the reference, which is a mailbox
@@ -54,10 +54,7 @@ extension ActorCluster {
     @discardableResult
     public func host<Actor: DurableBehavior>(_ type: Actor.Type) throws -> ActorRef<KeyedMessage<String, Actor.Message>>
     {
-        let kind = try ClusterName(Actor.kind, as: "a kind")
-        guard (0...Int(Int32.max)).contains(Actor.version) else {
-            throw ClusterError(.invalid, "the version of \(kind) is 0 to \(Int32.max), not \(Actor.version)")
-        }
+        let kind = try Actor.checkedKind()
         let front = try reference(to: type)
         let wasHosted = kinds.withLock { kinds in
             defer { kinds[kind]?.isHosted = true }
@@ -163,6 +160,17 @@ extension ActorCluster {
     /// Force only the first backup after a restore. A forced nightly backup destroys the good one after a lost disk.
     public func saveBackup(to path: String, isForced: Bool, timeout: Duration = .seconds(10)) async throws {
         _ = try await parts.server.saveBackup(to: path, isForced: isForced, timeout: timeout)
+    }
+}
+
+extension DurableBehavior {
+    /// Throws if the kind or the version is invalid.
+    static func checkedKind() throws(ClusterError) -> ClusterName {
+        let name = try ClusterName(kind, as: "a kind")
+        guard (0...Int(Int32.max)).contains(version) else {
+            throw ClusterError(.invalid, "the version of \(name) is 0 to \(Int32.max), not \(version)")
+        }
+        return name
     }
 }
 

@@ -43,6 +43,7 @@ package final class ReplicaView: Sendable {
     let sizes = SizeBoard()
     let clock: AgreedClock
     let steadyClock: SteadyClock
+    let hostWaits = HostWaits()
     private let latest = Guarded(Content())
     private let sleepers = Guarded<[Sleeper]>([])
 
@@ -106,6 +107,7 @@ package final class ReplicaView: Sendable {
             if isRestored { $0.restores += 1 }
         }
         if !isOnlyNames { changes.publish(()) }
+        if !isOnlyNames { hostWaits.publish(durable, state.ownership) }
         for sleeper in sleepers.withLock({ exchange(&$0, with: []) }) { sleeper.wake() }
     }
 }

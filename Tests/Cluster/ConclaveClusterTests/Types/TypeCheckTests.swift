@@ -99,6 +99,35 @@ private struct Counted: Field {
     func encode(to encoder: any Encoder) throws { try stored.encode(to: encoder) }
 }
 
+private let checkedDecodings = Atomic(0)
+
+/// Counts the decodings of stored states. No value of `init()` has this amount.
+private struct Watched<Value: Field>: Field {
+    private enum Key: CodingKey { case cents }
+    var value = Value()
+
+    init() {}
+    init(from decoder: any Decoder) throws {
+        if (try? decoder.container(keyedBy: Key.self).decode(Int.self, forKey: .cents)) == 7 {
+            checkedDecodings.add(1, ordering: .relaxed)
+        }
+        value = try Value(from: decoder)
+    }
+    func encode(to encoder: any Encoder) throws { try value.encode(to: encoder) }
+}
+
+private struct Same: Field {
+    var cents = 0, items = [Item](), address = Address(), step = Step.open, currency = Currency.euro
+    var stock = ["default": Item()]
+    var coupon: String?
+}
+private struct Added: Field {
+    var cents = 0, items = [Item](), address = Address(), step = Step.open, currency = Currency.euro
+    var stock: [String: Item] = [:]
+    var coupon: String?, tip = 0
+}
+private struct OlderWithOptional: Field { var cents = 0, coupon: String? }
+
 /// One simulated server that has stored states, and hosts nothing.
 private final class Shop: Sendable {
     let simulation = Simulation(seed: 1)
@@ -122,6 +151,11 @@ private final class Shop: Sendable {
     }
 
     var cluster: ActorCluster { get throws { try #require(servers.cluster(on: NodeID(1))) } }
+
+    func host(_ type: (some DurableBehavior).Type) throws {
+        try cluster.host(type)
+        try simulation.advance(by: .seconds(3))
+    }
 
     func check(_ type: any DurableBehavior.Type) throws -> TypeReport {
         let cluster = try cluster
@@ -169,6 +203,53 @@ private final class Shop: Sendable {
         try shop.simulation.advance(by: .seconds(1))
         #expect(shop.texts(from: .error).count { $0.contains("'cents'") && $0.contains("CodingKeys") } == 1)
         #expect(try shop.check(Changed<Renamed>.self).problems.count == 1 && shop.texts(from: .error).count == 1)
+    }
+
+    @Test("the log names a nested rename, a changed type and a higher version", .proves("types-1"))
+    func conflicts() throws {
+        let builds: [(type: any DurableBehavior.Type, version: UInt64, words: String)] = [
+            (Changed<RenamedNested>.self, 0, "'address.city'"), (Changed<Retyped>.self, 0, "expected a string"),
+            (Raised<Renamed>.self, 0, "'cents'"), (Stored.self, 1, "has version 1"),
+        ]
+        for (type, version, words) in builds {
+            let shop = try Shop([Stored()], version: version)
+            try shop.host(type)
+            #expect(shop.texts(from: .error).contains { $0.contains(words) }, "\(type)")
+        }
+    }
+
+    @Test("host finds a conflict among the last of many states", .proves("types-1"))
+    func lateConflict() throws {
+        var states = Array(repeating: Stored(), count: 300)
+        let keys = try states.indices.map { (index: $0, actor: try ActorKey(kind: "order", key: "\($0)")) }
+        states[try #require(keys.max { $0.actor < $1.actor }).index].coupon = "spring"
+        struct NumberedCoupon: Field { var cents = 0, coupon = 0 }
+        let shop = try Shop(states)
+        try shop.host(Changed<NumberedCoupon>.self)
+        #expect(shop.texts(from: .error).count { $0.contains("found a string at coupon") } == 1)
+    }
+
+    @Test("host decodes no state for an unchanged, a newer or an older build", .proves("types-1"))
+    func noConflict() throws {
+        let builds: [any DurableBehavior.Type] = [
+            Changed<Watched<Same>>.self, Changed<Watched<Added>>.self, Changed<Watched<OlderWithOptional>>.self,
+        ]
+        var states = Array(states.prefix(5))
+        for index in states.indices { states[index].cents = 7 }
+        for type in builds {
+            let shop = try Shop(states)
+            let before = checkedDecodings.load(ordering: .relaxed)
+            try shop.host(type)
+            #expect(checkedDecodings.load(ordering: .relaxed) == before, "\(type)")
+            #expect(try shop.check(type).problems.isEmpty)
+            #expect(checkedDecodings.load(ordering: .relaxed) > before)
+        }
+    }
+
+    @Test("a negative version is an error")
+    func negativeVersion() throws {
+        struct Negative: Build { static let version = -1 }
+        #expect(throws: ClusterError.self) { try Shop([Stored()]).check(Negative.self) }
     }
 
     @Test("an older build raises no alarm, unless the stored version is higher", .proves("types-2"))

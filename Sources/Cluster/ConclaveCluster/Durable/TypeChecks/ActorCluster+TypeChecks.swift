@@ -1,7 +1,8 @@
 import Conclave
+import ConclaveCoding
 
 extension ActorCluster {
-    /// In the background, a check rests this many times as long as it has worked.
+    /// In the background, a check rests this many times as long as it has worked, and 1 to 5 s.
     private static let restFactor = 19
 
     /// Throws if this build would refuse or lose stored data. Call it before ``host(_:)``.
@@ -24,22 +25,30 @@ extension ActorCluster {
     /// Compares types with the stored states, sends and timers of their kinds. It changes nothing.
     ///
     /// The call waits for a majority, without a time limit. It reads the bytes of all values, and decodes only those of
-    /// a new form: see <doc:TypeChecks>. The log and the inspector show its findings. ``host(_:)`` makes the same check
-    /// in the background, unless this call has made it.
+    /// a new form: see <doc:TypeChecks>. The log and the inspector show its findings. Without this call,
+    /// ``host(_:)`` makes a smaller check in the background.
     ///
     /// - Throws: `ClusterError` if this server stops, or if your `Codable` code hangs; `CancellationError`.
     public func checkTypes(_ types: [any DurableBehavior.Type]) async throws -> TypeReport {
         var findings: [TypeReport.Finding] = []
         for type in types {
-            findings += try await check(type, kind: ClusterName(type.kind, as: "a kind"), rests: false)
+            findings += try await check(type, kind: type.checkedKind(), isAwaited: true)
         }
         return TypeReport(findings)
     }
 
-    /// For `host`.
-    func checkInBackground(_ type: any DurableBehavior.Type, kind: ClusterName) {
-        beginCheck(of: type, kind: kind)
-        ActorHandle(actors.supervisor).watch { [typeChecks] _ in typeChecks.cancelAll() }
+    /// For `host`. It decodes only states that conflict with the value of `init()`.
+    ///
+    /// The program has not asked for this check. Decoding installs signal handlers, or lets a trap end the process.
+    func checkInBackground<Actor: DurableBehavior>(_ type: Actor.Type, kind: ClusterName) {
+        guard !typeChecks.isComplete(type, kind: kind), let outline = Outline(of: Actor()) else { return }
+        parts.replicaView.hostWaits.add(kind, parts.own) { [weak self] table in
+            // A small kind without a conflict needs no task and no read.
+            var batch = SampleCheck.Batch(of: kind, from: 0, keys: 256, in: table)
+            batch.keepConflicts(with: outline, version: Actor.version)
+            if batch.shards.isEmpty && batch.end == ShardID.count { return }
+            self?.beginCheck(of: Actor.self, kind: kind, outline: outline)
+        }
     }
 
     /// The findings whose values are still stored, by kind. If one is gone, its kind is checked again.
@@ -60,35 +69,42 @@ extension ActorCluster {
         return findings.mapValues { TypeReport($0).findings }
     }
 
-    private func beginCheck(of type: any DurableBehavior.Type, kind: ClusterName) {
+    private func beginCheck(of type: any DurableBehavior.Type, kind: ClusterName, outline: Outline? = nil) {
         typeChecks.begin(type, kind: kind) {
             Task(executorPreference: system.taskExecutor) { [self] in
-                do { _ = try await check(type, kind: kind, rests: true) } catch {
+                do { _ = try await check(type, kind: kind, isAwaited: false, outline: outline) } catch {
                     guard !Task.isCancelled, (error as? ClusterError)?.reason ?? .stopped != .stopped else { return }
                     parts.log(.warning, "\(kind) was not compared with its stored data: \(error)", printed: true)
                 }
             }
         }
+        guard typeChecks.isFirstToWatch() else { return }
+        ActorHandle(actors.supervisor).watch { [typeChecks] _ in typeChecks.cancelAll() }
     }
 
-    private func check(_ type: any DurableBehavior.Type, kind: ClusterName, rests: Bool) async throws
-        -> [TypeReport.Finding]
-    {
+    /// - Parameter outline: limits the check to the states that conflict with it.
+    private func check(
+        _ type: any DurableBehavior.Type,
+        kind: ClusterName,
+        isAwaited: Bool,
+        outline: Outline? = nil
+    ) async throws -> [TypeReport.Finding] {
         let sample = SampleCheck(type, sortsKeys: !parts.durable.hasThreads)
         var next = 0
         while true {
             let began: ActorClock.Instant
             do {
                 // While a batch is kept, turns must copy its shards. So it ends before the rest.
-                let batch = try await batch(of: kind, from: next)
+                var batch = try await self.batch(of: kind, from: next)
                 began = system.clock.now
+                if let outline { batch.keepConflicts(with: outline, version: type.version) }
                 next = try await examine(batch, with: sample) ? batch.end : ShardID.count
             }
             try Task.checkCancellation()
-            publish(sample.entries, of: type, kind: kind, isComplete: next == ShardID.count)
+            publish(sample.entries, of: type, kind: kind, isComplete: next == ShardID.count, isAwaited: isAwaited)
             guard next < ShardID.count else { return sample.entries.map(\.finding) }
             let rest = min(began.duration(to: system.clock.now) * Self.restFactor, .seconds(5))
-            if rests { try await system.clock.sleep(for: rest) }
+            if !isAwaited { try await system.clock.sleep(for: max(rest, .seconds(1))) }
         }
     }
 
@@ -125,13 +141,16 @@ extension ActorCluster {
         _ entries: [FindingList.Entry],
         of type: any DurableBehavior.Type,
         kind: ClusterName,
-        isComplete: Bool
+        isComplete: Bool,
+        isAwaited: Bool
     ) {
         guard parts.stateTypes.withLock({ $0[kind] ?? type }) == type else { return }
-        for finding in typeChecks.update(entries, of: type, kind: kind, isComplete: isComplete) {
+        let new = typeChecks.update(entries, of: type, kind: kind, isComplete: isComplete, isAwaited: isAwaited)
+        for finding in new {
             let fields = ["kind": finding.kind, "key": finding.key, "effect": finding.effect.description]
             let preface = finding.isProblem ? "this build does not fit the stored data: " : ""
-            parts.log(finding.isProblem ? .error : .info, preface + finding.description, fields)
+            let level: LogLine.Level = finding.isProblem ? .error : finding.effect == .unchecked ? .warning : .info
+            parts.log(level, preface + finding.description, fields)
         }
     }
 }

@@ -24,6 +24,14 @@ final class SampleCheck: @unchecked Sendable {
                 end += 1
             }
         }
+
+        /// Removes all but the states that conflict with the outline, or have a higher version. It decodes nothing.
+        mutating func keepConflicts(with outline: Outline, version: Int) {
+            shards = shards.compactMap { shard in
+                let states = shard.states.filter { $1.version > version || outline.conflicts(with: $1.bytes) }
+                return states.isEmpty ? nil : KeyedParts(shard.id, states: states)
+            }
+        }
     }
 
     /// Of states, and again of messages.

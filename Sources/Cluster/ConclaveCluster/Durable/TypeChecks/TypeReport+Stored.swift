@@ -40,7 +40,7 @@ private struct FullCheck {
     private var lists: [ClusterName: FindingList] = [:]
 
     mutating func add(_ type: any DurableBehavior.Type) throws(ClusterError) {
-        let kind = try ClusterName(type.kind, as: "a kind")
+        let kind = try type.checkedKind()
         if let other = types.updateValue(type, forKey: kind), other != type { throw Self.ambiguity(type.kind) }
     }
 
