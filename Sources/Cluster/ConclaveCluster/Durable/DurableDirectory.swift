@@ -43,8 +43,8 @@ public struct DurableDirectory: Sendable {
         public let timers: [String]
         /// When a turn last changed the state, handled a stored message, or sent, started or cancelled something.
         ///
-        /// Turns that only read or that fail do not count. Nil if the key has no state, or has had no such turn since
-        /// the last server of release 0.3.0 was upgraded.
+        /// A migration counts too. Turns that only read or that fail do not. Nil if the key has no state, or has had no
+        /// such turn since the last server of release 0.3.0 was upgraded.
         public let lastTurn: Date?
         /// Why a turn last failed, even if later turns have succeeded.
         ///

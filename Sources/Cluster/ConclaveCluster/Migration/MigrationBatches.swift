@@ -171,7 +171,10 @@ extension DurableBehavior {
     fileprivate static func migrated(_ stored: StoredState, of actor: ActorKey, recorded: Set<UInt64>)
         -> MigrationBatches.Outcome
     {
-        do { return .success(try OpenedState<Self>(stored, of: actor, fieldsOfVersion: recorded).rewritten()) } catch {
+        do {
+            let opened = try OpenedState<Self>.withoutRenames(stored, of: actor, recorded: recorded, willSave: true)
+            return .success(try opened.rewritten())
+        } catch {
             return .failure(error as? ClusterError ?? ClusterError(.incompatible, "\(error)"))
         }
     }

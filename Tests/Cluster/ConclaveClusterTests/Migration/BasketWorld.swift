@@ -12,9 +12,12 @@ protocol BasketLine: Codable, Sendable {
 protocol BasketBuild: SendableMetatype {
     associatedtype Line: BasketLine
     static var version: Int { get }
+    static var removedFields: Set<String> { get }
 }
 
-/// Version 0, and three builds of version 1.
+extension BasketBuild { static var removedFields: Set<String> { ["lines.note"] } }
+
+/// Version 0, and four builds of version 1.
 enum BasketBuilds {
     struct NotedLine: BasketLine { var quantity = 1, note: String? = "fragile" }
     struct BareLine: BasketLine { var quantity = 1 }
@@ -39,6 +42,13 @@ enum BasketBuilds {
         typealias Line = RemarkedLine
         static let version = 1
     }
+
+    /// Has renamed the note by mistake.
+    enum Renamed: BasketBuild {
+        typealias Line = RemarkedLine
+        static let version = 1
+        static let removedFields: Set<String> = []
+    }
 }
 
 enum BasketMessage: Codable {
@@ -55,6 +65,7 @@ struct Basket<Build: BasketBuild>: DurableBehavior, Sendable {
 
     static var kind: String { "basket" }
     static var version: Int { Build.version }
+    static var removedFields: Set<String> { Build.removedFields }
 
     var visits = 0
     var lines: [Build.Line] = []

@@ -92,6 +92,21 @@ extension BasketSuites {
             #expect(try world.versions() == [0: 2, 1: 25] && world.hasNote() && world.hasLogged("skips", "broken"))
         }
 
+        @Test("a migration and a table keep a field that seems renamed", .proves("migration-2"))
+        func renamed() throws {
+            typealias Renamed = BasketBuilds.Renamed
+            let world = try makeWorld()
+            try world.deploy(Renamed.self)
+            let refusal = try world.refusal { try world.migrate(to: Renamed.self) }
+            #expect(refusal.hasPrefix("incompatible: 1 state"), "\(refusal)")
+            #expect(try world.versions() == [0: 1, 1: 24] && world.hasNote())
+            #expect(world.hasLogged("skips", "seem renamed: lines.note"))
+            let actor = try ActorKey(kind: "basket", key: world.rare)
+            let stored = try #require(try world.read { $0.state(of: actor) })
+            #expect(try !StateCells(stored, of: actor, type: Basket<Renamed>.self, recorded: []).isTyped)
+            #expect(try StateCells(stored, of: actor, type: Basket<Remarked>.self, recorded: []).isTyped)
+        }
+
         @Test("a migration waits for the survey of its version")
         func survey() throws {
             let world = try BasketWorld(keys: 50) { $0.surveySliceBytes = 1 }

@@ -62,6 +62,19 @@ final class OpenedState<Actor: DurableBehavior> {
         self.value = consume value
     }
 
+    /// Like `init`, but refuses an older state whose dropped fields seem renamed. A turn drops them.
+    static func withoutRenames(_ stored: StoredState, of actor: ActorKey, recorded: Set<UInt64>, willSave: Bool) throws
+        -> OpenedState
+    {
+        let audit = stored.version < version ? FieldAudit() : nil
+        let opened = try OpenedState(stored, of: actor, fieldsOfVersion: recorded, willSave: willSave, audit: audit)
+        guard let audit, audit.mayReplaceDropped else { return opened }
+        let lost = audit.dropped.filter { !Actor.removedFields.contains($0) }
+        guard !lost.isEmpty else { return opened }
+        let advice = "Keep a renamed field's stored name with CodingKeys, or list a removed field in `removedFields`"
+        throw refusal(actor, "would lose fields that seem renamed: \(lost.joined(separator: ", "))", advice)
+    }
+
     var mayHoldObjects: Bool { form.mayHoldObjects }
 
     /// Whether the value encodes as it did when it was opened or last saved.

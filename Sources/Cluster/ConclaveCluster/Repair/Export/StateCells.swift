@@ -28,7 +28,7 @@ struct StateCells: Sendable {
 
     /// Takes the value that a turn would see, or else the stored form. With a type, it runs the program's code.
     init(_ state: StoredState, of actor: ActorKey, type: (any DurableBehavior.Type)?, recorded: Set<UInt64>) throws {
-        if let value = try? type?.read(state, of: actor, recorded: recorded), let typed = try? Self(of: value) {
+        if let typed = try? type?.cells(of: state, actor, recorded: recorded) {
             self = typed
             return
         }
@@ -74,6 +74,15 @@ struct StateCells: Sendable {
         let isPlain = !name.isEmpty && name.allSatisfy { $0.isLetter || $0.isNumber || $0 == "_" || $0 == "-" }
         guard isPlain, !isTaken else { return outer + "[" + name.jsonQuoted + "]" }
         return outer.isEmpty ? name : outer + "." + name
+    }
+}
+
+extension DurableBehavior {
+    fileprivate static func cells(of state: StoredState, _ actor: ActorKey, recorded: Set<UInt64>) throws -> StateCells
+    {
+        try StateCells(
+            of: OpenedState<Self>.withoutRenames(state, of: actor, recorded: recorded, willSave: false).value
+        )
     }
 }
 
