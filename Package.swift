@@ -364,8 +364,8 @@ let package = Package(
             name: "ColdLoad",
             dependencies: ["ConclaveCluster"],
             path: "Tests/Programs/ColdLoad",
-            // `Scripts/bench/cold-orders` sets the variable.
-            swiftSettings: Context.environment["CONCLAVE_HAS_MIGRATION"] == nil ? [] : [.define("HAS_MIGRATION")]
+            // `Scripts/bench/cold-orders` also builds this program with release 0.5.0.
+            swiftSettings: [.define("HAS_MIGRATION")]
         ),
         .executableTarget(name: "SeedLoad", dependencies: ["ConclaveSimulation"], path: "Tests/Programs/SeedLoad"),
         .executableTarget(
