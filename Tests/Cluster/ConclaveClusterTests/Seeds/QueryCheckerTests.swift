@@ -3,7 +3,7 @@ import Testing
 @testable import ConclaveSimulator
 
 @Suite struct QueryCheckerTests {
-    /// Their tags are [2, 3], [3], [], [1, 2] and [2, 3]. Their sizes are 1, 2, 3, 4 and 0.
+    /// Their tags are [2, 3], [nil, 3], [], [1, 2] and [2, 3]. Their sizes are 1, 2, 3, 4 and 0.
     private let steps = [5, 1, 2, 3, 4]
 
     @Test("a read must not show a ticket whose deletion was acknowledged")
@@ -19,10 +19,10 @@ import Testing
     @Test("the filter lists a ticket once, at its lowest entry within the bounds")
     func bounds() {
         func found(_ query: TicketQuery) -> [Int] { query.page(among: steps, after: nil).steps }
-        #expect(found(TicketQuery()) == [2, 3, 4, 5, 1])
+        #expect(found(TicketQuery()) == [1, 2, 3, 4, 5])
         #expect(found(TicketQuery(above: 1)) == [4, 5, 3, 1])
         #expect(found(TicketQuery(below: 2)) == [3])
-        #expect(found(TicketQuery(tag: TicketQuery.noTag)) == [2])
+        #expect(found(TicketQuery(tag: TicketQuery.noTag)) == [1, 2])
         #expect(found(TicketQuery(tag: 3, from: 1, through: 2, isDescending: true)) == [1, 5])
         #expect(TicketQuery(tag: 2).count(among: [5, 1, 2, 0, 4]) == 2)
     }
@@ -30,8 +30,8 @@ import Testing
     @Test("the filter continues behind a page's last ticket, also after its deletion")
     func pages() {
         let query = TicketQuery(limit: 2)
-        #expect(query.page(among: steps, after: nil) == TicketQuery.Page(steps: [2, 3], hasMore: true))
-        #expect(query.page(among: [5, 1, 2, 0, 4], after: 3) == TicketQuery.Page(steps: [4, 5], hasMore: true))
-        #expect(query.page(among: steps, after: 4) == TicketQuery.Page(steps: [5, 1], hasMore: false))
+        #expect(query.page(among: steps, after: nil) == TicketQuery.Page(steps: [1, 2], hasMore: true))
+        #expect(query.page(among: [5, 1, 2, 0, 4], after: 3) == TicketQuery.Page(steps: [4, 5], hasMore: false))
+        #expect(query.page(among: steps, after: 4) == TicketQuery.Page(steps: [5], hasMore: false))
     }
 }
