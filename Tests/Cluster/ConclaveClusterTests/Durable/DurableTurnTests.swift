@@ -150,7 +150,7 @@ private struct Smuggler: DurableBehavior {
         let world = try DurableWorld(servers: 1)
         let system = try world.cluster(NodeID(1)).system
         func treeLines() throws -> Int {
-            try "\(world.simulation.run { await system.snapshot() })".split(separator: "\n").count
+            try "\(world.simulation.run { await system.snapshot() })".split(separator: "\n").count { $0.contains("─") }
         }
         let before = try treeLines()
         for key in 0..<10 { try world.ask("\(key)", .append(1)) }
