@@ -37,6 +37,8 @@ def losses(root: Path, lists: dict[str, list[str]]) -> Iterator[str]:
         present = offered(lists, file.stem)
         # A function that gains this attribute takes all calls that it took before.
         present |= {line.replace("@discardableResult ", "") for line in present}
+        # A stored property may become a computed one.
+        present |= {line.removesuffix(" { get set }") for line in present}
         # Only a subclass can tell these initializers apart, and programs can subclass only an open class.
         if not any("open class " in line for line in present):
             present |= {line.replace(": convenience init", ": init") for line in present}
