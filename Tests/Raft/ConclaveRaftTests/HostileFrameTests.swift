@@ -46,7 +46,7 @@ struct HostileFrameTests {
         .voteRequest(last: LogPosition(index: .zero, term: .zero), isTransfer: true)
     }
 
-    /// All servers used to store the term of such a frame, and no later election was possible.
+    /// If the servers stored the term of such a frame, no later election would be possible.
     @Test(
         "an implausible term is not adopted, and its connection is closed",
         arguments: [1 << 40, 1 << 62, UInt64(Int64.max) - 1, Term.latest.rawValue]

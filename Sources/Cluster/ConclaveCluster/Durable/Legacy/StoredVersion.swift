@@ -51,7 +51,6 @@ enum StoredVersion: UInt8, Sendable {
     var keepsLanesOfEndedHosts: Bool { includes(.v2) }
     /// The last request ids of an actor expire too, and so do the notes of forgotten ids.
     var expiresAllRequestIDs: Bool { includes(.v2) }
-    var readsSlowKeys: Bool { includes(.v2) }
 
     /// The log refuses the turn of a call that has overtaken a send. See `Commit.afterSends`.
     var ordersCallsAfterSends: Bool { includes(.v3) }
