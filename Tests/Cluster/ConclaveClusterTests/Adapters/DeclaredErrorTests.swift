@@ -33,6 +33,14 @@ distributed actor Kiosk {
         }
     }
 
+    private enum Purchase: Codable, Sendable { case buy(Reply<Int>), reserve }
+
+    private struct EmptyStall: DurableBehavior {
+        static let kind = "empty"
+
+        mutating func receive(_ purchase: consuming Purchase, _ turn: inout Turn<Self>) throws { throw soldOut }
+    }
+
     private struct Wordy: Error, Codable { let text: String }
 
     @Test("a declared error keeps its type in replies and exit reasons", .proves("remote-3"))
@@ -70,6 +78,24 @@ distributed actor Kiosk {
             await #expect(throws: soldOut) { try await far.sell() }
             withExtendedLifetime(kiosk) {}
         }
+    }
+
+    @Test("a declared error is a warning only if no caller gets it", arguments: [false, true])
+    func logLevel(isHome: Bool) throws {
+        let pair = try ServerPair(options: declareShopError)
+        let log = AgentLog(pair.home.system)
+        let near = try pair.home.host(EmptyStall.self)
+        let far = try pair.away.reference(to: EmptyStall.self)
+        let stalls = isHome ? near : far
+        try pair.simulation.advance(by: .seconds(1))
+        try pair.simulation.run {
+            await #expect(throws: soldOut) { try await stalls.ask("a") { .buy($0) } }
+            stalls.send(.reserve, to: "a")
+        }
+        try pair.simulation.advance(by: .seconds(1))
+        #expect(log.levels(of: "has answered with an error") == [.debug])
+        // The answer has not used up the kind's one warning.
+        #expect(log.levels(of: "has failed a caller's message") == [.warning])
     }
 
     @Test("an error that cannot keep its type is a RemoteError", .proves("remote-3"))

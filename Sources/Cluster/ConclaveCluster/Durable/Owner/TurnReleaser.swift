@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveRemote
 import ConclaveText
 
 /// Lets the output of committed turns leave the server, and counts the turns.
@@ -45,7 +46,12 @@ struct TurnReleaser {
         }
         counter.add(hasFailed: failure != nil)
         endedTurns.add(beganAt: turn.beganAt, hasFailed: failure != nil)
-        guard let failure, turn.call != nil else { return }
+        guard let failure, let call = turn.call else { return }
+        // A declared error answers an ask. A send, which never expires, has no caller to take the error.
+        if case .thrown(let error)? = turn.outcome, error.original != nil, call.expiresAt != Nanoseconds.max {
+            parts.log(.debug, about: actor, "has answered with an error: " + String(forLog: failure.shortened))
+            return
+        }
         let isRefusal = if case .failed(let error)? = turn.outcome { error.reason == .incompatible } else { false }
         let level = warnings[actor.kind, default: FailureWarnings()]
             .level(isRefusal: isRefusal, at: parts.now, every: parts.times.warningInterval)
