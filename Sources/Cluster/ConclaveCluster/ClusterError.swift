@@ -1,3 +1,5 @@
+import Conclave
+
 /// Why a call to an `ActorCluster` failed.
 public struct ClusterError: Error, Hashable, Sendable, CustomStringConvertible {
     /// The kind of failure. Later versions may add kinds.
@@ -34,6 +36,8 @@ public struct ClusterError: Error, Hashable, Sendable, CustomStringConvertible {
     public let reason: Reason
     /// A message that says what happened and what to do.
     public let description: String
+    /// Whether earlier steps of the call may have been committed. It does not travel between servers.
+    var mayFollowCommits = false
 
     package init(_ reason: Reason, _ description: String) {
         self.reason = reason
@@ -50,4 +54,13 @@ public struct ClusterError: Error, Hashable, Sendable, CustomStringConvertible {
         .noMajority,
         "this server does not reach a majority of the cluster. Check that the others run and are reachable"
     )
+}
+
+extension ClusterError: EffectEvidence {
+    /// Without `timeout`, `noMajority` and `stopped`, after which a command may still be committed.
+    private static let refusals: [Reason] = [
+        .nameTaken, .notFound, .unreachable, .limit, .invalid, .incompatible, .conflict, .positionLost,
+    ]
+
+    package var provesNoEffect: Bool { !mayFollowCommits && Self.refusals.contains(reason) }
 }

@@ -36,7 +36,13 @@ extension ActorCluster {
         var latest = try await migration.plan()
         progress(latest.migration)
         while !isDryRun, latest.phase != .done {
-            latest = try await migration.step(after: latest)
+            do {
+                latest = try await migration.step(after: latest)
+            } catch let error as ClusterError where latest.phase != .planned {
+                var failure = error
+                failure.mayFollowCommits = true
+                throw failure
+            }
             progress(latest.migration)
         }
         return latest.migration

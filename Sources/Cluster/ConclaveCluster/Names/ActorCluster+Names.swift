@@ -33,10 +33,13 @@ extension ActorCluster {
     ) async throws -> UInt64 {
         let name = try ClusterName(name)
         let reference = AnyReference(actor)
-        func checkIsAlive() throws {
+        func checkIsAlive(isRegistered: Bool = false) throws {
             guard ActorHandle(actor).isKnownToHaveEnded else { return }
             guard !parts.isStopped else { throw ClusterError.stopped }
-            throw ClusterError(.invalid, "the actor for \(name) has ended, or has lost its lease. Register a new actor")
+            let text = "the actor for \(name) has ended, or has lost its lease. Register a new actor"
+            var failure = ClusterError(.invalid, text)
+            failure.mayFollowCommits = isRegistered
+            throw failure
         }
         let start = system.clock.now
         var remaining: Duration { max(timeout - start.duration(to: system.clock.now), .zero) }
@@ -46,7 +49,7 @@ extension ActorCluster {
             do {
                 let token = try await change(name, remaining) { .register($0, name, stored, reference, $1) }
                 // The actor may have ended while the call waited for a lease. Its end frees the name.
-                try checkIsAlive()
+                try checkIsAlive(isRegistered: true)
                 parts.mappedNames.pass(name, token: token, to: reference)
                 return token
             } catch let refusal as ClusterError where refusal.reason == .nameTaken {

@@ -1,3 +1,5 @@
+import Conclave
+
 /// The request was not applied, and never will be.
 public struct NotDone: Error, Hashable, Sendable {
     /// Why the request was not applied.
@@ -41,6 +43,11 @@ public struct OutcomeUnknown: Error, Hashable, Sendable {
 
 /// The command was applied once, but its response is lost: it was too large to cache for a retry, or cannot be decoded.
 public struct AnswerLost: Error, Hashable, Sendable {}
+
+// `ChangeRefused` is no such proof: it may follow an unanswered attempt, or a change of the leader.
+extension NotDone: EffectEvidence {
+    package var provesNoEffect: Bool { true }
+}
 
 extension NotDone: CustomStringConvertible {
     /// A human-readable description.

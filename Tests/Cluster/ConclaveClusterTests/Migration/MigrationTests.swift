@@ -17,6 +17,15 @@ extension BasketSuites {
             try BasketWorld(servers: servers, keys: keys) { $0.migrationBatchCount = 10 }
         }
 
+        @Test("a migration that fails after it has stored states may have taken effect")
+        func partialEffect() throws {
+            let world = try makeWorld()
+            try world.deploy(Renamed.self)
+            let error = #expect(throws: ClusterError.self) { _ = try world.migrate(to: Renamed.self) }
+            #expect(error?.reason == ClusterError.Reason.incompatible)
+            #expect(error?.mayHaveTakenEffect == true)
+        }
+
         @Test("a dry run has the plan, and changes nothing", .proves("migration-2"))
         func plan() throws {
             let world = try makeWorld()

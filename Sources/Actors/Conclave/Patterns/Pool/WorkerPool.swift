@@ -230,6 +230,15 @@ public enum PoolError: Error {
     case draining
 }
 
+extension PoolError: EffectEvidence {
+    package var provesNoEffect: Bool {
+        switch self {
+        case .queueFull, .draining: true
+        case .workerFailed, .workerEnded: false
+        }
+    }
+}
+
 extension PoolError: CustomStringConvertible {
     /// A human-readable description.
     public var description: String {

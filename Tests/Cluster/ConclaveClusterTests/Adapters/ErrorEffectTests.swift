@@ -1,0 +1,37 @@
+import Testing
+
+@testable import Conclave
+@testable import ConclaveCluster
+@testable import ConclaveRaft
+@testable import ConclaveRemote
+
+@Suite struct ErrorEffectTests {
+    private struct OwnError: Error {}
+
+    @Test("a request that was refused has not taken effect")
+    func refusals() {
+        var errors: [any Error] = [
+            AskError.selfCall, SendError.ended(.normal), PoolError.queueFull, PoolError.draining,
+            NotDone(NotDone.Reason.noLeader), NotDone(NotDone.Reason.cancelled),
+        ]
+        let reasons: [ClusterError.Reason] = [
+            .nameTaken, .notFound, .unreachable, .limit, .invalid, .incompatible, .conflict, .positionLost,
+        ]
+        for reason in reasons { errors.append(ClusterError(reason, reason.description)) }
+        for error in errors { #expect(error.mayHaveTakenEffect == false, "\(error)") }
+    }
+
+    @Test("after any other error, a request may have taken effect")
+    func otherErrors() {
+        var errors: [any Error] = [
+            CancellationError(), OwnError(), RemoteError(typeName: "NotDone", text: "not done"),
+            AskError.timeout, AskError.unanswered, AskError.noProcess, AskError.mailboxFull,
+            AskError.stopped(.noConnection), AskError.restarted(after: .killed), AskCycle(actors: ["a", "b"]),
+            PoolError.workerEnded, PoolError.workerFailed(PoolError.queueFull), AgentError.runnerEnded(.killed),
+            OutcomeUnknown(), AnswerLost(), ChangeRefused(.anotherLeads), SessionRefusal.unknownSession,
+        ]
+        let reasons: [ClusterError.Reason] = [.outcomeUnknown, .alreadyDone, .timeout, .noMajority, .stopped]
+        for reason in reasons { errors.append(ClusterError(reason, reason.description)) }
+        for error in errors { #expect(error.mayHaveTakenEffect == true, "\(error)") }
+    }
+}
