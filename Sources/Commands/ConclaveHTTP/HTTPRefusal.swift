@@ -13,7 +13,6 @@ package struct HTTPRefusal: Error, Equatable {
     )
     package static let bodyTooLarge = tooLarge(limitBytes: HTTPParser.maximumBodyBytes)
     package static let unknownMethod = Self("501 Not Implemented", "Use GET, HEAD or POST.")
-    package static let unknownPath = notFound("This path does not exist. Use /, /metrics, /livez or /readyz.")
     package static let notLocal = forbidden("This request works only on the same machine. Use the host 127.0.0.1.")
     package static let crossSite = forbidden("Another site sent this request. Open the page directly.")
     package static let busy = unavailable("Too many requests are open. Close a page, or try again later.")
@@ -22,6 +21,15 @@ package struct HTTPRefusal: Error, Equatable {
     package static func forbidden(_ advice: String) -> Self { Self("403 Forbidden", advice) }
     package static func notFound(_ advice: String) -> Self { Self("404 Not Found", advice) }
     package static func unavailable(_ advice: String) -> Self { Self("503 Service Unavailable", advice) }
+
+    /// Tells a client that the path is unknown, and not the thing that the request names.
+    package static let unknownPathHeader = "Conclave-Error: unknown-path"
+
+    package static var unknownPath: Self {
+        var refusal = notFound("This path does not exist. Use /, /metrics, /livez or /readyz.")
+        refusal.response.headers = [unknownPathHeader]
+        return refusal
+    }
 
     package static func tooLarge(limitBytes: Int) -> Self {
         Self("413 Content Too Large", "Only POST takes a body, here of at most \(limitBytes) bytes.")

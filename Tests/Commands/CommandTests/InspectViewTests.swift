@@ -17,6 +17,13 @@ struct InspectViewTests {
         try JSONDecoder().decode(Report.self, from: Data(json.utf8))
     }
 
+    @Test("the client recognizes an unknown path by its header, whatever the text")
+    func unknownPathHeader() {
+        let text = "HTTP/1.1 404 Not Found\r\nContent-Type: text/plain\r\nConclave-Error: unknown-path\r\n\r\nNo."
+        let expected = CommandFailure(code: .unavailable, message: InspectorClient.strangerMessage)
+        #expect(throws: expected) { _ = try InspectorClient.decode(Array(text.utf8), as: Int.self, isChange: false) }
+    }
+
     @Test("options choose a search, an order and a proxy")
     func arguments() throws {
         #expect(try options("actors").target == "/api/actors?depth=8")

@@ -1,4 +1,5 @@
 import ConclaveAdmin
+import ConclaveHTTP
 import ConclaveNet
 import ConclaveProgram
 import ConclaveSystem
@@ -60,14 +61,15 @@ struct InspectorClient {
             let message = "the answer has the status \(status), and is not an inspector's. \(advice)"
             throw CommandFailure(code: (300..<500).contains(status) ? .unavailable : lost, message: message)
         }
+        let isUnknownPath = head.firstRange(of: Array(HTTPRefusal.unknownPathHeader.lowercased().utf8)) != nil
         switch status {
         case 401:
             throw CommandFailure(
                 code: .errorReply,
                 message: "the password is missing or wrong: pass --password-file FILE"
             )
-        // The store's page has the same default port.
-        case 404 where reason.hasPrefix("This path"):
+        // The store's page has the same default port. Release 0.5.0 and older send only the text.
+        case 404 where isUnknownPath || reason.hasPrefix("This path"):
             throw CommandFailure(code: .unavailable, message: stranger.message)
         case 400..<500: throw CommandFailure(code: .errorReply, message: reason)
         case 503: throw CommandFailure(code: .unavailable, message: reason)
