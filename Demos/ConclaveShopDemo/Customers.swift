@@ -5,8 +5,7 @@ import Foundation
 
 struct Customer: DurableBehavior {
     static let kind = "customer"
-    /// Customers choose their own names.
-    static let names = ["ann", "<script>alert(1)</script>", "\u{1B}[31mred\u{1B}[0m"]
+    static let names = ["ann", "bob", "chloé"]
 
     enum Message: Codable {
         case register(Reply<Done>)

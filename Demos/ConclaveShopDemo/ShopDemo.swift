@@ -26,7 +26,10 @@ struct ShopDemo {
                 """,
             options: ["orders": 60, "stay": 1],
             hidden: ["server": 0],
-            texts: ["data": "DIR", "port": "7080", "name": "CLUSTER", "restore": "FILE", "sqlite": "FILE"]
+            texts: [
+                "customers": "NAME,...", "data": "DIR", "port": "7080", "name": "CLUSTER", "restore": "FILE",
+                "sqlite": "FILE",
+            ]
         )
         do {
             if let id = demo.numbers["server"], id > 0 { return try await ShopServer.run(NodeID(UInt64(id))) }
@@ -85,7 +88,8 @@ struct ShopDemo {
     private mutating func stayOpen(_ seconds: Int, after placed: Int) async throws {
         demo.part("The shop stays open for \(seconds) s. Open an inspector, and kill a server if you like")
         for id in Self.ids { printAddress(id) }
-        try servers[Self.ids[0]]?.process.send(Command.registerCustomers)
+        let names = demo.texts["customers"]?.components(separatedBy: ",") ?? Customer.names
+        try servers[Self.ids[0]]?.process.send(Command.registerCustomers(names))
         var secondsDown: [UInt64: Int] = [:]
         for second in 1...seconds {
             for id in Self.ids {

@@ -27,7 +27,7 @@ enum Command: Codable {
     /// Restocks an item and orders it. Not answered, and not repeated if it fails.
     case sell(Int)
     /// Not answered.
-    case registerCustomers
+    case registerCustomers([String])
     /// Copies the orders into a database from now on. Answered when that is current. It is answered again when it has
     /// written the key `stopsAt`, and then stays within that transaction.
     case copy(to: String, stopsAt: String?)
@@ -107,8 +107,8 @@ actor ShopServer: Partners {
             let item = Plan.items[number % Plan.items.count]
             try cluster.host(Stock.self).send(.to(item, .putBack))
             _ = try? await cluster.host(Order.self).ask("\(number)") { .place(item: item, cents: 500, $0) }
-        case .registerCustomers:
-            for name in Customer.names {
+        case .registerCustomers(let names):
+            for name in names {
                 _ = try? await cluster.host(Customer.self).ask(name, timeout: .seconds(600)) { .register($0) }
             }
         case .copy(let path, let key): try await copyOrders(to: path, stoppingAt: key)
