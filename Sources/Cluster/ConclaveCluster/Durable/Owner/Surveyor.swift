@@ -38,6 +38,8 @@ struct Surveyor<Actor: DurableBehavior> {
         if isSound, !states.isEmpty {
             host(survey.paths.union([VersionRecord.beganMark, own]))
             isSound = await finish(&survey, through: &states, skips: true, rest: parts.times.tick / 50)
+            // The next host must repeat a survey that a stop has interrupted.
+            guard !parts.isStopped else { return }
             await add([FieldPath.surveyMark])
         } else {
             host(survey.paths.union(marks).union([FieldPath.surveyMark]))
