@@ -31,6 +31,10 @@ extension ActorRef {
         }
         return Transferred(try promise.take(Value.self)).value
     }
+
+    /// Without this overload, the compiler fails to produce a diagnostic for a closure that does not use `$0`.
+    @available(*, unavailable, message: "pass the reply, as in { .get($0) }. For a message without a reply, use send")
+    public func ask(timeout: Duration = .seconds(5), _ request: () -> Message) async throws {}
 }
 
 extension Context {

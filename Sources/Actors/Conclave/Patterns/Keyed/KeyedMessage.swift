@@ -106,6 +106,15 @@ extension ActorRef {
         try await ask(timeout: timeout) { KeyedMessage(request: .deliver(key, request($0))) }
     }
 
+    /// Gives a clear error for a closure that does not use `$0`, also in a durable ask with a request id.
+    @available(*, unavailable, message: "pass the reply, as in { .get($0) }. For a message without a reply, use send")
+    public func ask<Key, ChildMessage>(
+        _ key: Key,
+        requestID: String = "",
+        timeout: Duration = .seconds(5),
+        _ request: () -> ChildMessage
+    ) async throws where Message == KeyedMessage<Key, ChildMessage> {}
+
     /// The keys of the running actors, in start order.
     /// - Throws: `AskError`.
     public func keys<Key, ChildMessage>(timeout: Duration = .seconds(5)) async throws -> [Key]
