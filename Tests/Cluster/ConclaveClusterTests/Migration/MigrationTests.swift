@@ -19,6 +19,7 @@ extension BasketSuites {
 
         @Test("a migration that fails after it has stored states may have taken effect")
         func partialEffect() throws {
+            typealias Renamed = BasketBuilds.Renamed
             let world = try makeWorld()
             try world.deploy(Renamed.self)
             let error = #expect(throws: ClusterError.self) { _ = try world.migrate(to: Renamed.self) }
