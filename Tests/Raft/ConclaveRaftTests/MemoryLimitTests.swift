@@ -108,14 +108,18 @@ struct MemoryLimitTests {
         }
         // They take 7 MB together, and there is room for 3 MB.
         let command = [UInt8](repeating: CountingMachine.overwriting, count: 1_000_000)
-        await withTaskGroup(of: Result<Int, RaftError>.self) { group in
+        let results = await withTaskGroup(of: Result<Int, RaftError>.self) { group in
             for place in 0..<7 { group.addTask { await cluster.propose(command, on: cluster.ids[place % 3]) } }
-            for await result in group {
-                // The leader keeps few entries. A follower that gets a snapshot instead cannot know the results.
-                if result != .failure(.unknown(.snapshotReceived)) { #expect((try? result.get()) != nil, "\(result)") }
-            }
+            var results: [Result<Int, RaftError>] = []
+            for await result in group { results.append(result) }
+            return results
         }
-        #expect(await cluster.read(CountingMachine.overwriting, on: leader) == .success(7))
+        // The leader keeps few entries. A follower that gets a snapshot instead cannot know the results, and its
+        // commands may still wait at the leader.
+        let known = results.filter { $0 != .failure(.unknown(.snapshotReceived)) }
+        for result in known { #expect((try? result.get()) != nil, "\(result)") }
+        let applied = await cluster.insist { await cluster.read(CountingMachine.overwriting, on: leader) }
+        #expect((known.count...7).contains { applied == .success($0) }, "\(applied) after \(results)")
         await cluster.shutdown()
     }
 
