@@ -7,8 +7,9 @@ extension ValueDigest {
 
     /// Whether `digits` is the digest of `value`, or the one that those releases have given to their clients.
     static func matches(_ digits: Bytes, _ value: Bytes) -> Bool {
-        if (1...3).contains(value.count), let last = value.last, shortWord(of: digits) == UInt64(last) { return true }
-        return self.digits(of: value) == digits.lowercased
+        if self.digits(of: value) == digits.lowercased { return true }
+        guard (1...3).contains(value.count), let last = value.last else { return false }
+        return shortWord(of: digits) == UInt64(last)
     }
 
     /// The value of one to three bytes that has this digest, if there is one. All releases compare values alike.
