@@ -77,7 +77,10 @@ extension AnswerLost: CustomStringConvertible {
     }
 }
 
-/// A membership change or leadership transfer was refused and had no effect.
+/// A membership change or leadership transfer was refused.
+///
+/// The refused attempt has changed no member. But an earlier attempt of the same call may have had no answer, and may
+/// still have taken effect. A transfer may also end with another leader. Read the status before you rely on either.
 public struct ChangeRefused: Error, Hashable, Sendable {
     /// Why the change was refused.
     public enum Reason: Hashable, Sendable, CaseIterable {

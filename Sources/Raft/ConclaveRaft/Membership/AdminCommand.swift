@@ -68,6 +68,7 @@ package enum AdminRefusal: UInt8, Error, Hashable, Sendable, CaseIterable {
     case tooManyMembers = 21
 }
 
+// Each text is also the refusal's form at the store's client port. Clients of all releases read it, so it must stay.
 extension AdminRefusal: CustomStringConvertible {
     package var description: String {
         switch self {

@@ -15,8 +15,9 @@ struct EndMark: Hashable {
     /// The size of that segment's file.
     var sizeBytes: UInt64
     var nextSequence: UInt64
+    /// `LogRemains` tells the operator which entries are lost.
     var last: LogPosition
-    /// The term of the hard state.
+    /// The term of the hard state. No decision reads it, but release 0.5.0 ignores a name without it.
     var term: Term
 
     var name: String {
