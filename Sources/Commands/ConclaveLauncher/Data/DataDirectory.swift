@@ -29,7 +29,7 @@ package final class DataDirectory {
     let isNewCluster: Bool
     /// Servers without data in a cluster that had data.
     let serversWithoutData: [Int]
-    private let lock: LauncherLock
+    private let lock: DirectoryLock
 
     /// Opens the directory, or creates it with a new cluster id. A damaged or missing manifest is rebuilt from the
     /// servers' data.
@@ -40,7 +40,7 @@ package final class DataDirectory {
         try makeDataDirectory(path)
         try Self.refuseIncompleteRestore(path)
         try Self.refuseStrangers(path)
-        lock = try LauncherLock(path)
+        lock = try DirectoryLock.ofLauncher(path)
         do throws(CommandFailure) {
             // Check again, because a restore may have begun before the lock was taken.
             try Self.refuseIncompleteRestore(path)
@@ -201,5 +201,26 @@ package final class DataDirectory {
         guard FileManager.default.fileExists(atPath: file) else { return nil }
         // A manifest has a few hundred bytes. A file that is cut at the limit is then refused as invalid.
         return try InputFile(file).start(count: ClusterManifest.maximumBytes)
+    }
+}
+
+extension DirectoryLock {
+    /// Locks the directory of a cluster.
+    static func ofLauncher(_ path: String) throws(CommandFailure) -> DirectoryLock {
+        let file = "\(path)/\(DataDirectory.lockName)"
+        do throws(Errno) {
+            return try DirectoryLock(try? .open(path, .directory)) { () throws(Errno) in
+                try .open(file, [.readWrite, .create], permissions: 0o600)
+            }
+        } catch {
+            guard error == .wouldBlock else { throw CommandFailure(cannot: "lock \(file)", error) }
+            throw CommandFailure(
+                code: .unavailable,
+                message: """
+                    another 'conclave cluster' is running on \(path); stop it, or choose another directory with \
+                    --data DIR (and other ports with --port)
+                    """
+            )
+        }
     }
 }

@@ -28,7 +28,7 @@ extension DataDirectory {
         try makeDataDirectory(path)
         // Check first, to leave no lock file among other data. Check again under the lock.
         try requireNoData(path)
-        let lock = try LauncherLock(path)
+        let lock = try DirectoryLock.ofLauncher(path)
         defer { lock.close() }
         try requireNoData(path)
 

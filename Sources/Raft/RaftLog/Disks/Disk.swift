@@ -1,3 +1,5 @@
+import ConclaveSystem
+
 /// A flat directory of files. Servers use `PosixDisk`, tests and the simulator `MemoryDisk`.
 ///
 /// Written bytes survive a crash once `sync` has returned for their file. Name changes survive once `syncDirectory` has
@@ -66,8 +68,8 @@ package struct DiskFile: Hashable, Sendable {
     /// On `PosixDisk`, the file descriptor.
     package let number: Int32
     package let name: String
-    /// Only in the lock of a `PosixDisk`: the descriptor that locks the directory itself.
-    var lockedDirectory: Int32?
+    /// Only in the lock of a `PosixDisk`.
+    var lock: DirectoryLock?
 
     package init(number: Int32, name: String) {
         self.number = number

@@ -2,9 +2,7 @@ import ConclaveSystem
 
 /// A directory of the operating system. Any thread may call it, because its only state is the directory's descriptor.
 package final class PosixDisk: Disk {
-    /// Locked with `flock` while a process uses the directory. Contains the id of that process.
-    ///
-    /// A script may remove this file, so the directory itself is locked too. Releases up to 0.4.0 lock only the file.
+    /// The file of the `DirectoryLock`. Contains the id of the process that uses the directory.
     package static let lockName = "LOCK"
 
     package let location: String
@@ -55,26 +53,18 @@ package final class PosixDisk: Disk {
     package func lock() throws(DiskError) -> DiskFile {
         // A lock belongs to its descriptor, so each attempt needs a new one.
         let folder = try perform(.lock, nil, FileDescriptor.open(".", .directory, in: directory))
-        do throws(DiskError) {
-            guard folder.lockDirectory() else { throw lockIsHeld() }
-            var file = try lockFile()
-            file.lockedDirectory = folder.rawValue
-            return file
+        let lock: DirectoryLock
+        do throws(Errno) {
+            lock = try DirectoryLock(folder) { () throws(Errno) in
+                try openDescriptor(Self.lockName, [.readWrite, .create])
+            }
         } catch {
-            folder.unlockAndClose()
-            throw error
+            throw error == .wouldBlock ? lockIsHeld() : failure(.lock, Self.lockName, error)
         }
-    }
-
-    private func lockFile() throws(DiskError) -> DiskFile {
-        let file = try openFile(Self.lockName, [.readWrite, .create], .lock)
-        do { try file.descriptor.lock() } catch {
-            close(file)
-            guard error == .wouldBlock else { throw failure(.lock, Self.lockName, error) }
-            throw lockIsHeld()
-        }
-        try? file.descriptor.resize(to: 0)
-        try? file.descriptor.writeAll(Array("\(CurrentProcess.id)\n".utf8))
+        try? lock.file.resize(to: 0)
+        try? lock.file.writeAll(Array("\(CurrentProcess.id)\n".utf8))
+        var file = DiskFile(number: lock.file.rawValue, name: Self.lockName)
+        file.lock = lock
         return file
     }
 
@@ -121,12 +111,7 @@ package final class PosixDisk: Disk {
     package func dropCache(of file: DiskFile) -> Bool { file.descriptor.dropCache() }
 
     package func close(_ file: DiskFile) {
-        if let number = file.lockedDirectory {
-            file.descriptor.unlockAndClose()
-            FileDescriptor(number).unlockAndClose()
-        } else {
-            file.descriptor.close()
-        }
+        if let lock = file.lock { lock.close() } else { file.descriptor.close() }
     }
 
     package func rename(_ name: String, to newName: String) throws(DiskError) {
@@ -146,24 +131,20 @@ extension PosixDisk {
         _ options: FileDescriptor.OpenOptions,
         _ operation: DiskError.Operation
     ) throws(DiskError) -> DiskFile {
+        DiskFile(number: try perform(operation, name, openDescriptor(name, options)).rawValue, name: name)
+    }
+
+    private func openDescriptor(_ name: String, _ options: FileDescriptor.OpenOptions) throws(Errno) -> FileDescriptor {
         let adopts = keepsOwner && options.contains(.create)
-        let file = try perform(
-            operation,
-            name,
-            FileDescriptor.open(
-                name,
-                adopts ? options.union(.noFollow) : options,
-                permissions: permissions,
-                in: directory
-            )
-        )
+        let options = adopts ? options.union(.noFollow) : options
+        let file = try FileDescriptor.open(name, options, permissions: permissions, in: directory)
         if adopts {
             do throws(Errno) { try file.adoptOwner(of: directory.status()) } catch {
                 file.close()
-                throw failure(operation, name, error)
+                throw error
             }
         }
-        return DiskFile(number: file.rawValue, name: name)
+        return file
     }
 
     private func lockIsHeld() -> DiskError {

@@ -76,15 +76,6 @@ package struct FileDescriptor: Hashable, Sendable {
         flock(rawValue, LOCK_UN)
         close()
     }
-
-    /// Locks an open directory, which stays locked if a script removes its lock file.
-    /// Returns false if the lock is held.
-    ///
-    /// Other errors count as success, because some network file systems lock only files. So lock a file too.
-    package func lockDirectory() -> Bool {
-        do { try lock() } catch { return error != .wouldBlock }
-        return true
-    }
 }
 
 // MARK: - Reading and writing
