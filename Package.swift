@@ -109,11 +109,20 @@ let package = Package(
             ],
             path: "Sources/Cluster/ConclaveRemote"
         ),
+        // The values that Raft replicates. They know no clock, no server and no actor.
+        .target(
+            name: "ConclaveClusterState",
+            dependencies: [
+                "ConclaveBytes", "ConclaveCoding", "ConclaveFaultSites", "ConclaveSystem", "ConclaveText", "RaftCore",
+            ],
+            path: "Sources/Cluster/ConclaveClusterState"
+        ),
         .target(
             name: "ConclaveCluster",
             dependencies: [
-                "Conclave", "ConclaveBytes", "ConclaveCoding", "ConclaveFaultSites", "ConclaveNet", "ConclaveRaft",
-                "ConclaveRaftLog", "ConclaveRemote", "ConclaveSystem", "ConclaveText", "RaftCore",
+                "Conclave", "ConclaveBytes", "ConclaveClusterState", "ConclaveCoding", "ConclaveFaultSites",
+                "ConclaveNet", "ConclaveRaft", "ConclaveRaftLog", "ConclaveRemote", "ConclaveSystem", "ConclaveText",
+                "RaftCore",
             ],
             path: "Sources/Cluster/ConclaveCluster"
         ),
@@ -190,8 +199,8 @@ let package = Package(
         .target(
             name: "ConclaveInspector",
             dependencies: [
-                "Conclave", "ConclaveCluster", "ConclaveHTTP", "ConclaveNet", "ConclavePageAssets", "ConclaveSystem",
-                "ConclaveText",
+                "Conclave", "ConclaveCluster", "ConclaveClusterState", "ConclaveHTTP", "ConclaveNet",
+                "ConclavePageAssets", "ConclaveSystem", "ConclaveText",
             ],
             path: "Sources/Commands/ConclaveInspector"
         ),
@@ -231,9 +240,9 @@ let package = Package(
         .target(
             name: "ConclaveSimulator",
             dependencies: [
-                "Conclave", "ConclaveActorSimulation", "ConclaveCluster", "ConclaveKeyValue", "ConclaveNet",
-                "ConclavePlantedBugs", "ConclaveProgram", "ConclaveRaft", "ConclaveSimulation", "ConclaveSystem",
-                "ConclaveText", "RaftCore",
+                "Conclave", "ConclaveActorSimulation", "ConclaveCluster", "ConclaveClusterState", "ConclaveKeyValue",
+                "ConclaveNet", "ConclavePlantedBugs", "ConclaveProgram", "ConclaveRaft", "ConclaveSimulation",
+                "ConclaveSystem", "ConclaveText", "RaftCore",
             ],
             path: "Sources/Commands/ConclaveSimulator"
         ),
@@ -479,10 +488,10 @@ let package = Package(
         .testTarget(
             name: "ConclaveClusterTests",
             dependencies: [
-                "Conclave", "ConclaveActorSimulation", "ConclaveBytes", "ConclaveCluster", "ConclaveCoding",
-                "ConclaveDistributed", "ConclaveFaultSites", "ConclaveNet", "ConclavePlantedBugs", "ConclaveRaft",
-                "ConclaveRemote", "ConclaveSimulation", "ConclaveSimulator", "ConclaveTestSupport", "RaftCore",
-                "ReadmeBank", "SocketTestSupport",
+                "Conclave", "ConclaveActorSimulation", "ConclaveBytes", "ConclaveCluster", "ConclaveClusterState",
+                "ConclaveCoding", "ConclaveDistributed", "ConclaveFaultSites", "ConclaveNet", "ConclavePlantedBugs",
+                "ConclaveRaft", "ConclaveRemote", "ConclaveSimulation", "ConclaveSimulator", "ConclaveTestSupport",
+                "RaftCore", "ReadmeBank", "SocketTestSupport",
             ],
             path: "Tests/Cluster/ConclaveClusterTests"
         ),
@@ -510,8 +519,8 @@ let package = Package(
         .testTarget(
             name: "ConclaveInspectorTests",
             dependencies: [
-                "ConclaveCluster", "ConclaveHTTP", "ConclaveInspector", "ConclaveSimulation", "ConclaveSystem",
-                "ConclaveTestSupport", "SocketTestSupport",
+                "ConclaveCluster", "ConclaveClusterState", "ConclaveHTTP", "ConclaveInspector", "ConclaveSimulation",
+                "ConclaveSystem", "ConclaveTestSupport", "SocketTestSupport",
             ],
             path: "Tests/Commands/ConclaveInspectorTests"
         ),

@@ -1,4 +1,5 @@
 public import Conclave
+import ConclaveClusterState
 import ConclaveNet
 import ConclaveRaft
 import ConclaveRaftLog

@@ -1,4 +1,5 @@
 public import Conclave
+import ConclaveClusterState
 import ConclaveRaft
 package import ConclaveRemote
 public import RaftCore

@@ -1,3 +1,4 @@
+import ConclaveClusterState
 public import ConclaveNet
 public import ConclaveRaft
 import ConclaveRaftLog

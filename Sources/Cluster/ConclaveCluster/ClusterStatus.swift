@@ -1,3 +1,4 @@
+import ConclaveClusterState
 import ConclaveRemote
 import ConclaveText
 public import Conclave

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 import ConclaveSystem
 
 /// The program's `Codable` code has trapped.

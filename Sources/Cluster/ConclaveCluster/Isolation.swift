@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 /// Runs the program's code where a trap does not end the process: in a second system, which has trap isolation.
 ///

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 /// Sends an actor its ticks. They pause while the actor has nothing to do.
 ///

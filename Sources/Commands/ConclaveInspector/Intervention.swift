@@ -1,4 +1,5 @@
 import ConclaveCluster
+import ConclaveClusterState
 import ConclaveHTTP
 
 /// A request that retries or discards a message, or retries or cancels a job.

@@ -4,6 +4,7 @@ import Foundation
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 @Suite("Random repairs")
 struct RandomRepairTests {

@@ -3,6 +3,7 @@ import Foundation
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 @Suite("What repairs read")
 struct RepairFormatTests {

@@ -6,6 +6,7 @@ import Synchronization
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 @testable import ConclaveInspector
 
 extension DurableRepairs {

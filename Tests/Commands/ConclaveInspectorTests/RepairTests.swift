@@ -5,6 +5,7 @@ import Foundation
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 @testable import ConclaveInspector
 
 @Suite("Repairs")

@@ -3,6 +3,7 @@ import Foundation
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 @Suite("The values in an operator's JSON")
 struct RepairValueTests {

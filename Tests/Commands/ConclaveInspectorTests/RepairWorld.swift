@@ -4,6 +4,7 @@ import Synchronization
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 @testable import ConclaveInspector
 
 struct Till: DurableBehavior, Sendable, Equatable {

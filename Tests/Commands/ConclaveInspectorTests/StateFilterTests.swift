@@ -3,6 +3,7 @@ import Foundation
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 @testable import ConclaveInspector
 
 private struct Sample: Codable {

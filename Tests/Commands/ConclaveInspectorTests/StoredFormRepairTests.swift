@@ -3,6 +3,7 @@ import Foundation
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 @Suite("Repairs of states with fields that the type does not know")
 struct StoredFormRepairTests {

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 import Synchronization
 
 /// An agent whose state survives the loss of a server. It takes registered functions from any server.

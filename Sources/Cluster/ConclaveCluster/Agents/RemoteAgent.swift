@@ -1,4 +1,5 @@
 public import Conclave
+import ConclaveClusterState
 import ConclaveText
 
 /// An agent that takes registered functions from any server, and runs them one at a time.

@@ -1,4 +1,5 @@
 import Conclave
+package import ConclaveClusterState
 import ConclaveRemote
 
 /// The settings of durable actors that are not public.

@@ -1,3 +1,4 @@
+package import ConclaveClusterState
 import ConclaveCoding
 import ConclaveRaft
 import ConclaveText

@@ -1,3 +1,4 @@
+import ConclaveClusterState
 import Synchronization
 
 /// Observes the turns of durable actors and the attempts of jobs, for metrics and traces.
@@ -34,8 +35,6 @@ extension DurableInstrument {
 
 /// A turn or an attempt, as a ``DurableInstrument`` sees it.
 public struct DurableWork: Sendable {
-    static let traceLimitBytes = 1024
-
     /// The kind of the actor or the job. It has few values, as the label of a metric must.
     public let kind: String
     /// The actor's key, or the job's idempotency key.
@@ -67,7 +66,7 @@ public struct DurableWork: Sendable {
 
 // An instrument is the user's code. Whatever it does, the work runs once and keeps its result.
 extension DurableInstrument {
-    var boundedTrace: String? { currentTrace.flatMap { $0.utf8.count <= DurableWork.traceLimitBytes ? $0 : nil } }
+    var boundedTrace: String? { currentTrace.flatMap { $0.utf8.count <= DurableLimit.traceBytes ? $0 : nil } }
 
     func observeTurn(_ work: DurableWork, _ body: () throws -> Void) throws {
         var result: Result<Void, any Error>?

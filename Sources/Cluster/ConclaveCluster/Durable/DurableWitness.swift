@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 /// Sees the messages, states and results of turns and attempts, for the story of a simulated run.
 ///

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 /// Limits the warnings about failed messages. Refusals have their own limit, so that a handler's errors hide none.
 struct FailureWarnings {

@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// Reads the states of a kind that have a lower version, in the order of their shards and keys.
 struct OlderStates {
     typealias Found = (actor: ActorKey, state: StoredState)

@@ -1,6 +1,7 @@
 // What planted bugs do if that takes more than the line at their site. Only simulations run this code.
 
 import Conclave
+import ConclaveClusterState
 import ConclaveRaft
 import Synchronization
 

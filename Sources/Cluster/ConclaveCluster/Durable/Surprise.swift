@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// Something that the contract allows, but that a real fault causes only if it hits the right moment.
 ///
 /// The code offers one to `DurableOptions.surprises` at each such moment. Only simulations set that.

@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// The W3C headers `traceparent` and `tracestate`, and their form as the trace of a ``DurableInstrument``.
 ///
 /// A tracer injects its headers into this value, and extracts them from it. See <doc:WebFrontEnds>.
@@ -25,10 +27,10 @@ public struct TraceHeaders: Hashable, Sendable {
     ///
     /// A `tracestate` that does not fit loses whole entries, from its end.
     public var text: String? {
-        guard let parent, (1...DurableWork.traceLimitBytes).contains(parent.utf8.count),
+        guard let parent, (1...DurableLimit.traceBytes).contains(parent.utf8.count),
             !parent.utf8.contains(UInt8(ascii: " "))
         else { return nil }
-        let room = DurableWork.traceLimitBytes - parent.utf8.count - 1
+        let room = DurableLimit.traceBytes - parent.utf8.count - 1
         var kept = Array((state ?? "").utf8.prefix(room + 1))
         if kept.count > room { kept = Array(kept[..<(kept.lastIndex(of: UInt8(ascii: ",")) ?? 0)]) }
         return kept.isEmpty ? parent : parent + " " + String(decoding: kept, as: UTF8.self)

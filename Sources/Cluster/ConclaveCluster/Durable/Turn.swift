@@ -1,4 +1,5 @@
 public import Conclave
+import ConclaveClusterState
 import ConclaveCoding
 import ConclaveRemote
 

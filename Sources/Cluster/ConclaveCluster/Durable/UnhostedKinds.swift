@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 /// Warns of messages that wait for a kind that no server hosts.
 struct UnhostedKinds {

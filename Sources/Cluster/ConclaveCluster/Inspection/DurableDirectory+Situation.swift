@@ -1,3 +1,4 @@
+import ConclaveClusterState
 public import RaftCore
 
 #if canImport(FoundationEssentials)

@@ -1,5 +1,6 @@
 package import Conclave
 import ConclaveBytes
+import ConclaveClusterState
 import RaftCore
 
 /// All kinds, and all that needs an operator, at one point of the log.

@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// A position in the list of an inbox. It stays valid while other items come and go.
 package struct InboxCursor: Comparable, Sendable {
     /// Messages that were set aside, timers or sends; then a timer's due time; then the id.

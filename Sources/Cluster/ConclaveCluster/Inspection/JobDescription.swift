@@ -1,3 +1,4 @@
+import ConclaveClusterState
 import ConclaveCoding
 import ConclaveText
 import RaftCore
@@ -50,11 +51,6 @@ extension JobRecord {
 }
 
 extension DurableTable {
-    /// The servers that run this kind of job, ascending. Empty for the kind of a durable actor.
-    func runners(of kind: ClusterName, _ ownership: Ownership) -> [ServerProcess] {
-        jobs.kinds[kind]?.activeRunners(ownership).sorted() ?? []
-    }
-
     /// The server of each shard. Jobs have no owners, so their runners count with equal parts.
     func owners(of kind: ClusterName, _ ownership: Ownership) -> [NodeID] {
         let runners = runners(of: kind, ownership)

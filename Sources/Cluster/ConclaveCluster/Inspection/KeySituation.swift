@@ -1,3 +1,4 @@
+import ConclaveClusterState
 import RaftCore
 
 /// All that the table has about one key, at one point of the log.
@@ -174,5 +175,13 @@ extension JobRecord {
         if state == .paused, end != nil { return "the job " + Self.messageFailureText }
         if !lastError.isEmpty { return String(decoding: lastError, as: UTF8.self) }
         return losses.isEmpty ? nil : "the server of an attempt has failed"
+    }
+}
+
+extension DurableTable {
+    /// Empty once the upgrade has converted all jobs.
+    var shardsOfOldJobs: [KeyedParts] {
+        let ids = map.version.storesJobsAsRecords ? oldJobShards : shards.keys.filter(\.kind.isKindOfJob)
+        return ids.map { KeyedParts($0, in: self) }
     }
 }

@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// A kind as operators name it. A job and a durable actor may have the same one.
 package struct KindName: Equatable, Sendable {
     /// `DurableBehavior.kind` or `DurableJob.kind`.

@@ -1,4 +1,5 @@
 package import Conclave
+import ConclaveClusterState
 import ConclaveSystem
 import Synchronization
 

@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// The steps of a graceful stop. A pure value.
 ///
 ///     draining → stoppingSingletons → leaving → passingLeadership → done

@@ -1,3 +1,4 @@
+import ConclaveClusterState
 import ConclaveFaultSites
 import RaftCore
 

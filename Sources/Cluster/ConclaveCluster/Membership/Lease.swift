@@ -1,3 +1,4 @@
+import ConclaveClusterState
 import RaftCore
 
 /// This process's right to run named actors and singletons. A pure value; times are `ClusterParts.leaseTime`.

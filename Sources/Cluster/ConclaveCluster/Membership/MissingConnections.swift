@@ -1,3 +1,4 @@
+import ConclaveClusterState
 import RaftCore
 
 /// Decides when to warn of a server that renews its lease, but whose actors are not connected. A pure value.

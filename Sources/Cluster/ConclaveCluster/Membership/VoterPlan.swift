@@ -1,3 +1,4 @@
+import ConclaveClusterState
 import RaftCore
 
 /// Decides which servers the leader promotes and demotes. A pure value.

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 import ConclaveFaultSites
 
 /// Converts older states, and stores them as an import with a `Repair.Guard`, which fails if one of them has changed.

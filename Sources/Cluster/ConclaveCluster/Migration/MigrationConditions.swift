@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// Whether the cluster is ready for a migration, at one moment. A pure value.
 struct MigrationConditions: Sendable {
     let record: VersionRecord

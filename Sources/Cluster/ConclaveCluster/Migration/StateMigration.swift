@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 import ConclaveText
 
 /// The steps of a migration. Each takes little time and memory, and may be repeated.

@@ -1,6 +1,7 @@
 // An actor's monitors learn of its end before its server has freed its names. A successor waits for that.
 
 import Conclave
+import ConclaveClusterState
 import ConclaveRemote
 import RaftCore
 

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 import ConclaveRemote
 
 /// The names that this server holds for mapped references.

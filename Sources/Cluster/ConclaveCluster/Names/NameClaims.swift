@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// The names that this server holds or has asked for. A pure value.
 ///
 /// The operations on one name run one after the other. Each attempt has a new ticket, and the cluster refuses a ticket

@@ -1,4 +1,5 @@
 import Conclave
+package import ConclaveClusterState
 
 // Retrying or discarding a message, and retrying or cancelling a job. A repetition is harmless without a request id.
 //

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 // Deleting a key, and removing a kind.
 extension DurableRepairs {

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 import ConclaveRaft
 import ConclaveText
 import Synchronization

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 extension DurableRepairs {
     /// The record with which this server may change a state. For an older state, it waits for another server's survey.

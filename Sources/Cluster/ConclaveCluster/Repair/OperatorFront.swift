@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 import Synchronization
 
 /// Passes operators' messages to the router, as `DurableFront` passes those of the program. They are encoded already.

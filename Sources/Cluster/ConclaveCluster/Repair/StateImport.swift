@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 /// One import, from its first part to its commit. The table collects the states, and this value collects the plan.
 package struct StateImport: Sendable {

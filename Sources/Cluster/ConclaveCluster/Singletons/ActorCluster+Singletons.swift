@@ -1,4 +1,5 @@
 public import Conclave
+import ConclaveClusterState
 
 extension ActorCluster {
     /// Offers to run an actor of which the cluster has at most one, and returns a reference that follows it.

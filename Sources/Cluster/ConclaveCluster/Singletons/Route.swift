@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 import ConclaveRemote
 
 /// The membership actor's view of a `Route`.

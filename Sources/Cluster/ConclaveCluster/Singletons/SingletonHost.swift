@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 /// How this server runs a singleton.
 struct SingletonOffer: Sendable {

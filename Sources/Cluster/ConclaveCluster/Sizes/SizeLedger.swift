@@ -1,3 +1,4 @@
+import ConclaveClusterState
 import ConclaveRaft
 
 /// The largest keys of one server's replica, and all that nears a limit. A pure value.

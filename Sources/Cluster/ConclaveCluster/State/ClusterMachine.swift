@@ -1,5 +1,6 @@
 import Conclave
 import ConclaveBytes
+package import ConclaveClusterState
 package import ConclaveRaft
 import ConclaveSystem
 

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 /// Calls that wait until the replica shows a process as a host of a kind. Any thread may use it.
 ///

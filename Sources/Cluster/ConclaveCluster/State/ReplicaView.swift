@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 import ConclaveRaft
 
 /// The latest state of this server's replica, for any thread to read. During a replay of the log it is out of date.

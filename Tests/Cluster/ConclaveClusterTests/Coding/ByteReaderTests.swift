@@ -2,6 +2,7 @@ import ConclaveBytes
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 @Suite struct ByteReaderTests {
     private func varint(_ bytes: [UInt8], allowsPadding: Bool = true) throws -> UInt64 {

@@ -3,6 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 /// The clocks of all servers step together.
 @Suite struct ClockStepTests {

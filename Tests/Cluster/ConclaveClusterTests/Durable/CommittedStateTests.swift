@@ -3,6 +3,7 @@ import Synchronization
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 /// Reads the state of a `Journal`, and counts how often it is decoded. Only one test uses it.
 private struct CountedJournal: DurableBehavior {

@@ -5,6 +5,7 @@ import Synchronization
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 private enum Transfer: Codable {
     case pay(Int, Reply<Int>)

@@ -5,6 +5,7 @@ import Synchronization
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 @Suite struct DurableFailureTests {
     private static let first = NodeID(1)

@@ -5,6 +5,7 @@ import Synchronization
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 /// Always has mail from itself.
 private struct Spinner: DurableBehavior {

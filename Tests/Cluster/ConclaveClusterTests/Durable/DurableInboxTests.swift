@@ -5,6 +5,7 @@ import Synchronization
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 /// Sends and timers arrive in order, and only a message that is at fault is set aside.
 @Suite struct DurableInboxTests {

@@ -4,6 +4,7 @@ import Synchronization
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 /// Records each turn and attempt. A trace is a path, which each of them extends.
 private final class Recorder: DurableInstrument, ActorInstrument {

@@ -3,6 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 /// What the log decides, whatever an owner believes, and how it stores that since `machineVersion` 1.
 @Suite struct DurableLogRuleTests {

@@ -4,6 +4,7 @@ import Synchronization
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 /// Answers how many turns its decoded value has had.
 private struct Forgetful: DurableBehavior {

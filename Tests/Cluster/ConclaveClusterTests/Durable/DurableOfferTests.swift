@@ -4,6 +4,7 @@ import Synchronization
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 /// What `offer` accepts arrives, and the rest is refused at the call.
 @Suite struct DurableOfferTests {

@@ -4,6 +4,7 @@ import Synchronization
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 extension DurableSum {
     /// For a test in its own process, which ends if the answers are wrong.

@@ -4,6 +4,7 @@ import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 @testable import ConclaveCoding
 
 @Suite struct DurableTableTests {

@@ -3,6 +3,7 @@ import Synchronization
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 /// A durable actor that does what its message says.
 struct Journal: DurableBehavior {

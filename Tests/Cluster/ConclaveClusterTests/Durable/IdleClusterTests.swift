@@ -3,6 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 /// What an idle cluster does, and that its sleeping actors miss nothing.
 @Suite struct IdleClusterTests {

@@ -4,6 +4,7 @@ import Foundation
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 /// One core and the real table, with a leader that may refuse batches.
 private struct Rig {

@@ -4,6 +4,7 @@ import Synchronization
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 private struct Outage: Error, CustomStringConvertible { let description = "no answer\n" }
 

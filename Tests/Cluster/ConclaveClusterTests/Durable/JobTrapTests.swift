@@ -2,6 +2,7 @@ import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 #if os(Linux)
     @Suite struct JobTrapTests {

@@ -2,6 +2,7 @@ import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 @Suite struct KeyHistoryTests {
     private static let save = CommitStep.save(StoredState(version: 0, bytes: [1]))

@@ -5,6 +5,7 @@ import Synchronization
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 private let n1 = NodeID(1)
 

@@ -2,6 +2,7 @@ import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 @testable import ConclaveRaft
 
 @Suite struct OwnerCoreTests {

@@ -3,6 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 /// Drives an `OwnerCore` with a real table and no cluster. Effects complete in a random order, and the replica lags.
 ///

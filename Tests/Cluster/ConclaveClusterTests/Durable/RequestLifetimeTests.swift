@@ -3,6 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 @Suite struct RequestLifetimeTests {
     private static let save = CommitStep.save(StoredState(version: 0, bytes: [1]))

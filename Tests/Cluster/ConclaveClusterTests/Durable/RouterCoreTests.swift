@@ -2,6 +2,7 @@ import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 /// Marks a call as an ask. A core must not touch it.
 private struct UnusedReply: CallerReply {

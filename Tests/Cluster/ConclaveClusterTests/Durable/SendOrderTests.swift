@@ -4,6 +4,7 @@ import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 /// A key receives the sends that were committed before an ask began, and then the ask.
 @Suite struct SendOrderTests {

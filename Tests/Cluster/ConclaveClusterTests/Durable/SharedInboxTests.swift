@@ -3,6 +3,7 @@ import Synchronization
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 /// Owners and snapshots hold copies of an inbox on other threads, while the applier changes it.
 @Suite struct SharedInboxTests {

@@ -3,6 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 private let day = Duration.seconds(86_400)
 private let payment = JobKind("payment", input: Int.self, outcome: Order.Message.paid)

@@ -2,6 +2,7 @@ import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 private struct Tagged: DurableBehavior {
     static let kind = "tagged"

@@ -4,6 +4,7 @@ import Foundation
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 /// Data format 6 orders calls after sends, and lets retries share a turn. Its logs must replay alike in later builds.
 @Suite struct StoredOrderTests {

@@ -3,6 +3,7 @@ import Foundation
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 /// Data format 5 has last turns, last errors, repairs and unfinished imports.
 @Suite struct StoredRepairTests {

@@ -4,6 +4,7 @@ import Synchronization
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 /// Iterates over a journal's states in a task on one server.
 private final class Watcher: Sendable {

@@ -3,6 +3,7 @@ import Synchronization
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 protocol BasketLine: Codable, Sendable {
     init()

@@ -5,6 +5,7 @@ import Synchronization
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 private typealias Old = BasketBuilds.Old
 private typealias Noted = BasketBuilds.Noted

@@ -4,6 +4,7 @@ import RaftCore
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 func clusterName(_ text: String) -> ClusterName {
     guard let name = ClusterName(bytes: text.utf8) else { preconditionFailure("not a name: \(text)") }

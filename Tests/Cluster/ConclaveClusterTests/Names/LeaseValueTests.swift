@@ -3,6 +3,7 @@ import RaftCore
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 @Suite struct LeaseValueTests {
     private let times = LeaseTimes(lease: 2_000_000_000)

@@ -4,6 +4,7 @@ import Synchronization
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 @Suite struct MappedNameTests {
     /// Registers a new mapping in each incarnation. The mapping adds 100 for each start so far.

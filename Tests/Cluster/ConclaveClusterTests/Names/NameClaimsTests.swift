@@ -3,6 +3,7 @@ import RaftCore
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 @Suite struct NameClaimsTests {
     private let name = clusterName("a")

@@ -4,6 +4,7 @@ import Foundation
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 @Suite struct RestoredTokenTests {
     /// Starts a server, and returns the tokens of a few names. Real sockets and files: the lease and the timeouts are

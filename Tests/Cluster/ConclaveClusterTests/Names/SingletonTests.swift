@@ -5,6 +5,7 @@ import Synchronization
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 @testable import ConclaveRaft
 
 @Suite struct SingletonTests {

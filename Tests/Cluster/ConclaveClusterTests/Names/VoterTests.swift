@@ -5,6 +5,7 @@ import RaftCore
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 @Suite struct VoterTests {
     private let times = LeaseTimes(lease: 2_000_000_000)

@@ -5,6 +5,7 @@ import Foundation
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 /// Another build of `Journal`, which can read only states without entries.
 private struct WordJournal: DurableBehavior {

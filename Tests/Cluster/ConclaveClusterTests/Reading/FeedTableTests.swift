@@ -4,6 +4,7 @@ import RaftCore
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 extension TestRandom {
     fileprivate mutating func number(_ range: ClosedRange<Int>) -> Int { Int.random(in: range, using: &self) }

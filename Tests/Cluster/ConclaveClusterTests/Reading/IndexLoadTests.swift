@@ -3,6 +3,7 @@ import Foundation
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 private struct Crate: DurableBehavior {
     static let kind = "crate"

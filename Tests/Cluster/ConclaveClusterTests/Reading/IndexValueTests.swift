@@ -4,6 +4,7 @@ import Foundation
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 private struct Parcel: DurableBehavior {
     static let kind = "parcel"

@@ -5,6 +5,7 @@ import Synchronization
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveClusterState
 
 /// A build of one kind. Its turns store nothing.
 private protocol Build: DurableBehavior {}

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 import ConclaveCoding
 
 /// One run of a job's work.

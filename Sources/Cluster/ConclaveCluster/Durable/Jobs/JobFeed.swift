@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 /// What the replica says to one runner.
 struct JobUpdate: Sendable {

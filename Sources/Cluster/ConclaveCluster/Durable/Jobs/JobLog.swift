@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 /// What `JobRunnerCore` has to say to operators.
 enum JobEvent {

@@ -1,4 +1,5 @@
 public import Conclave
+import ConclaveClusterState
 
 /// How one server runs the jobs of a kind. The options are not stored, so they also apply to earlier jobs.
 public struct JobOptions: Sendable {

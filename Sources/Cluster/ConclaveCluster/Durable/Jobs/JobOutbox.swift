@@ -1,3 +1,4 @@
+import ConclaveClusterState
 import ConclaveRaft
 
 /// Decides when a runner proposes a batch, and keeps its reports until they are committed. A pure value.

@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// How many attempts of one kind of job may begin in a period, on all servers together.
 ///
 ///     JobOptions(rate: JobRate(10, per: .seconds(1)))

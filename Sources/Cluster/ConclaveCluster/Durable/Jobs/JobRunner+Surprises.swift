@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 // An exploration changes and delays the events and effects of the core: see `Surprise`.
 extension JobRunner {

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 // An exploration may end an attempt while its work is suspended: at its begin, after each checkpoint, and at gaps that
 // double. The seed chooses the first gap, so the seeds together reach each moment of the work.

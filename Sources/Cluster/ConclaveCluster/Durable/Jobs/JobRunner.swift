@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 import ConclaveRaft
 
 /// Runs the jobs of one kind on this server: gives `JobRunnerCore` its events, and performs its effects.

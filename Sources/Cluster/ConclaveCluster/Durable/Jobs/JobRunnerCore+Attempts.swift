@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 // From a claim to the end of its worker.
 extension JobRunnerCore {
     /// How a worker has ended.

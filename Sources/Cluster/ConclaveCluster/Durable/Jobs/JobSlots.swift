@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// Counts the attempts of one kind of job on one server against its limit. A pure value.
 struct JobSlots {
     private let limit: Int

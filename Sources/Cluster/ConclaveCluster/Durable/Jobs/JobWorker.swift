@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 import ConclaveCoding
 
 /// The user's code for one kind of job, without its types.

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 /// One durable actor in memory, whatever its type. Its gate and its runner pass it back and forth.
 ///

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 import ConclaveRaft
 
 /// Logs the jobs and the stored messages that no server takes.

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 /// Sums up the turns that the owner releases in one batch, so that a turn needs neither a lock nor the clock.
 struct EndedTurns {

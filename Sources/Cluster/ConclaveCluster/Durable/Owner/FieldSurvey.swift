@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 import ConclaveCoding
 
 /// Stable digests of the paths of a type's fields, sorted, at least one and at most 1,024.

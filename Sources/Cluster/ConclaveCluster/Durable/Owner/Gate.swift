@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// The output gate of one actor in one epoch: it holds the output of turns until their commit. A pure value.
 ///
 ///     waiting → (load if necessary, run) → held → in flight → released

@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// An actor on the server that owns it in this epoch.
 struct GateID: Hashable, Sendable {
     let actor: ActorKey

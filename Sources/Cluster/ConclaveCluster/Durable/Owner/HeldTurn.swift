@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 /// What a turn handles.
 enum TurnInput: Sendable {

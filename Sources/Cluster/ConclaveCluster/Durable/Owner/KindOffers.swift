@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 import ConclaveRaft
 
 /// Offers the kinds that this server hosts until the log has recorded them for its membership. A pure value.

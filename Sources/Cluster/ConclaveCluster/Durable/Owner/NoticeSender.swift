@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 /// A message for an actor that is not durable.
 struct Notice: Sendable {

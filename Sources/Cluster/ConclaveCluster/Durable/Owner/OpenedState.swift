@@ -1,3 +1,4 @@
+import ConclaveClusterState
 import ConclaveCoding
 
 /// An actor's decoded value, and what this build knows about the bytes that it came from.

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 /// What the owner has for each router. Outcomes for another server wait until `pack`.
 struct Outboxes {

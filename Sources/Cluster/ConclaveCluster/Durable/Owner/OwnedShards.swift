@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// The shards that this process owns according to its replica, and when their actors have mail. A pure value.
 struct OwnedShards {
     struct Shard {

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 import ConclaveRaft
 
 // From held turns through the log to their release.

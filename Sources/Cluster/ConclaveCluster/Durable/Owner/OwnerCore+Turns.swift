@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 // From a gate with work to its held turns.
 extension OwnerCore {
     /// These inboxes have changed in the replica.

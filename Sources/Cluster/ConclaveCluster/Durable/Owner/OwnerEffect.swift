@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 /// What `OwnerCore` needs done, in order. Each comment names the event that must bring the result.
 ///

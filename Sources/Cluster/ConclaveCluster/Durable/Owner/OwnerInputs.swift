@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 // What `OwnerCore` knows about its server.
 
 /// Fixed for the life of a process.

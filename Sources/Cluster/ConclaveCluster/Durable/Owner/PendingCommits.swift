@@ -1,3 +1,4 @@
+import ConclaveClusterState
 import ConclaveRaft
 
 /// Stands for the commits of turns that have changed nothing.

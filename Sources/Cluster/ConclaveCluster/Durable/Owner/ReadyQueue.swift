@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// The actors whose inboxes have an item that is due. A pure value.
 ///
 /// The kinds take turns, and the actors of a kind are served in the order of their arrival. So none can starve another.

@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// The errors of calls that an owner has stored in this second. A pure value.
 ///
 /// Storing an error is a write. A caller that repeats a failing call so causes one a second, and not one for each call.

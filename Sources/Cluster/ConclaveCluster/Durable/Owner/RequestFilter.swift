@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// Tells without a load that a request id is new to an actor, as most are. A pure value.
 ///
 /// It starts as a copy of the replica's tags. Within an epoch, only the actor's own turns add ids, and they all pass

@@ -1,3 +1,4 @@
+import ConclaveClusterState
 import RaftCore
 
 /// What the replica has for an actor's next turns.

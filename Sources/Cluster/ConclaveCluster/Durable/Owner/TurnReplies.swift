@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 import ConclaveRemote
 
 /// Makes the replies of one message, and collects what the handler has passed to them. A runner uses it for each turn.

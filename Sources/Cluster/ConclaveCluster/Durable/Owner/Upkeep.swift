@@ -1,3 +1,4 @@
+import ConclaveClusterState
 import ConclaveRaft
 
 /// Decides when `DurableCommand.upkeep` is due. A pure value.

@@ -1,3 +1,4 @@
+import ConclaveClusterState
 import ConclaveCoding
 
 /// What the cluster has recorded for one version of a kind: the paths of its fields, and marks that look like paths.

@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// The turns that the log has refused for now, and that run again later. A pure value.
 ///
 /// Most wait for room in a full inbox, and get it in the order of their arrival. The turn of an inbox item holds back

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 /// The states that reads of keys have decoded lately. Any thread may use it.
 ///

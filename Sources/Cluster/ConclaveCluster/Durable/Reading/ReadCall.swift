@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 import Synchronization
 
 /// One call that reads this server's replica: Raft's read barrier, and then any number of lookups.

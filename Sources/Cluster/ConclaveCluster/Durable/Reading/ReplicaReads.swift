@@ -1,3 +1,4 @@
+import ConclaveClusterState
 import Synchronization
 
 /// Lets any thread read this server's table and indexes, both from one moment.

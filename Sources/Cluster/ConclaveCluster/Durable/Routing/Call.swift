@@ -1,11 +1,6 @@
+import ConclaveClusterState
 import ConclaveRemote
 import RaftCore
-
-/// One start of one server.
-struct ServerProcess: Hashable, Sendable {
-    let server: NodeID
-    let process: UInt64
-}
 
 /// A caller's message, on its way from a router to the actor's owner.
 ///
@@ -94,7 +89,7 @@ extension Done {
 extension CallOutcome {
     static let replyLimit = 256
 
-    fileprivate static let storedOnlyDone = done(Answer.onlyDone).encoded
+    private static let storedOnlyDone = done(Answer.onlyDone).encoded
 
     /// The form in which a request id keeps it. Empty if it is too large.
     var stored: [UInt8] { if case .done(Answer.onlyDone) = self { Self.storedOnlyDone } else { encoded } }
@@ -110,11 +105,6 @@ extension CallOutcome {
         let text = "the request with this id was done before, but its answer is not kept. Do not repeat it"
         self = (try? from.outcome()) ?? .failed(ClusterError(.alreadyDone, text))
     }
-}
-
-extension String {
-    /// At most `DurableLimit.reasonBytes` of UTF-8.
-    var shortened: [UInt8] { Array(utf8.prefix(DurableLimit.reasonBytes)) }
 }
 
 extension FieldWriter {
@@ -153,14 +143,6 @@ extension FieldWriter {
 }
 
 extension FieldReader {
-    /// Reads a `CallOutcome.stored`.
-    mutating func storedOutcome() throws(UnreadableClusterData) -> [UInt8] {
-        try take(count(atMost: RequestLog.answerLimitBytes)) { [skipsBlobs] bytes in
-            if skipsBlobs { return [] }
-            return bytes.elementsEqual(CallOutcome.storedOnlyDone) ? CallOutcome.storedOnlyDone : Array(bytes)
-        }
-    }
-
     mutating func outcome() throws(UnreadableClusterData) -> CallOutcome {
         switch try byte() {
         case 1:

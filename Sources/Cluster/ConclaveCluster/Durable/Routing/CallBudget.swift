@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// Counts a server's calls from their acceptance to their outcome: for each key, each front and the server. A pure
 /// value.
 ///

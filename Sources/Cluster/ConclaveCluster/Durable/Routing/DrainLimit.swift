@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 /// Decides how long a server that stops waits for the calls that it has accepted. A pure value.
 struct DrainLimit {

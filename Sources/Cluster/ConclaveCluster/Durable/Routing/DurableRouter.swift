@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 import ConclaveFaultSites
 import ConclaveRemote
 import RaftCore

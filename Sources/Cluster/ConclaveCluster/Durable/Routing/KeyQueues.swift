@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// Gives each key a window of calls in flight. Its further calls wait here, apart from the other keys'. A pure value.
 ///
 /// While all keys together have too much in flight, a window is only an equal part of that limit. A key can always

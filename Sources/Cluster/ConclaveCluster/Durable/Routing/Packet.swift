@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// A server's two clocks at the moment when it writes or reads a packet.
 struct PacketTime {
     /// In nanoseconds of the process's clock.
@@ -163,7 +165,7 @@ extension FieldReader {
             waited += try short()
         }
         let request = id.map { Call.Request(id: $0, digest: digest, askedAt: now.signed - waited.signed) }
-        let trace = kind == .callsWithTraces ? try blob(atMost: DurableWork.traceLimitBytes) : []
+        let trace = kind == .callsWithTraces ? try blob(atMost: DurableLimit.traceBytes) : []
         let call = Call(
             for: actor,
             request: request,

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 import ConclaveRemote
 import RaftCore
 
@@ -75,8 +76,4 @@ extension ClusterParts {
     func noteDeadLetter(for recipient: String, of type: Any.Type, _ error: any Error) {
         root.noteDeadLetter(for: recipient, of: type, .failed(error))
     }
-}
-
-extension MembershipEntry {
-    var holder: ServerProcess { ServerProcess(server: server, process: process) }
 }

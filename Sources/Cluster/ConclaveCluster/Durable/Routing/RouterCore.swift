@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 /// Decides where and when a server's calls go, and keeps each until it has an outcome. A pure value.
 ///

@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// The calls of a shard, or of one of its keys.
 ///
 /// A key gets a route of its own if its former owner is slow to answer a call that `offer` or `sendWhenRoom` has

@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// Groups the equal differences of one kind. A pure value.
 struct FindingList: Sendable {
     /// What the values of one finding share.

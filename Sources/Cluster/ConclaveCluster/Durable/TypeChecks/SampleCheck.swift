@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 import ConclaveCoding
 
 /// Compares a type with the states, sends and timers of its kind. It decodes only those that `ShapeSet` finds new.

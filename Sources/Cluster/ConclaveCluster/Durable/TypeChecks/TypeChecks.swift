@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 /// The latest check of each kind on one server. Any thread may use it.
 final class TypeChecks: Sendable {

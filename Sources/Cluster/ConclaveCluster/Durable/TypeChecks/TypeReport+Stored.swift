@@ -1,3 +1,4 @@
+import ConclaveClusterState
 import ConclaveRaft
 
 extension TypeReport {

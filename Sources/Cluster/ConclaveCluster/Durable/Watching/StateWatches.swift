@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 import ConclaveFaultSites
 
 /// The readers that follow durable actors in this server's replica. Any thread may use it.

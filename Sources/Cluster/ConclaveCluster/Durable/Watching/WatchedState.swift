@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 /// One committed state of a durable actor. All its readers on a server share the decoded value.
 final class WatchedState: Sendable {

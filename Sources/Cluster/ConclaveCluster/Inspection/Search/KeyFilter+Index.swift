@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 extension KeyFilter {
     /// The states that may match, by shard. Nil unless an index narrows them to `limit`.
     func candidates(in table: DurableTable, _ indexes: [StateIndex], of kind: ClusterName, limit: Int)

@@ -1,3 +1,4 @@
+import ConclaveClusterState
 import ConclaveCoding
 import ConclaveText
 

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 /// Reads a feed up to its first current page. For a large kind, that takes longer than a request may.
 final class FeedCollector: Sendable {

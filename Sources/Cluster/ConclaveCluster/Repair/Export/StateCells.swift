@@ -1,3 +1,4 @@
+import ConclaveClusterState
 import ConclaveText
 
 #if canImport(FoundationEssentials)

@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 // The pages of an export as cells.
 extension StateExport {
     /// How many states are searched for the fields of an optional struct.

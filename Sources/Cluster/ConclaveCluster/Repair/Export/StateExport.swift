@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 /// One export, from one moment. It holds the states of that moment, which share their memory with the table until a
 /// turn changes them.

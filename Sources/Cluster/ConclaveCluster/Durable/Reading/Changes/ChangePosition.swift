@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// The progress of a reader in a feed. A pure value.
 struct ChangePosition: Equatable, Sendable {
     /// The reader needs no deletion up to this stamp: it has applied them, or its first load began after them.

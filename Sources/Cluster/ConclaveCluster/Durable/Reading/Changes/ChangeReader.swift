@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 import ConclaveRaft
 
 /// One iteration of `StoredChanges`. It begins with `follow`.

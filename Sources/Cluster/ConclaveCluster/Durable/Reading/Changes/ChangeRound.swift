@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// All that a reader lacks at one moment. A value.
 ///
 /// A reader finishes its round before it looks at the table again. So it reaches a current page, however fast the kind

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 /// The readers that wait for the next change of a kind in this server's replica. Any thread may use it.
 ///

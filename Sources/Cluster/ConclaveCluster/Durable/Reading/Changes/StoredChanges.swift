@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 extension DurableDirectory {
     /// Like ``ActorCluster/changes(of:after:timeout:)``, for a kind whose type this server need not know.
     ///

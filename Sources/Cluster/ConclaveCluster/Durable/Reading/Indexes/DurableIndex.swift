@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 #if canImport(FoundationEssentials)
     public import FoundationEssentials
 #else

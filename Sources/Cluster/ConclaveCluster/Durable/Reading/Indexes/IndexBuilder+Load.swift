@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 // The first pass over all states of a kind. See `IndexLoad`.
 extension IndexBuilder {
     /// Of the entries that the builder makes between two checks of the memory limit.

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveClusterState
 
 /// Enters the pending states of one index, in slices. It works outside the applier, so turns continue.
 struct IndexBuilder: Sendable {

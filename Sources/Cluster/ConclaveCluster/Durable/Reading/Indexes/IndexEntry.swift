@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// The limits of reads and indexes. No command's result depends on them.
 enum ReadLimit {
     /// Of one server.

@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// What an index keeps while its builder sorts the entries of the stored states outside the lock. A pure value.
 ///
 /// Invariant: the index's entries are the builder's, without `removed`, and with `added`.

@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// All pages of a query, as one sequence.
 struct IndexMatches<Actor: DurableBehavior>: AsyncSequence, Sendable {
     let query: IndexQuery

@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// One page of a query, before its states are decoded.
 struct StoredPage: Sendable {
     typealias Row = (entry: SortKey, actor: ActorKey, state: StoredState)

@@ -1,3 +1,4 @@
+import ConclaveClusterState
 import ConclaveText
 
 /// The values of one query, and its way to one moment of an index.

@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// The entries of an index that a query selects.
 struct IndexSelection: Sendable {
     /// With the types that were known when the values were read.

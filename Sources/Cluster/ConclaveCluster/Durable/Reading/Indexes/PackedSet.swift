@@ -1,3 +1,5 @@
+import ConclaveClusterState
+
 /// Distinct keys in ascending order. A pure value.
 ///
 /// Like `SortedSet`, it is a B+ tree of two levels. A leaf packs its keys into one buffer, because an allocation for

@@ -1,4 +1,5 @@
 import ConclaveBytes
+import ConclaveClusterState
 
 // The end of a page as text, in hexadecimal digits: the format, the last entry, and four bytes of a digest.
 //

@@ -1,3 +1,4 @@
+import ConclaveClusterState
 import ConclaveFaultSites
 
 /// One index of one server. A value that runs no code of the program.

@@ -1,4 +1,5 @@
 import ConclaveCluster
+import ConclaveClusterState
 import ConclaveSimulation
 import Synchronization
 

@@ -1,0 +1,22 @@
+// Which sends come before a caller.
+extension DurableTable {
+    /// The first and the last id of the sends that a caller of this actor must wait for. The outcome of a job
+    /// counts only if a send follows it.
+    ///
+    /// Nil if the inbox has no send, or if it is stuck: its next item has failed, waits for a full inbox, or was held
+    /// by two owners that failed. Ids grow. So a caller that notes the upper bound in a linearizable query may continue
+    /// once the result is nil or starts above that bound, however many sends follow.
+    package func awaitedSends(of actor: ActorKey) -> ClosedRange<UInt64>? {
+        guard mailCount > 0, let inbox = inbox(of: actor), let first = inbox.mail.first,
+            first.due == 0, inbox.waitsFor == nil, let last = inbox.mail.last(where: { $0.job == nil })
+        else { return nil }
+        let next = inbox.timers.first.flatMap { $0.mayFire(before: first, at: .max) ? $0 : nil } ?? first
+        guard next.suspectedCrashes == 0 || next.since > map[actor.shard].suspectThrough else { return nil }
+        return first.id...max(first.id, last.id)
+    }
+
+    /// Whether a call overtakes a send, if the actor has handled its sends only up to this id.
+    package func overtakesSends(of actor: ActorKey, after handled: UInt64) -> Bool {
+        awaitedSends(of: actor).map { $0.upperBound > handled } ?? false
+    }
+}

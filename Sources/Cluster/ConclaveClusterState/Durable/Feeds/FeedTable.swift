@@ -1,0 +1,91 @@
+/// The feeds of the followed kinds. A pure value, as a part of `DurableTable`.
+package struct FeedTable: Sendable {
+    package private(set) var kinds: [ClusterName: Feed] = [:]
+    /// Of the current command: its log time, or just after the last change of any feed if that is later.
+    ///
+    /// Commands can share a log time. A reader that comes between two of them must still tell them apart.
+    private var stamp: Microseconds = 0
+
+    package var sizeBytes: Int { kinds.values.reduce(0) { $0 + $1.deletionBytes } }
+
+    /// When the next record of a deletion expires.
+    package var expiresAt: Microseconds? { kinds.values.lazy.compactMap(\.expiresAt).min() }
+
+    /// The stamp that a change of this kind gets in the current command. Nil if the kind is not followed.
+    package func stamp(of kind: ClusterName) -> Microseconds? { kinds.index(forKey: kind) == nil ? nil : stamp }
+
+    mutating func beginCommand(at now: Microseconds) {
+        stamp = kinds.values.reduce(now) { max($0, $1.changedAt + 1) }
+        guard now >= expiresAt ?? .max else { return }
+        for kind in Array(kinds.keys) { kinds[kind]?.dropExpiredDeletions(at: now) }
+    }
+
+    /// Does nothing if the kind is followed. Returns false if too many others are.
+    package mutating func follow(_ kind: ClusterName, id: UInt64) -> Bool {
+        guard kinds[kind] == nil else { return true }
+        guard kinds.count < DurableLimit.kinds else { return false }
+        kinds[kind] = Feed(id: id, changedAt: stamp)
+        return true
+    }
+
+    package mutating func note(_ change: DurableTable.Replacement, _ limits: FeedLimits) {
+        kinds[change.actor.kind]?.note(change, at: stamp, limits)
+    }
+
+    func canFreeMemory(_ limits: FeedLimits) -> Bool {
+        kinds.values.contains { $0.deletionBytes > limits.reservedDeletionBytes }
+    }
+
+    /// Drops about this much of each kind's oldest records, but none of its reserve.
+    mutating func freeMemory(bytes: Int, _ limits: FeedLimits) {
+        for (kind, size) in kinds.mapValues(\.deletionBytes) {
+            kinds[kind]?.dropDeletions(keepingBytes: max(size - bytes, limits.reservedDeletionBytes))
+        }
+    }
+}
+
+// The records 34 and 35 of a snapshot.
+extension FeedTable {
+    static let recordCodes: ClosedRange<UInt8> = 34...35
+
+    /// Calls `record` for each record, with the function that writes it.
+    package func write(_ record: ((inout FieldWriter) -> Void) throws -> Void) rethrows {
+        for (kind, feed) in kinds.sorted(by: { $0.key < $1.key }) {
+            try record {
+                $0.put(byte: 34)
+                $0.put(kind)
+                $0.put(feed.id)
+                $0.put(short: feed.changedAt)
+                $0.put(short: feed.droppedThrough)
+            }
+            for shard in ShardID.all(of: kind) {
+                for (key, stamp) in feed.deletions.times(in: shard).sorted(by: { $0.key < $1.key }) {
+                    try record {
+                        $0.put(byte: 35)
+                        $0.put(ActorKey(key, in: shard))
+                        $0.put(short: stamp)
+                    }
+                }
+            }
+        }
+    }
+
+    mutating func readRecord(_ code: UInt8, _ from: inout FieldReader) throws(UnreadableClusterData) {
+        if code == 34 {
+            let kind = try from.name()
+            try from.require(kinds[kind] == nil && kinds.count < DurableLimit.kinds)
+            kinds[kind] = try Feed(id: from.number(), changedAt: from.short(), droppedThrough: from.short())
+        } else {
+            let actor = try from.actor()
+            let stamp: Microseconds = try from.short()
+            let isNew = kinds[actor.kind].map { $0.deletions.times(in: actor.shard)[actor.key] == nil }
+            try from.require(isNew == true)
+            kinds[actor.kind]?.addDeletion(of: actor, at: stamp)
+        }
+    }
+}
+
+extension ShardID {
+    /// In the order of their indexes.
+    package static func all(of kind: ClusterName) -> [ShardID] { (0..<count).map { ShardID(kind: kind, index: $0) } }
+}

@@ -1,0 +1,210 @@
+import RaftCore
+
+// The records of jobs in a snapshot of format 4 or 5. See "Jobs" in Internals/Formats.md.
+extension JobTable {
+    /// Calls `emit` for each record, with a function that writes it. Equal tables give equal bytes.
+    package func write(_ emit: ((inout FieldWriter) -> Void) throws -> Void) rethrows {
+        try emit { writer in
+            writer.put(byte: 10)
+            writer.put(short: counter)
+        }
+        for (process, time) in absentSince.sorted(by: { $0.key < $1.key }) {
+            try emit { writer in
+                writer.put(byte: 11)
+                writer.put(process)
+                writer.put(short: time)
+            }
+        }
+        for (kind, time) in pacedAt.sorted(by: { $0.key < $1.key }) {
+            try emit { writer in
+                writer.put(byte: 19)
+                writer.put(kind)
+                writer.put(short: time)
+            }
+        }
+        for deletion in deletions {
+            try emit { writer in
+                writer.put(byte: 15)
+                writer.put(deletion.starter)
+                writer.put(short: deletion.through)
+                writer.put(byte: deletion.cancels ? 1 : 0)
+            }
+        }
+        for (name, kind) in kinds.sorted(by: { $0.key < $1.key }) {
+            try emit { writer in
+                writer.put(byte: 12)
+                writer.put(name)
+                writer.put(count: kind.runners.count)
+                for (process, runner) in kind.runners.sorted(by: { $0.key < $1.key }) {
+                    writer.put(process)
+                    writer.put(short: runner.sequence)
+                    writer.put(slots: runner.slots)
+                    if version.recordsJobEndings { writer.put(runner.pace) }
+                }
+            }
+        }
+        for (shard, records) in records.sorted(by: { $0.key < $1.key }) {
+            for key in records.keys.sorted() {
+                guard let record = records[key] else { continue }
+                try emit { writer in
+                    writer.put(byte: 13)
+                    writer.put(record)
+                    if version.recordsJobEndings { writer.put(record.history) }
+                    writer.put(short: kinds[shard.kind]?.rank(of: record) ?? 0)
+                }
+            }
+        }
+    }
+
+    mutating func readRecord(_ code: UInt8, _ from: inout FieldReader) throws(UnreadableClusterData) {
+        switch code {
+        case 10: counter = try from.short()
+        case 11:
+            let process = try from.process()
+            absentSince[process] = try from.short()
+        case 12:
+            let name = try from.jobKind()
+            try from.require(kinds[name] == nil)
+            var kind = JobsOfKind()
+            for _ in 0..<(try from.short()) {
+                let process = try from.process()
+                kind.runners[process] = try JobsOfKind.Runner(sequence: from.short(), slots: from.slots())
+                if version.recordsJobEndings { kind.runners[process]?.pace = try from.pace() }
+            }
+            kinds[name] = kind
+        case 13:
+            var record = try from.record()
+            if version.recordsJobEndings { record.history = try from.jobHistory() }
+            try from.require(self[record.job.id] == nil && record.job.number <= counter)
+            add(record, rank: try from.short())
+            changes = Changes()
+            startersWithOutcomes = []
+        case 15: deletions.append(try Deletion(starter: from.actor(), through: from.short(), cancels: from.flag()))
+        case 19 where version.recordsJobEndings:
+            let kind = try from.jobKind()
+            pacedAt[kind] = try from.short()
+        default: throw UnreadableClusterData()
+        }
+    }
+}
+
+extension FieldWriter {
+    fileprivate mutating func put(_ record: JobRecord) {
+        put(record.job.stored)
+        put(record.job.starter)
+        put(short: record.job.number)
+        put(short: record.job.startedAt)
+        put(record.state)
+        put(count: JobRecord.storedEnds.firstIndex(of: record.end) ?? 0)
+        for number in [record.attempts, record.failures, record.repeatedFailures] { put(short: number) }
+        for flag in [record.needsIsolation, record.isCancelled, record.isDetached] { put(byte: flag ? 1 : 0) }
+        put(blob: record.lastError)
+        put(blob: record.checkpoint)
+        put(optional: record.lastServer?.rawValue)
+        put(optional: record.preference?.until.count)
+        if let preference = record.preference { put(optional: preference.server?.rawValue) }
+        for numbers in [record.failedOn.map(\.rawValue), record.unreadableFor] {
+            put(count: numbers.count)
+            for number in numbers { put(number) }
+        }
+        put(count: record.losses.count)
+        for loss in record.losses {
+            put(loss.process)
+            put(byte: loss.company.rawValue)
+        }
+    }
+
+    fileprivate mutating func put(_ history: JobHistory) {
+        put(byte: history.lastEnding?.rawValue ?? 0)
+        put(short: history.excusedFailures)
+        put(short: history.retryPlace)
+        put(short: history.longestLostRun)
+        put(count: history.hungOn.count)
+        for process in history.hungOn { put(process) }
+    }
+
+    private mutating func put(_ state: JobRecord.State) {
+        switch state {
+        case .waiting: put(byte: 1)
+        case .delayed(let time):
+            put(byte: 2)
+            put(short: time)
+        case .running(let claim):
+            put(byte: 3)
+            put(claim.holder)
+            put(short: claim.token)
+            put(short: claim.grantedAt)
+            put(byte: claim.takesSlot ? 1 : 0)
+        case .paused: put(byte: 4)
+        case .finished(let message):
+            put(byte: 5)
+            put(blob: message)
+        }
+    }
+}
+
+extension FieldReader {
+    fileprivate mutating func record() throws(UnreadableClusterData) -> JobRecord {
+        var record = JobRecord(job: try StartedJob(job(), starter: actor(), number: short(), startedAt: short()))
+        record.state = try jobState()
+        record.end = JobRecord.storedEnds[try count(atMost: JobRecord.storedEnds.count - 1)]
+        record.attempts = try short()
+        record.failures = try short()
+        record.repeatedFailures = try short()
+        record.needsIsolation = try flag()
+        record.isCancelled = try flag()
+        record.isDetached = try flag()
+        record.lastError = try reason()
+        record.checkpoint = try blob(atMost: JobLimit.checkpointBytes)
+        record.lastServer = try optionalNumber().map { NodeID($0) }
+        if let until = try optionalNumber() {
+            try require(until <= DurableLimit.number)
+            record.preference = JobRecord.Preference(
+                server: try optionalNumber().map { NodeID($0) },
+                until: Microseconds(count: until)
+            )
+        }
+        record.failedOn = try numbers().map { NodeID($0) }
+        record.unreadableFor = try numbers()
+        for _ in 0..<(try count(atMost: JobLimit.losses)) {
+            let process = try process()
+            guard let company = JobLoss.Company(rawValue: try byte()) else { throw UnreadableClusterData() }
+            record.losses.append(JobLoss(process: process, company: company))
+        }
+        return record
+    }
+
+    fileprivate mutating func jobHistory() throws(UnreadableClusterData) -> JobHistory {
+        var history = try JobHistory(
+            lastEnding: ending(),
+            excusedFailures: short(),
+            retryPlace: short(),
+            longestLostRun: short()
+        )
+        for _ in 0..<(try count(atMost: JobLimit.hungAttempts)) { history.hungOn.append(try number()) }
+        return history
+    }
+
+    /// One for each runner, and one for a runner that has left.
+    private mutating func numbers() throws(UnreadableClusterData) -> [UInt64] {
+        var numbers: [UInt64] = []
+        for _ in 0..<(try count(atMost: ClusterState.serverLimit + 1)) { numbers.append(try number()) }
+        return numbers
+    }
+
+    private mutating func jobState() throws(UnreadableClusterData) -> JobRecord.State {
+        switch try byte() {
+        case 1: .waiting
+        case 2: try .delayed(until: short())
+        case 3: try .running(JobClaim(holder: process(), token: short(), grantedAt: short(), takesSlot: flag()))
+        case 4: .paused
+        case 5: try .finished(blob())
+        default: throw UnreadableClusterData()
+        }
+    }
+}
+
+extension JobRecord {
+    /// The index is stored.
+    fileprivate static let storedEnds: [End?] = [nil, .failed, .cancelled, .crashed]
+}

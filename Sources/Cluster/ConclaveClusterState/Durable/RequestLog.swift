@@ -1,0 +1,220 @@
+import ConclaveCoding
+
+/// Tells a retry from another message with the same request id. A part is 0 if it is unknown or not compared.
+package struct MessageDigest: Equatable, Sendable {
+    var caseName: UInt32
+    package var arguments: UInt32
+
+    package init(caseName: UInt32 = 0, arguments: UInt32 = 0) {
+        self.caseName = caseName
+        self.arguments = arguments
+    }
+
+    /// What differs, in words. Nil if both may be the same message.
+    package func difference(to other: Self) -> String? {
+        func differ(_ a: UInt32, _ b: UInt32) -> Bool { a != b && a != 0 && b != 0 }
+        if differ(caseName, other.caseName) { return "another case" }
+        return differ(arguments, other.arguments) ? "other arguments" : nil
+    }
+}
+
+/// The request ids that one actor has handled. A pure value.
+///
+/// The latest `keptCount` ids stay with their answers. An older id stays without them until it expires, so that a retry
+/// is also safe on a busy actor. Such an actor has millions of ids, so they are packed into one array.
+package struct RequestLog: Sendable {
+    package struct Entry: Sendable {
+        package let id: ClusterName
+        package let time: Microseconds
+        package var digest = MessageDigest()
+    }
+
+    /// A request that was done. The answer is an encoded `CallOutcome`, or empty if only the id is kept.
+    package typealias Done = (digest: MessageDigest, answer: [UInt8])
+
+    static let keptCount = 64
+    package static let answerLimitBytes = 4096
+    /// The `CallOutcome` whose only answer is `Done`. Most ids have it, and they share this array.
+    static let usualAnswer: [UInt8] = {
+        var writer = FieldWriter()
+        writer.put(raw: [1, 1, 1])
+        writer.put(blob: WireFormat.record([:]))
+        return writer.bytes
+    }()
+    /// A longer log has a hash table.
+    private static let scannedCount = 256
+
+    package private(set) var count = 0
+    private var entryBytes = 0
+    /// When the latest id was added.
+    private(set) var lastTime: Microseconds = 0
+    /// The `tag` of each id, oldest first. It may begin with those of removed ids.
+    package private(set) var tags: [UInt16] = []
+    /// Each entry, oldest first. Those before `start` were removed.
+    private var records = FieldWriter()
+    private var start = 0
+    /// The answers of the latest ids, with their places in `records`.
+    private var answers: [(place: Int, answer: [UInt8])] = []
+    /// A hash table of places in `records`, with linear probing and -1 for a free slot. It keeps removed ids.
+    private var slots: [Int] = []
+
+    /// The time of the oldest id.
+    var firstTime: Microseconds? { count > 0 ? entry(at: start).entry.time : nil }
+
+    /// With the headers of three arrays, and its places in the table and in two queues.
+    package func memoryBytes(of key: ClusterName) -> Int {
+        guard count > 0 else { return 0 }
+        let places = MemoryCost.slot(Self.self, for: key) + 2 * DueQueue.memoryBytes(of: key)
+        return places + 3 * MemoryCost.array(1) + entryBytes
+    }
+
+    /// An id has about 20 further bytes in `records` and `tags`, and three of `slots`.
+    private static func memoryBytes(id: ClusterName) -> Int { (id.count + 20) * 3 / 2 + 24 }
+
+    private static func memoryBytes(answer: [UInt8]) -> Int {
+        MemoryCost.element((Int, [UInt8]).self) + MemoryCost.array(answer.count)
+    }
+
+    package var brokenInvariant: String? {
+        var bytes = answers.reduce(0) { $0 + Self.memoryBytes(answer: $1.answer) }
+        var ids = 0
+        var place = start
+        while place < records.bytes.count {
+            let (entry, end) = entry(at: place)
+            bytes += Self.memoryBytes(id: entry.id)
+            ids += 1
+            place = end
+        }
+        return miscount(of: "a request log's count", count, ids)
+            ?? miscount(of: "a request log's entryBytes", entryBytes, bytes)
+    }
+
+    package func find(_ id: ClusterName) -> Done? {
+        place(of: id).map { place in (entry(at: place).entry.digest, answers.first { $0.place == place }?.answer ?? [])
+        }
+    }
+
+    /// Passes each id with its answer to `body`, oldest first.
+    package func forEach(_ body: (Entry, [UInt8]) throws -> Void) rethrows {
+        var place = start
+        for index in answers.count - count..<answers.count {
+            let (entry, end) = entry(at: place)
+            try body(entry, index < 0 ? [] : answers[index].answer)
+            place = end
+        }
+    }
+
+    /// Does nothing if the id is known.
+    package mutating func remember(_ entry: Entry, answer: [UInt8]) {
+        guard place(of: entry.id) == nil else { return }
+        if answers.count == Self.keptCount { entryBytes -= Self.memoryBytes(answer: answers.removeFirst().answer) }
+        let place = records.bytes.count
+        answers.append((place, answer))
+        tags.append(entry.id.tag)
+        records.put(entry.id)
+        records.put(short: entry.time)
+        records.put(entry.digest)
+        count += 1
+        lastTime = entry.time
+        entryBytes += Self.memoryBytes(id: entry.id) + Self.memoryBytes(answer: answer)
+        guard count > Self.scannedCount || !slots.isEmpty else { return }
+        if 4 * tags.count <= 3 * slots.count { index(entry.id, at: place) } else { compact() }
+    }
+
+    /// Removes the oldest ids while they are older than `time` and not among the last `kept`.
+    ///
+    /// - Returns: the latest time of a removed id, or 0.
+    @discardableResult
+    mutating func removeSurplus(before time: Microseconds, keeping kept: Int = keptCount) -> Microseconds {
+        var latest: Microseconds = 0
+        while count > kept, let first = firstTime, first < time {
+            latest = max(latest, first)
+            removeFirst()
+        }
+        return latest
+    }
+
+    /// - Precondition: the log is not empty.
+    @discardableResult
+    package mutating func removeFirst() -> (entry: Entry, answerBytes: Int) {
+        let (first, end) = entry(at: start)
+        let answer = answers.count == count ? answers.removeFirst().answer : nil
+        start = end
+        count -= 1
+        entryBytes -= Self.memoryBytes(id: first.id) + (answer.map { Self.memoryBytes(answer: $0) } ?? 0)
+        if start > records.bytes.count / 2 { compact() }
+        return (first, answer?.count ?? 0)
+    }
+
+    private func entry(at place: Int) -> (entry: Entry, end: Int) {
+        var from = FieldReader(records.bytes[place...])
+        guard let entry = try? Entry(id: from.name(), time: from.short(), digest: from.digest()) else {
+            preconditionFailure("no request id begins at \(place)")
+        }
+        return (entry, from.position)
+    }
+
+    private func place(of id: ClusterName) -> Int? {
+        guard !slots.isEmpty else {
+            var place = tags.hasTag(id.tag) ? start : records.bytes.count
+            while place < records.bytes.count {
+                let (entry, end) = entry(at: place)
+                if entry.id == id { return place }
+                place = end
+            }
+            return nil
+        }
+        var slot = id.hashValue & (slots.count - 1)
+        while case let place = slots[slot], place >= 0 {
+            if place >= start, entry(at: place).entry.id == id { return place }
+            slot = (slot + 1) & (slots.count - 1)
+        }
+        return nil
+    }
+
+    private mutating func index(_ id: ClusterName, at place: Int) {
+        var slot = id.hashValue & (slots.count - 1)
+        while slots[slot] >= 0 { slot = (slot + 1) & (slots.count - 1) }
+        slots[slot] = place
+    }
+
+    /// Frees the memory of removed ids, and makes a hash table that is at most half full.
+    private mutating func compact() {
+        if start > 0 {
+            let kept = Array(records.bytes[start...])
+            records = FieldWriter()
+            records.put(raw: kept)
+            tags = Array(tags.suffix(count))
+            answers = answers.map { [start] in ($0.place - start, $0.answer) }
+        }
+        start = 0
+        slots = []
+        guard count > Self.scannedCount else { return }
+        slots = Array(repeating: -1, count: 1 << (Int.bitWidth - (2 * count - 1).leadingZeroBitCount))
+        var place = 0
+        while place < records.bytes.count {
+            let (entry, end) = entry(at: place)
+            index(entry.id, at: place)
+            place = end
+        }
+    }
+}
+
+extension [UInt16] {
+    /// Like `contains`. The loop has no early exit, so the compiler uses vector instructions.
+    package func hasTag(_ tag: UInt16) -> Bool {
+        var found: UInt16 = 0
+        for other in self { found |= other == tag ? 1 : 0 }
+        return found != 0
+    }
+}
+
+extension FieldReader {
+    /// Reads a `CallOutcome.stored`.
+    mutating func storedOutcome() throws(UnreadableClusterData) -> [UInt8] {
+        try take(count(atMost: RequestLog.answerLimitBytes)) { [skipsBlobs] bytes in
+            if skipsBlobs { return [] }
+            return bytes.elementsEqual(RequestLog.usualAnswer) ? RequestLog.usualAnswer : Array(bytes)
+        }
+    }
+}

@@ -1,0 +1,54 @@
+/// What stored values take in memory, in bytes, with the headers and the free room of their collections.
+///
+/// The costs follow from the contents alone, so all replicas count the same. No command's result depends on them.
+package enum MemoryCost {
+    /// An object or an array's buffer has a header, and `malloc` adds 8 bytes and rounds up to 16.
+    package static func object(_ bytes: Int) -> Int { (16 + bytes + 8 + 15) & ~15 }
+
+    package static func array(_ bytes: Int) -> Int { bytes == 0 ? 0 : object(16 + bytes) }
+
+    /// An array that grows has up to twice the room that it needs.
+    package static func element<Element>(_: Element.Type) -> Int { MemoryLayout<Element>.stride * 3 / 2 }
+
+    /// A hash table that grows is three eighths to three quarters full.
+    package static func slot<Value>(_: Value.Type, for key: ClusterName) -> Int {
+        2 * (MemoryLayout<ClusterName>.stride + MemoryLayout<Value>.stride) + key.heapBytes
+    }
+}
+
+extension Dictionary {
+    /// Call this after a removal. A dictionary never gives memory back by itself.
+    package mutating func shrinkIfSparse() {
+        guard capacity > 12, count < capacity / 3 else { return }
+        var smaller = Self(minimumCapacity: count)
+        for (key, value) in self { smaller[key] = value }
+        self = smaller
+    }
+}
+
+/// Fields that nearly always have their defaults.
+protocol RareFields: Equatable, Sendable {
+    init()
+}
+
+/// Keeps rare fields out of line. They take only one word while they have their defaults. A pure value.
+struct Boxed<Fields: RareFields>: Equatable, Sendable {
+    private final class Box: Sendable {
+        let fields: Fields
+
+        init(_ fields: Fields) { self.fields = fields }
+    }
+
+    private var box: Box?
+
+    var fields: Fields {
+        get { box?.fields ?? Fields() }
+        set { box = newValue == Fields() ? nil : Box(newValue) }
+    }
+
+    var isEmpty: Bool { box == nil }
+
+    var memoryBytes: Int { isEmpty ? 0 : MemoryCost.object(MemoryLayout<Fields>.size) }
+
+    static func == (a: Self, b: Self) -> Bool { a.fields == b.fields }
+}
