@@ -63,6 +63,24 @@ extension BasketSuites {
             #expect(try world.visit(world.rare, as: Remarked.self) == 1 && !world.hasNote())
         }
 
+        @Test("a server that stops leaves its unfinished survey open", .proves("migration-1"))
+        func stop() throws {
+            let world = try slowWorld()
+            try world.deploy(Remarked.self)
+            try world.visit("today", as: Remarked.self)
+            try #require(try world.record().isSurveyOpen)
+            // Prolongs the moment of a stop in which Raft still accepts commands.
+            let parts = try world.cluster().parts
+            parts.shared.withLock { $0.isStopped = true }
+            try world.simulation.advance(by: .seconds(1))
+            parts.shared.withLock { $0.isStopped = false }
+            #expect(try world.record().isSurveyOpen)
+            try world.deploy(Remarked.self)
+            try world.visit("today", as: Remarked.self)
+            try world.simulation.advance(by: .seconds(2))
+            #expect(try world.record().isSurveyed)
+        }
+
         @Test("after a crash during the survey, no build drops a field that a turn stored", .proves("migration-1"))
         func crash() throws {
             let world = try slowWorld()
