@@ -98,6 +98,21 @@ import Testing
         #expect(rig.history(of: 0) == [call] && rig.outcomes.count == 1)
     }
 
+    @Test("a copy of the core does not share its request ids with the original")
+    func copiedCore() throws {
+        let rig = try OwnerRig(seed: 1)
+        rig.call(0, .write, requestID: try ClusterName("first"))
+        try rig.settle()
+        rig.call(0, .write, requestID: try ClusterName("second"))
+        for var core in [rig.core, rig.core] {
+            var effects: [OwnerEffect] = []
+            core.advance(at: rig.time)
+            core.takeEffects(into: &effects)
+            let runsWithoutLoad = if case .run? = effects.first { true } else { false }
+            #expect(runsWithoutLoad)
+        }
+    }
+
     @Test("while a member lacks the latest stored version, the upkeep continues")
     func olderMember() throws {
         let core = try OwnerRig(seed: 1).core

@@ -30,6 +30,7 @@ final class OwnerRig {
     var hasFaults = false
     var hungKey: Int?
     var core: OwnerCore
+    private(set) var time = OwnerTime()
     /// The leader's.
     private(set) var table = DurableTable()
     /// A message's number is its index. A call has the number of its message.
@@ -81,13 +82,19 @@ final class OwnerRig {
     // MARK: Events
 
     @discardableResult
-    func call(_ key: Int, _ action: Action, from server: UInt64 = 1, timeout: Nanoseconds? = nil) -> Int {
+    func call(
+        _ key: Int,
+        _ action: Action,
+        from server: UInt64 = 1,
+        timeout: Nanoseconds? = nil,
+        requestID: ClusterName? = nil
+    ) -> Int {
         let number = add(Message(key: key, action: action))
         let call = Call(
             for: keys[key],
-            request: nil,
+            request: requestID.map { Call.Request(id: $0, askedAt: time.now.signed) },
             message: Self.bytes(of: number),
-            expiresAt: timeout.map { core.time.now + $0 } ?? .max,
+            expiresAt: timeout.map { time.now + $0 } ?? .max,
             from: ServerProcess(server: NodeID(server), process: server),
             number: UInt64(number)
         )
@@ -101,7 +108,7 @@ final class OwnerRig {
     /// Commits a send, as the turn of an actor on another server does.
     func send(_ key: Int, _ action: Action) {
         let number = add(Message(key: key, action: action))
-        table.send(Self.bytes(of: number), to: keys[key], trace: [], at: core.time.logTime, &output)
+        table.send(Self.bytes(of: number), to: keys[key], trace: [], at: time.logTime, &output)
         replicate()
     }
 
@@ -114,17 +121,17 @@ final class OwnerRig {
     }
 
     func tick(count: UInt64 = 1) {
-        let now = core.time.now + count * Self.times.tick
-        core.time = OwnerTime(logTime: now.microseconds, timeOfDay: now.microseconds, now: now)
-        core.follow(view)
-        core.tick(count: Int(count))
+        let now = time.now + count * Self.times.tick
+        time = OwnerTime(logTime: now.microseconds, timeOfDay: now.microseconds, now: now)
+        core.follow(view, at: time)
+        core.tick(count: Int(count), at: now)
     }
 
     /// Lets one thing happen.
     func step() throws {
         switch random.below(6) {
-        case 0: core.advance()
-        case 1: core.startCommits()
+        case 0: core.advance(at: time)
+        case 1: core.startCommits(at: time.now)
         case 2: if !pending.isEmpty { try complete(pending.remove(at: random.below(pending.count))) }
         case 3: for _ in 0..<random.below(applier.count + 1) { applier.removeFirst()() }
         default: for _ in 0..<random.below(mailbox.count + 1) { mailbox.removeFirst()(&core) }
@@ -136,7 +143,7 @@ final class OwnerRig {
     /// Runs until only the passing of time or the hung key can cause more.
     func settle() throws {
         for _ in 0..<100_000 {
-            core.advance()
+            core.advance(at: time)
             takeEffects()
             if applier.isEmpty, mailbox.isEmpty, pending.allSatisfy(hangs), !core.commits.canStart, core.ready.isEmpty {
                 return
@@ -186,13 +193,14 @@ final class OwnerRig {
         for effect in effects {
             switch effect {
             case .load(let loads, let now):
-                read { core, table in
+                read { [unowned self] core, table in
                     for (slot, actor, calls) in loads {
-                        core.loaded(slot, LoadedActor(actor, for: calls, at: now, from: table))
+                        core.loaded(slot, LoadedActor(actor, for: calls, at: now, from: table), at: time)
                     }
                 }
             case .readInboxes(let shards): read { $0.noteWakes(shards.flatMap($1.dueTimes)) }
-            case .readRooms(let receivers): read { $0.endWaits($1.rooms(of: receivers)) }
+            case .readRooms(let receivers):
+                read { [unowned self] in $0.endWaits($1.rooms(of: receivers), at: time.now) }
             case .release(let turns, _):
                 for turn in turns { if let call = turn.call { end(call, turn.outcome) } }
             case .finish(let call, let outcome): end(call, outcome)
@@ -220,14 +228,17 @@ final class OwnerRig {
     private func complete(_ effect: OwnerEffect) throws {
         guard !hangs(effect) else { return pending.append(effect) }
         switch effect {
-        case .run(let batch, _): core.ran((batch.gate, run(batch), batch.activation))
+        case .run(let batch, _): core.ran((batch.gate, run(batch), batch.activation), at: time.now)
         case .commit(let batch):
             let result = try commit(batch)
-            afterReplication { core, _ in core.proposed(lane: batch.lane, result) }
-        case .check(let check): if !fails() { afterReplication { $0.checked(check.number, check.results(in: $1)) } }
+            afterReplication { [unowned self] core, _ in core.proposed(lane: batch.lane, result, at: time.now) }
+        case .check(let check):
+            guard !fails() else { return }
+            afterReplication { [unowned self] in $0.checked(check.number, check.results(in: $1), at: time.now) }
         case .offer(let kind, let epoch, let fields):
-            core.offered(kind, memberEpoch: epoch, .success(try apply(.host(kind, memberEpoch: epoch, fields))))
-        case .upkeep(let command): core.upkept(.success(try apply(command)))
+            let answer = try apply(.host(kind, memberEpoch: epoch, fields))
+            core.offered(kind, memberEpoch: epoch, .success(answer), at: time.now)
+        case .upkeep(let command): core.upkept(.success(try apply(command)), at: time.now)
         default: Issue.record("\(effect) does not wait")
         }
     }
@@ -242,7 +253,7 @@ final class OwnerRig {
     private func apply(_ command: DurableCommand) throws -> ClusterAnswer {
         let before = table.map
         var bytes = command.encoded
-        bytes.withUnsafeMutableBytes { DurableCommand.stamp($0) { core.time.logTime.count } }
+        bytes.withUnsafeMutableBytes { DurableCommand.stamp($0) { time.logTime.count } }
         let (stamped, stamp) = try DurableCommand.decode(bytes[...])
         let answer = try table.apply(stamped, at: stamp, cluster.ownership, &output)
         replicate(changesPlacement: table.map != before)
@@ -254,7 +265,7 @@ final class OwnerRig {
         let wakes = exchange(&output.wakes, with: [])
         applier.append { [unowned self, table] in
             replica = table
-            if changesPlacement { mailbox.append { [unowned self] in $0.follow(view) } }
+            if changesPlacement { mailbox.append { [unowned self] in $0.follow(view, at: time) } }
             mailbox.append { $0.noteWakes(wakes) }
         }
     }

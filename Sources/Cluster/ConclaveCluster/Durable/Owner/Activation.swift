@@ -9,8 +9,6 @@ class Activation: @unchecked Sendable {
 
     /// The state after its last turn.
     @exclusivity(unchecked) final var stored: StoredState?
-    /// Nil until a call has a request id, and while the actor has very many ids. Only the owner uses it.
-    @exclusivity(unchecked) final var requests: RequestFilter?
 
     init(stored: StoredState?) { self.stored = stored }
 

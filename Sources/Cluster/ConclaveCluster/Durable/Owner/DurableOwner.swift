@@ -40,6 +40,8 @@ struct DurableOwner: Behavior {
 
     let parts: ClusterParts
     var core: OwnerCore
+    /// The last reading of the clocks. Messages that may come once for each call do not renew it.
+    var time = OwnerTime()
     var runners: TurnRunners
     var releaser: TurnReleaser
     var outboxes: Outboxes
@@ -67,7 +69,7 @@ struct DurableOwner: Behavior {
         // The clock may have stepped during the sleep. The log must learn that before it stores a timer with a date.
         if ticker.isAsleep {
             readClocks()
-            core.follow(parts.ownerView)
+            core.follow(parts.ownerView, at: time)
         }
         switch message {
         case .calls, .wakes, .ran: break
@@ -87,29 +89,30 @@ struct DurableOwner: Behavior {
         case .runsJobs: beginFollowing(context)
         case .counted(let jobs, let hasOldJobs, let kinds):
             backlogs.counted(jobs, hasOldJobs: hasOldJobs, unhosted: kinds, gap: core.upkeep.gap)
-        case .upkept(let result): core.upkept(result)
-        case .offered(let kind, let memberEpoch, let result): core.offered(kind, memberEpoch: memberEpoch, result)
+        case .upkept(let result): core.upkept(result, at: time.now)
+        case .offered(let kind, let memberEpoch, let result):
+            core.offered(kind, memberEpoch: memberEpoch, result, at: time.now)
         case .calls(let calls): for (call, epoch) in calls { core.add(call, epoch: epoch) }
         case .wakes(let wakes): core.noteWakes(wakes)
-        case .loaded(let actors): for (slot, loaded) in actors { core.loaded(slot, loaded) }
-        case .rooms(let rooms): core.endWaits(rooms)
+        case .loaded(let actors): for (slot, loaded) in actors { core.loaded(slot, loaded, at: time) }
+        case .rooms(let rooms): core.endWaits(rooms, at: time.now)
         case .ran(let runner, let runnerState): if let result = runners.finished(runner, runnerState) { ran(result) }
         case .runnerEnded(let runnerState, let reason):
             if let result = runners.ended(runnerState, reason) { ran(result) }
-        case .proposed(let lane, let result): core.proposed(lane: lane, result)
-        case .checked(let number, let results): core.checked(number, results)
+        case .proposed(let lane, let result): core.proposed(lane: lane, result, at: time.now)
+        case .checked(let number, let results): core.checked(number, results, at: time.now)
         case .remote(let event): if case .lost(let server, _) = event { core.connectionLost(to: server) }
         case .check: follow(context.myself)
         case .tick:
             let count = ticker.ticked()
             follow(context.myself)
-            core.tick(count: count)
+            core.tick(count: count, at: time.now)
             runners.tick()
             outboxes.removeEmpty()
         case .alarm: core.alarmRang()
         case .flush:
             pendingFlush.arrived()
-            core.startCommits()
+            core.startCommits(at: time.now)
             // The log works while the outcomes are encoded.
             performEffects(context)
             outboxes.pack()
@@ -124,8 +127,8 @@ struct DurableOwner: Behavior {
 
     mutating func batchEnded(_ context: borrowing Context<Message>) {
         readClocks()
-        core.advance()
-        if core.hasOnlyOneCall && core.commits.canStart { core.startCommits() }
+        core.advance(at: time)
+        if core.hasOnlyOneCall && core.commits.canStart { core.startCommits(at: time.now) }
         performEffects(context)
         releaser.record()
         outboxes.send()
@@ -155,24 +158,31 @@ struct DurableOwner: Behavior {
 
     private mutating func follow(_ myself: ActorRef<Message>) {
         let view = parts.ownerView
-        core.follow(view)
+        core.follow(view, at: time)
         backlogs.follow(view.content, myself)
     }
 
     private mutating func readClocks() {
-        core.time = parts.ownerTime
-        if PlantedBug.ownClock.fires { useOwnClock() }
+        time = parts.ownerTime
+        if PlantedBug.ownClock.fires {
+            core.time = time
+            useOwnClock()
+            time = core.time
+        }
     }
 
     private mutating func ran(_ result: TurnBatch.Result) {
         if PlantedBug.earlyReply.fires { replyBeforeCommit(result.turns) }
-        if PlantedBug.sendOutsideCommit.fires { return ranWithSeparateSends(result) }
-        core.ran(result)
+        if PlantedBug.sendOutsideCommit.fires {
+            core.time = time
+            return ranWithSeparateSends(result)
+        }
+        core.ran(result, at: time.now)
     }
 
     private mutating func performEffects(_ context: borrowing Context<Message>) {
-        guard !core.effects.isEmpty else { return }
         core.takeEffects(into: &effects)
+        guard !effects.isEmpty else { return }
         var next = 0
         while next < effects.count {
             perform(effects[next], context)

@@ -7,7 +7,7 @@ import ConclaveClusterState
 ///        └──────────────────────────────────────────┘
 ///
 /// The actor continues while one commit is in flight, and the later turns share the next. If its turns change nothing,
-/// a commit is read-only: it checks the epoch with a linearizable query.
+/// a commit is read-only: it checks the epoch with a linearizable query. `GateState` has the transitions.
 struct Gate: Sendable {
     static let heldLimit = 256
     /// No further turns run while the held ones take this much memory, or while those of one batch do.
@@ -18,33 +18,28 @@ struct Gate: Sendable {
     /// A call stays here until its turn is held.
     private(set) var waiting: [Call] = []
     private(set) var held: [HeldTurn] = []
+    /// Invariant: the sum of the `memoryBytes` of `held`.
+    private var heldBytes = 0
+    private var state = GateState()
+    var order = SendOrder()
     /// Whether the inbox may have an item that is due.
     var hasMail = false
-    var order = SendOrder()
-    /// How many of `held` are in flight.
-    private var inFlightCount = 0
-    private var isEnqueued = false
-    private var heldBytes = 0
-    /// The actor is loading or running.
-    private var isBusy = false
-    /// That work uses this many of `waiting`.
-    private var busyCount = 0
     /// Whether the turn of the first call waits for room in a receiver's inbox.
     var waitsForRoom = false
-    /// That work builds on turns that were refused.
-    private var isOutdated = false
-    /// How many turns are committed alone, to find the one that exceeds a limit.
-    var singles = 0
+    /// Each of this many next turns gets its own commit, to find the one that the log refuses.
+    var turnsToCommitAlone = 0
 
-    var isIdle: Bool { waiting.isEmpty && held.isEmpty && !isBusy && !hasMail }
+    var isIdle: Bool { if case .idle = state.work { waiting.isEmpty && held.isEmpty && !hasMail } else { false } }
 
     var callCount: Int { heldCallCount + waiting.count }
 
     private var heldCallCount: Int { held.count { $0.call != nil } }
-    private var startedCount: Int { isBusy && !isOutdated ? busyCount : 0 }
+    private var startedCount: Int { state.startedCount }
+    private var inFlightCount: Int { state.inFlightCount }
 
     var brokenInvariant: String? {
         if heldBytes != held.reduce(0, { $0 + $1.memoryBytes }) { return "the bytes of the held turns are wrong" }
+        if case .idle = state.commit, !held.isEmpty { return "a held turn has no commit" }
         if inFlightCount > held.count { return "a turn is in flight, and is not held" }
         if startedCount > waiting.count { return "a running call has left its gate" }
         if order.groupCount > 0, !(heldCallCount + startedCount...callCount).contains(order.groupCount) {
@@ -71,16 +66,19 @@ struct Gate: Sendable {
 
     /// Returns nil unless the actor has work and room.
     mutating func beginBatch() -> NextCalls? {
+        guard case .idle = state.work, hasRoomForTurns else { return nil }
         let ready =
             waitsForRoom ? 0 : order.runnableCount(waiting: waiting.count, held: heldCallCount, hasMail: hasMail)
-        guard !isBusy, hasMail || ready > 0, held.count < Self.heldLimit, heldBytes < Self.heldLimitBytes,
-            singles == 0 || held.isEmpty
-        else { return nil }
-        isBusy = true
-        busyCount = min(ready, singles > 0 ? 1 : Self.heldLimit - held.count)
-        let requests = (0..<busyCount).compactMap { waiting[$0].request }
+        guard hasMail || ready > 0 else { return nil }
+        let count = min(ready, turnsToCommitAlone > 0 ? 1 : Self.heldLimit - held.count)
+        state.handle(.batchBegan(callCount: count))
+        let requests = (0..<count).compactMap { waiting[$0].request }
         let mayFollowMail = exchange(&hasMail, with: false) || order.needsLoad
-        return NextCalls(count: busyCount, requests: requests, mayFollowMail: mayFollowMail)
+        return NextCalls(count: count, requests: requests, mayFollowMail: mayFollowMail)
+    }
+
+    private var hasRoomForTurns: Bool {
+        turnsToCommitAlone > 0 ? held.isEmpty : held.count < Self.heldLimit && heldBytes < Self.heldLimitBytes
     }
 
     /// Removes and returns waiting calls, except those that the running work uses.
@@ -98,23 +96,22 @@ struct Gate: Sendable {
 
     /// Returns false if the loaded data cannot be used.
     mutating func endLoad() -> Bool {
-        guard isOutdated else { return true }
-        hold([])
+        guard case .outdated = state.work else { return true }
+        state.handle(.batchEnded)
         return false
     }
 
     /// The batch runs without its calls.
     mutating func holdCallsForSends() {
-        busyCount = 0
+        state.handle(.callsWithdrawn)
         order.fallBehind()
     }
 
     /// Ends the work that `beginBatch` began. Returns false if the turns are discarded.
-    @discardableResult
     mutating func hold(_ turns: [HeldTurn]) -> Bool {
-        precondition(isBusy, "the gate has no batch")
-        isBusy = false
-        guard !exchange(&isOutdated, with: false) else { return false }
+        let work = state.work
+        state.handle(.batchEnded)
+        if case .outdated = work { return false }
         waiting.removeFirst(turns.indices.count { turns[$0].call != nil })
         append(turns)
         return true
@@ -125,8 +122,8 @@ struct Gate: Sendable {
         for index in turns.indices { heldBytes += turns[index].memoryBytes }
     }
 
-    /// The state after the held turns, which `stored` may or may not include.
-    func state(over stored: StoredState?) -> StoredState? {
+    /// The actor's state after the held turns, which `stored` may or may not include.
+    func latestState(over stored: StoredState?) -> StoredState? {
         for index in held.indices.reversed() {
             guard let step = held[index].steps.last(where: \.changesState) else { continue }
             return if case .save(let state) = step { state } else { nil }
@@ -138,7 +135,8 @@ struct Gate: Sendable {
 
     /// If the gate now begins to wait for a commit, returns whether that commit writes.
     mutating func enqueue() -> Bool? {
-        guard inFlightCount == 0, !held.isEmpty, !exchange(&isEnqueued, with: true) else { return nil }
+        guard case .idle = state.commit, !held.isEmpty else { return nil }
+        state.handle(.commitQueued)
         return nextCommitWrites
     }
 
@@ -148,7 +146,7 @@ struct Gate: Sendable {
     }
 
     private var nextCommitTurnCount: Int {
-        guard singles == 0, held.count > 1 else { return 1 }
+        guard turnsToCommitAlone == 0, held.count > 1 else { return 1 }
         var bytes = 0
         return held.prefix { turn in
             defer { bytes += turn.sizeBytes }
@@ -158,9 +156,7 @@ struct Gate: Sendable {
 
     /// Returns the steps to commit, with only the last state.
     mutating func beginCommit() -> [CommitStep] {
-        precondition(isEnqueued && inFlightCount == 0, "the gate does not wait for a commit")
-        inFlightCount = nextCommitTurnCount
-        isEnqueued = false
+        state.handle(.commitBegan(turnCount: nextCommitTurnCount))
         order.commitBegan()
         // A turn saves at most once.
         guard inFlightCount > 1 else {
@@ -196,9 +192,9 @@ struct Gate: Sendable {
 
     /// The commit was accepted. Returns its turns.
     mutating func release() -> [HeldTurn] {
-        precondition(inFlightCount > 0, "the gate has no commit in flight")
-        let count = exchange(&inFlightCount, with: 0)
-        singles = max(0, singles - count)
+        let count = inFlightCount
+        state.handle(.commitApplied)
+        turnsToCommitAlone = max(0, turnsToCommitAlone - count)
         if order.groupCount > 0 { order.leaveGroup(count: held.prefix(count).count { $0.call != nil }) }
         defer { formGroup() }
         guard count < held.count else {
@@ -217,14 +213,14 @@ struct Gate: Sendable {
         let count = inFlightCount
         let failed = inFlightCount == 1 ? held.removeFirst() : nil
         rollBack()
-        if let failed { append([failing(failed)]) } else { singles = count }
+        if let failed { append([failing(failed)]) } else { turnsToCommitAlone = count }
     }
 
     /// The commit must wait. Its turns and all later ones run again. Returns its turn if it had only one. Otherwise
     /// they are committed alone, to find the one that must wait.
     mutating func postpone() -> HeldTurn? {
         let only = inFlightCount == 1 ? held[0] : nil
-        if only == nil { singles = inFlightCount }
+        if only == nil { turnsToCommitAlone = inFlightCount }
         rollBack()
         return only
     }
@@ -241,9 +237,8 @@ struct Gate: Sendable {
 
     private mutating func rollBack() {
         waiting.insert(contentsOf: exchange(&held, with: []).compactMap(\.call), at: 0)
-        inFlightCount = 0
         heldBytes = 0
-        isOutdated = isBusy
+        state.handle(.rolledBack)
         hasMail = true
     }
 }

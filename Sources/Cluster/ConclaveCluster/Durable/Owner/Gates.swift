@@ -22,6 +22,8 @@ struct Gates {
         var gate = Gate()
         /// Has the state after the held turns. Nil before the first batch, during one, and after a refusal or a trap.
         var activation: Activation?
+        /// Nil until a call has a request id, and while the actor has very many ids. It ends with the activation.
+        var requests: RequestFilter?
         /// 0 unless the gate rests.
         var restingBytes = 0
         /// It has rested since before the last sweep.
@@ -55,6 +57,11 @@ struct Gates {
         _modify { yield &entries[slot].activation }
     }
 
+    subscript(requests slot: Slot) -> RequestFilter? {
+        get { entries[slot].requests }
+        _modify { yield &entries[slot].requests }
+    }
+
     func id(of slot: Slot) -> GateID { entries[slot].id }
 
     func find(_ id: GateID) -> Slot? { slots[id] }
@@ -73,6 +80,7 @@ struct Gates {
     }
 
     mutating func passivate(_ slot: Slot) {
+        entries[slot].requests = nil
         if let activation = entries[slot].activation.take() { passivated.append(activation) }
     }
 

@@ -11,20 +11,20 @@ extension OwnerCore {
     }
 
     /// The driver may delay this while `commits.canStart`, so that more turns share a command.
-    mutating func startCommits() {
-        commits.startCheck(&gates, at: time.now, &effects)
+    mutating func startCommits(at now: Nanoseconds) {
+        commits.startCheck(&gates, at: now, &effects)
         commits.startBatches(&gates, memberEpoch: owned.membership?.epoch ?? 0, owned.content.shards.version, &effects)
     }
 
-    mutating func proposed(lane: Int, _ result: Result<ClusterAnswer, RaftError>) {
-        for (slot, end) in commits.proposed(lane, result, &effects) { finishCommit(slot, end) }
+    mutating func proposed(lane: Int, _ result: Result<ClusterAnswer, RaftError>, at now: Nanoseconds) {
+        for (slot, end) in commits.proposed(lane, result, &effects) { finishCommit(slot, end, at: now) }
     }
 
-    mutating func checked(_ number: UInt64, _ results: [CommitResult]) {
-        for (gate, end) in zip(commits.endCheck(number), results) { finishCommit(gate.slot, end) }
+    mutating func checked(_ number: UInt64, _ results: [CommitResult], at now: Nanoseconds) {
+        for (gate, end) in zip(commits.endCheck(number), results) { finishCommit(gate.slot, end, at: now) }
     }
 
-    mutating func finishCommit(_ slot: Gates.Slot, _ result: CommitResult?) {
+    mutating func finishCommit(_ slot: Gates.Slot, _ result: CommitResult?, at now: Nanoseconds) {
         switch result {
         case .applied, .appliedInCycle:
             let turns = gates[slot].release()
@@ -32,7 +32,7 @@ extension OwnerCore {
             if result == .appliedInCycle {
                 let text =
                     "is in a cycle of full inboxes, whose actors wait for each other. They continue in extra room"
-                report(.cycle, about: actor, text + ". If that fills too, their messages are set aside")
+                report(.cycle, about: actor, at: now, text + ". If that fills too, their messages are set aside")
             }
             // If the batch was repeated, the replica's own wake came while these turns still hid their items.
             var mayHaveMail = !isolatedRetries.isEmpty && isolatedRetries[0] == gates.id(of: slot)
@@ -52,7 +52,7 @@ extension OwnerCore {
                     ready.add(actor)
                 }
             }
-            if hasMoved(slot) { return finishCommit(slot, .stale) }
+            if hasMoved(slot) { return finishCommit(slot, .stale, at: now) }
         case .inboxFull:
             let text = "an inbox holds at most \(settings.inboxLimit) messages and timers, and the turn needs more"
             refuse(slot, ClusterError(.limit, text + ". Nothing has changed. Try again later"), .ordinary)
@@ -63,7 +63,7 @@ extension OwnerCore {
             gates[slot].yieldToSends()
             gates.passivate(slot)
         case .tooLate: refuse(slot, .tooOld, .ordinary)
-        case .noRoom, .outOfOrder: postpone(slot, needsRoom: result == .noRoom)
+        case .noRoom, .outOfOrder: postpone(slot, needsRoom: result == .noRoom, at: now)
         case .noSpace:
             let text = "the cluster's memory limit is reached or its disks are full. Nothing has changed"
             refuse(slot, ClusterError(.limit, text + ". Delete actors, or give the servers more room"), .obstacle)
@@ -85,20 +85,19 @@ extension OwnerCore {
 
     // MARK: Turns that wait
 
-    private mutating func postpone(_ slot: Gates.Slot, needsRoom: Bool) {
+    private mutating func postpone(_ slot: Gates.Slot, needsRoom: Bool, at now: Nanoseconds) {
         let id = gates.id(of: slot)
         let turn = gates[slot].postpone()
         gates.passivate(slot)
         guard let turn else { return }
         // An item's turn never waits for its own inbox.
         let receivers = turn.steps.compactMap(\.receiver).filter { needsRoom && (turn.call != nil || $0 != id.actor) }
-        let retriesAt = time.now + settings.times.longWait
+        let retriesAt = now + settings.times.longWait
         waits.add(.init(id, isItem: turn.call == nil, receivers: receivers, retriesAt: retriesAt))
         if turn.call != nil { gates[slot].waitsForRoom = true }
     }
 
-    mutating func endWaits(_ rooms: [ActorKey: InboxRoom]) {
-        let now = time.now
+    mutating func endWaits(_ rooms: [ActorKey: InboxRoom], at now: Nanoseconds) {
         for wait in waits.takeEnded(rooms, at: now) {
             if wait.isItem {
                 ready.add(wait.id.actor)
@@ -110,6 +109,7 @@ extension OwnerCore {
             report(
                 .fullInbox,
                 about: receiver,
+                at: now,
                 "has a full inbox. \(wait.id.actor) and its other senders wait for room"
             )
         }
@@ -121,12 +121,15 @@ extension OwnerCore {
     }
 
     /// Logs each kind of trouble at most once in 15 leases.
-    mutating func report(_ trouble: Trouble, about actor: ActorKey, _ text: @autoclosure () -> String) {
-        if mayReport(trouble) { effects.append(.log(.warning, text(), about: actor)) }
-    }
-
-    private mutating func mayReport(_ trouble: Trouble) -> Bool {
-        warnings[trouble, default: WarningLimit()].allows(at: time.now, every: settings.times.warningInterval)
+    mutating func report(
+        _ trouble: Trouble,
+        about actor: ActorKey,
+        at now: Nanoseconds,
+        _ text: @autoclosure () -> String
+    ) {
+        let interval = settings.times.warningInterval
+        guard warnings[trouble, default: WarningLimit()].allows(at: now, every: interval) else { return }
+        effects.append(.log(.warning, text(), about: actor))
     }
 }
 

@@ -16,17 +16,17 @@ extension OwnerCore {
     mutating func alarmRang() { alarmAt = nil }
 
     /// Starts the loads and turns that the events since the last call have made possible.
-    mutating func advance() {
-        advanceGates(at: time.logTime)
+    mutating func advance(at time: OwnerTime) {
+        advanceGates(at: time)
         if !gates.passivated.isEmpty { effects.append(.passivate(exchange(&gates.passivated, with: []))) }
         setAlarm(at: time.logTime)
     }
 
     private mutating func wake(_ id: GateID) { gates[gates.open(id)].hasMail = true }
 
-    private mutating func advanceGates(at now: Microseconds) {
+    private mutating func advanceGates(at time: OwnerTime) {
         gates.settleIdle()
-        while let actor = owned.dueQueue.takeDue(at: now) { ready.add(actor) }
+        while let actor = owned.dueQueue.takeDue(at: time.logTime) { ready.add(actor) }
         let limit = max(settings.gateLimit + waits.callCount, gates.busyCount + 1)
         while gates.busyCount < limit, let actor = ready.take() {
             if let shard = owned.shards[actor.shard] { wake(GateID(actor: actor, epoch: shard.epoch)) }
@@ -37,27 +37,29 @@ extension OwnerCore {
             guard let calls = gates[slot].beginBatch() else { continue }
             // A call does not overtake mail that waits in the queue.
             let needsLoad = calls.mayFollowMail || !ready.isEmpty && ready.contains(gates.id(of: slot).actor)
-            if !needsLoad, areNew(calls.requests, in: slot), let activation = gates[activation: slot].take() {
+            if !needsLoad, insertRequests(calls.requests, in: slot, at: time),
+                let activation = gates[activation: slot].take()
+            {
                 runWithoutLoad(slot, activation, callCount: calls.count)
                 continue
             }
             loads.reserveCapacity(changed.count)
             loads.append((slot, gates.id(of: slot).actor, calls))
         }
-        if !loads.isEmpty { effects.append(.load(loads, at: now)) }
+        if !loads.isEmpty { effects.append(.load(loads, at: time.logTime)) }
     }
 
-    /// Whether the requests are known to be no retries. Adds their ids to the actor's filter.
-    private func areNew(_ requests: [Call.Request], in slot: Gates.Slot) -> Bool {
+    /// Adds the ids to the actor's filter. Returns false at the first request that may be a retry.
+    private mutating func insertRequests(_ requests: [Call.Request], in slot: Gates.Slot, at time: OwnerTime) -> Bool {
         guard !requests.isEmpty else { return true }
-        guard let activation = gates[activation: slot], var filter = activation.requests.take() else { return false }
-        defer { activation.requests = filter.isFull ? nil : filter }
+        guard var filter = gates[requests: slot].take() else { return false }
+        defer { gates[requests: slot] = filter.isFull ? nil : filter }
         return requests.allSatisfy {
-            filter.insert($0.id) && !isTooOld($0, forgottenThrough: filter.forgottenThrough)
+            filter.insert($0.id) && !isTooOld($0, forgottenThrough: filter.forgottenThrough, at: time)
         }
     }
 
-    private func isTooOld(_ request: Call.Request, forgottenThrough: Microseconds) -> Bool {
+    private func isTooOld(_ request: Call.Request, forgottenThrough: Microseconds, at time: OwnerTime) -> Bool {
         settings.retention?.isTooOld(request, forgottenThrough: forgottenThrough, at: time) ?? false
     }
 
@@ -80,7 +82,7 @@ extension OwnerCore {
         effects.append(.run(batch, needsIsolation: needsIsolation))
     }
 
-    mutating func loaded(_ slot: Gates.Slot, _ loaded: LoadedActor) {
+    mutating func loaded(_ slot: Gates.Slot, _ loaded: LoadedActor, at time: OwnerTime) {
         let id = gates.id(of: slot)
         gates.markChanged(slot)
         guard gates[slot].endLoad(), let kind = kinds[id.actor.kind] else { return }
@@ -96,14 +98,14 @@ extension OwnerCore {
             members: owned.members
         )
         let plan = TurnPlan(gates[slot], loaded, situation) {
-            isTooOld($0, forgottenThrough: loaded.forgottenThrough)
+            isTooOld($0, forgottenThrough: loaded.forgottenThrough, at: time)
         }
         if plan.holdsCalls { gates[slot].holdCallsForSends() }
-        if let time = plan.wakesAt { owned.dueQueue.add(id.actor, at: time) }
+        if let due = plan.wakesAt { owned.dueQueue.add(id.actor, at: due) }
         if plan.waitsForFailedServer {
             let text =
                 "has a message that three failed servers have held. Its inbox waits until each is back or removed"
-            report(.failedServer, about: id.actor, text)
+            report(.failedServer, about: id.actor, at: time.now, text)
         }
         if plan.needsToRunAlone {
             if !isolatedRetries.contains(id) { isolatedRetries.append(id) }
@@ -115,13 +117,13 @@ extension OwnerCore {
             gates[activation: slot].take()
             ?? kind.activate(
                 id.actor,
-                gates[slot].state(over: loaded.state),
+                gates[slot].latestState(over: loaded.state),
                 owned.content.shards.kinds[id.actor.kind]?.fields[kind.fields.version] ?? []
             )
         if loaded.hasRequests {
-            activation.requests = loaded.filter
+            gates[requests: slot] = loaded.filter
             for call in gates[slot].held.compactMap(\.call) + plan.inputs.compactMap(\.call) {
-                if let id = call.request?.id { activation.requests?.insert(id) }
+                if let id = call.request?.id { gates[requests: slot]?.insert(id) }
             }
         }
         let batch = TurnBatch(
@@ -141,15 +143,16 @@ extension OwnerCore {
         if index == 0, let next = isolatedRetries.first { wake(next) }
     }
 
-    mutating func ran(_ result: TurnBatch.Result) {
+    mutating func ran(_ result: TurnBatch.Result, at now: Nanoseconds) {
         gates[activation: result.gate] = result.activation
+        if result.activation == nil { gates[requests: result.gate] = nil }
         var turns = result.turns
         for index in turns.indices where turns[index].hasFailed && turns[index].call != nil {
             // The error makes the commit a write, which the table would ignore for a key without state.
             let mayHaveState = result.activation.map { $0.stored != nil } ?? true
             guard mayHaveState, owned.content.shards.version.keepsKeyHistory, let actor = turns[index].call?.actor
             else { continue }
-            if repeatedErrors.isNew(turns[index].storedReason, of: actor, at: time.now) { turns[index].noteError() }
+            if repeatedErrors.isNew(turns[index].storedReason, of: actor, at: now) { turns[index].noteError() }
         }
         hold(turns, in: result.gate)
     }

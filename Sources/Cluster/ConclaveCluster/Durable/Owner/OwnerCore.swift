@@ -5,8 +5,8 @@ import RaftCore
 
 /// Decides when the durable actors of one server load, run, commit and answer.
 ///
-/// A value without clocks, input or output. Its driver sets `time`, reports events, calls `advance` after each group of
-/// events, and performs the effects. The core passes each `Activation` on, and never runs one.
+/// A value without clocks, input or output. Its driver reports events with their time, calls `advance` after each group
+/// of events, and performs what `takeEffects` returns. The core passes each `Activation` on, and never changes one.
 ///
 /// It needs no lease. If a shard has moved, the next commit of each of its actors is refused.
 ///
@@ -14,8 +14,9 @@ import RaftCore
 /// or the connection ends. In both cases, the core drops the calls that have not started.
 struct OwnerCore {
     let settings: OwnerSettings
-    /// Must be current at each event, except `add`, `noteWakes` and `ran`, which may come once for each call.
+    /// Only the effects of planted bugs use it.
     var time = OwnerTime()
+    /// The driver gets them only from `takeEffects`.
     var effects: [OwnerEffect] = []
 
     private(set) var kinds: [ClusterName: HostedKind] = [:]
@@ -47,9 +48,9 @@ struct OwnerCore {
     }
 
     /// Exchanges the pending effects with an empty buffer, so that both keep their memory.
-    mutating func takeEffects(into buffer: inout [OwnerEffect]) {
-        precondition(buffer.isEmpty, "the driver has not performed all effects")
-        swap(&effects, &buffer)
+    mutating func takeEffects(into effects: inout [OwnerEffect]) {
+        precondition(effects.isEmpty, "the driver has not performed all effects")
+        swap(&self.effects, &effects)
     }
 
     /// Whether no call, due item or commit is left. A commit in flight keeps its gate busy.
@@ -73,25 +74,32 @@ struct OwnerCore {
     }
 
     /// Call this after `host`, before `tick`, and whenever the placement may have changed.
-    mutating func follow(_ view: OwnerView) {
+    mutating func follow(_ view: OwnerView, at time: OwnerTime) {
         // First, so that a new cluster has the latest stored version before its first turn.
         upkeep.follow(view, at: time, &effects)
         let mayHaveMoved = owned.follow(view, as: settings.own, kinds: offers.kinds, at: time.now, &effects)
         offers.follow(owned, at: time.now, &effects)
-        if mayHaveMoved { for slot in gates.busy where hasMoved(slot) { finishCommit(slot, .stale) } }
+        if mayHaveMoved { for slot in gates.busy where hasMoved(slot) { finishCommit(slot, .stale, at: time.now) } }
         for (call, epoch) in exchange(&early, with: []) { place(call, epoch) }
     }
 
-    mutating func offered(_ kind: ClusterName, memberEpoch: UInt64, _ result: Result<ClusterAnswer, RaftError>) {
-        offers.offered(kind, memberEpoch: memberEpoch, result, owned.content.shards, at: time.now, &effects)
+    mutating func offered(
+        _ kind: ClusterName,
+        memberEpoch: UInt64,
+        _ result: Result<ClusterAnswer, RaftError>,
+        at now: Nanoseconds
+    ) {
+        offers.offered(kind, memberEpoch: memberEpoch, result, owned.content.shards, at: now, &effects)
     }
 
-    mutating func upkept(_ result: Result<ClusterAnswer, RaftError>) { upkeep.proposed(result, at: time.now) }
+    mutating func upkept(_ result: Result<ClusterAnswer, RaftError>, at now: Nanoseconds) {
+        upkeep.proposed(result, at: now)
+    }
 
     /// - Parameter count: how many ticks this one stands for.
-    mutating func tick(count: Int) {
-        commits.tick(at: time.now, &effects)
-        if callCount > 0 { removeExpiredCalls() }
+    mutating func tick(count: Int, at now: Nanoseconds) {
+        commits.tick(at: now, &effects)
+        if callCount > 0 { removeExpiredCalls(at: now) }
         if !waits.isEmpty { effects.append(.readRooms(waits.receivers)) }
         ticksSinceSweep += count
         if ticksSinceSweep >= settings.idleTicks {
@@ -140,10 +148,10 @@ struct OwnerCore {
 
     /// Frees the room of asks that have timed out behind a slow turn. An ask that waits for a full inbox fails a little
     /// earlier, so that its caller learns the reason.
-    private mutating func removeExpiredCalls() {
+    private mutating func removeExpiredCalls(at now: Nanoseconds) {
         for slot in gates.busy {
             let waitsForRoom = gates[slot].waitsForRoom
-            let limit = waitsForRoom ? time.now + 3 * settings.times.tick : time.now
+            let limit = waitsForRoom ? now + 3 * settings.times.tick : now
             let expired = removeCalls(at: slot) { $0.expiresAt <= limit }
             for call in expired { finish(call, waitsForRoom ? .failed(.receiverFull) : .timedOut) }
         }

@@ -48,7 +48,8 @@ struct TurnReleaser {
         counter.add(hasFailed: failure != nil)
         endedTurns.add(beganAt: turn.beganAt, hasFailed: failure != nil)
         guard let failure, let call = turn.call else { return }
-        // A declared error answers an ask. A send, which never expires, has no caller to take the error.
+        // A declared error answers an ask. A send has no caller to take the error.
+        // A packet does not say which of the two a call is, so an ask without a deadline counts as a send.
         if case .thrown(let error)? = turn.outcome, error.original != nil, call.expiresAt != Nanoseconds.max {
             parts.log(.debug, about: actor, "has answered with an error: " + String(forLog: failure.shortened))
             return
