@@ -43,7 +43,9 @@ private struct Rig {
             core.follow(update, members: MemberStatus())
             core.tick(at: time.nanoseconds)
             core.flush(at: time.nanoseconds, logTime: time, reserveBytes: reserveBytes)
-            for effect in exchange(&core.effects, with: []) {
+            var effects: [JobRunnerCore.Effect] = []
+            core.takeEffects(into: &effects)
+            for effect in effects {
                 switch effect {
                 case .propose(let batch):
                     let result = try refusal(batch).map(Result.failure) ?? .success(log.apply(.jobs(batch)))

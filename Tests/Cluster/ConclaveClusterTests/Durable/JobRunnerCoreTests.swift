@@ -16,7 +16,9 @@ private struct Runner {
     var reported: Set<UInt64> = []
 
     mutating func performEffects() {
-        for effect in exchange(&core.effects, with: []) {
+        var effects: [JobRunnerCore.Effect] = []
+        core.takeEffects(into: &effects)
+        for effect in effects {
             switch effect {
             case .begin(let token, let record):
                 #expect(begun.insert(token).inserted)

@@ -294,7 +294,7 @@ struct JobMachine {
         for (now, result) in [(0, .failure(.outOfMemory)), (1, .success(.done)), (3_000_000_000, .success(.done))]
             as [(UInt64, Result<ClusterAnswer, RaftError>)]
         {
-            let next = outbox.next(slots: 1, at: Nanoseconds(count: now)) { 0 }
+            let next = outbox.next(slots: 1, at: Nanoseconds(count: now), logTime: 0)
             let batch = try #require(next)
             batches.append((batch.reports.map(\.token), ClusterMachine.freesSpace(DurableCommand.jobs(batch).encoded)))
             outbox.proposed(batch.sequence, result, at: Nanoseconds(count: now))

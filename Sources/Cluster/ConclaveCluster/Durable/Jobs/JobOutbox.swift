@@ -46,6 +46,9 @@ struct JobOutbox {
         inFlight == nil && reports.isEmpty && hungAttempts.isEmpty && !isInDoubt && known?.slots == slots
     }
 
+    /// Whether the cluster counts as short of memory. Otherwise `next` ignores the reserve.
+    func needsReserve(at now: Nanoseconds) -> Bool { lacksMemory && now < smallUntil }
+
     /// Replaces an earlier report about the same claim.
     mutating func add(_ report: JobReport) {
         var report = report
@@ -91,21 +94,16 @@ struct JobOutbox {
     /// - Parameters:
     ///   - slots: see `JobsOfKind.Runner`.
     ///   - reserveBytes: what values may still add beyond the memory limit.
-    mutating func next(
-        slots: Int?,
-        at now: Nanoseconds,
-        reserveBytes: @autoclosure () -> Int = 0,
-        logTime: () -> Microseconds
-    ) -> JobBatch? {
+    mutating func next(slots: Int?, at now: Nanoseconds, reserveBytes: Int = 0, logTime: Microseconds) -> JobBatch? {
         guard version.storesJobsAsRecords, inFlight == nil, now >= quietUntil else { return nil }
         let isOld = !version.recordsJobEndings
         // An older table would ignore the pace.
         let slots = isOld && pace != nil ? nil : slots
         if isOld { hungAttempts = [:] }
         let isShort = now < smallUntil
-        let taken = takeReports(onlySmall: isShort, reserveBytes: isShort && lacksMemory ? reserveBytes() : 0)
+        let taken = takeReports(onlySmall: isShort, reserveBytes: needsReserve(at: now) ? reserveBytes : 0)
         if taken.isEmpty, hungAttempts.isEmpty, !isInDoubt, known?.slots == slots, claimsAt != 0 {
-            guard let claimsAt, claimsAt != timed.claimsAt || now >= timed.repeatsAt, claimsAt <= logTime() else {
+            guard let claimsAt, claimsAt != timed.claimsAt || now >= timed.repeatsAt, claimsAt <= logTime else {
                 return nil
             }
             timed = (claimsAt, now + times.tick / 2)

@@ -73,9 +73,11 @@ extension JobRunner {
             readCheckpoint(of: worker.claim)
             core.cancel(token, for: kind == .hungAttempt ? .timeout : .interruption)
             core.overdue(token)
-            // The work gets no cancellation yet, so the log must not say that it ignores one.
-            core.effects.removeAll { if case .log(.reported) = $0 { false } else { true } }
             context.after(delay, send: .surprise(token, .stopWorker))
+            var effects: [JobRunnerCore.Effect] = []
+            core.takeEffects(into: &effects)
+            // The work gets no cancellation yet, so the log must not say that it ignores one.
+            for case .log(.reported(let result, let record)) in effects { log.note(.reported(result, record)) }
         default: preconditionFailure("\(kind) ends no attempt")
         }
     }

@@ -1,5 +1,6 @@
 import Conclave
 import ConclaveClusterState
+import ConclaveFaultSites
 import ConclaveRaft
 
 /// Runs the jobs of one kind on this server: gives `JobRunnerCore` its events, and performs its effects.
@@ -39,6 +40,8 @@ struct JobRunner: Behavior {
     private let code: JobCode
     private var ticker: Ticker<Message>
     private var isolation = Isolation(for: .jobs)
+    /// Empty outside of `performEffects`.
+    private var effects: [JobRunnerCore.Effect] = []
     private var drained: Reply<Void>?
 
     init(_ kind: ClusterName, _ options: JobOptions, _ code: JobCode, _ parts: ClusterParts) {
@@ -46,6 +49,7 @@ struct JobRunner: Behavior {
         self.code = code
         self.parts = parts
         core = JobRunnerCore(kind, options, parts.own, parts.times)
+        core.losesCheckpoints = PlantedBug.lostCheckpoint.fires
         ticker = Ticker(parts, sending: .tick)
         log = JobLog(kind, parts)
     }
@@ -69,7 +73,9 @@ struct JobRunner: Behavior {
         case .updated(var update):
             if !update.claims.isEmpty { readLease() }
             delayCancellations(in: &update, context)
-            core.follow(update, members: parts.memberStatus(parts.replicaView.content.ownership))
+            let isAnyBlamed = update.claims.contains { $0.record?.isBlamed == true }
+            let members = isAnyBlamed ? parts.memberStatus(parts.replicaView.content.ownership) : MemberStatus()
+            core.follow(update, members: members)
         case .proposed(let sequence, let result): core.proposed(sequence, result, at: parts.now)
         case .tick:
             ticker.ticked()
@@ -101,7 +107,8 @@ struct JobRunner: Behavior {
         let parts = parts
         let now = parts.now
         readLease()
-        core.flush(at: now, logTime: parts.replicaView.logTime, reserveBytes: parts.valueReserveBytes)
+        let reserveBytes = core.outbox.needsReserve(at: now) ? parts.valueReserveBytes : 0
+        core.flush(at: now, logTime: parts.replicaView.logTime, reserveBytes: reserveBytes)
         performEffects(context)
         let sleeps = ticker.maySleep && core.isIdle
         ticker.batchEnded(rest: sleeps ? Rest(logTime: core.outbox.claimsAt) : nil, context)
@@ -144,13 +151,13 @@ struct JobRunner: Behavior {
     // MARK: Effects
 
     private mutating func performEffects(_ context: borrowing Context<Message>) {
-        // A worker that fails to start adds an effect.
-        var index = 0
-        while index < core.effects.count {
-            perform(core.effects[index], context)
-            index += 1
+        core.takeEffects(into: &effects)
+        while !effects.isEmpty {
+            for effect in effects { perform(effect, context) }
+            effects.removeAll(keepingCapacity: true)
+            // A worker that fails to start adds an effect.
+            core.takeEffects(into: &effects)
         }
-        core.effects.removeAll(keepingCapacity: true)
     }
 
     private mutating func perform(_ effect: JobRunnerCore.Effect, _ context: borrowing Context<Message>) {

@@ -38,7 +38,7 @@ extension JobRunnerCore {
         }
         let earlier = works.updateValue(work, forKey: work.token)
         precondition(earlier == nil, "a claim has one worker")
-        effects.append(.begin(work.token, work.record))
+        emit(.begin(work.token, work.record))
     }
 
     /// Decides about a job that `isBlamed`.
@@ -64,7 +64,7 @@ extension JobRunnerCore {
         guard let work = works[token], work.cancellation == nil else { return }
         if options.checkpointRestartsTimeout, let savedAt = work.savedCheckpointAt {
             let left = options.timeout - .nanoseconds(now.since(savedAt))
-            if left > .zero { return effects.append(.extend(token, left)) }
+            if left > .zero { return emit(.extend(token, left)) }
         }
         cancel(token, for: .timeout)
     }
@@ -73,14 +73,14 @@ extension JobRunnerCore {
     mutating func cancel(_ token: UInt64, for reason: Cancellation) {
         guard let work = works[token], work.cancellation == nil else { return }
         works[token]?.cancellation = reason
-        effects.append(.cancel(token))
+        emit(.cancel(token))
     }
 
     /// Lets the job continue without a worker that ignores its cancellation.
     mutating func overdue(_ token: UInt64) {
         guard let work = works[token], let reason = work.cancellation else { return }
-        effects.append(.log(.hung(work.record.job)))
-        if graceEndsAt != nil { effects.append(.kill(token)) }
+        emit(.log(.hung(work.record.job)))
+        if graceEndsAt != nil { emit(.kill(token)) }
         end(work, cancelledFor: reason, stillRuns: true)
         abandon(token)
         reportHungAttempts(of: work.key)
@@ -114,7 +114,7 @@ extension JobRunnerCore {
         case (.threw(let error as JobRetry), nil) where isAttempt: end(work, as: .askedToWait, error)
         case (.threw(let error), nil) where isAttempt: fail(work, as: .failed, error)
         case (.threw(let error), nil):
-            effects.append(.log(.cannotEnd(work.record.job, error)))
+            emit(.log(.cannotEnd(work.record.job, error)))
             report(.crashed, of: work)
         case (.stopped, nil): end(work, as: .interrupted, CancellationError())
         }
@@ -152,7 +152,7 @@ extension JobRunnerCore {
         fallback: JobReport.Fallback? = nil,
         isAbandoned: Bool = false
     ) {
-        effects.append(.log(.reported(result, work.record)))
+        emit(.log(.reported(result, work.record)))
         var report = JobReport(key: work.key, token: work.token, result: result, checkpoint: work.newCheckpoint)
         report.isAbandoned = isAbandoned
         report.ending = ending

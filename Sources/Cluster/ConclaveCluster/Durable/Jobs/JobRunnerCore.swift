@@ -1,5 +1,4 @@
 import ConclaveClusterState
-import ConclaveFaultSites
 import ConclaveRaft
 
 /// Decides what one server does with its claims of one kind of job. A pure value: `JobRunner` has the effects.
@@ -64,8 +63,9 @@ struct JobRunnerCore {
     let options: JobOptions
     let process: ServerProcess
     let times: LeaseTimes
-    /// The caller performs them in order, and removes them.
-    var effects: [Effect] = []
+    /// The planted bug `lostCheckpoint`.
+    var losesCheckpoints = false
+    private var effects: [Effect] = []
     var outbox: JobOutbox
     /// By the claim's token.
     var works: [UInt64: Work] = [:]
@@ -103,6 +103,14 @@ struct JobRunnerCore {
 
     private var takesClaims: Bool { graceEndsAt == nil && !isStalled }
 
+    /// Exchanges the pending effects with an empty buffer, so that both keep their memory. Perform them in order.
+    mutating func takeEffects(into effects: inout [Effect]) {
+        precondition(effects.isEmpty, "the actor has not performed all effects")
+        swap(&self.effects, &effects)
+    }
+
+    mutating func emit(_ effect: consuming Effect) { effects.append(effect) }
+
     // MARK: Events
 
     /// - Parameter deadline: nil without a lease. Both times are by the clock of leases.
@@ -112,7 +120,8 @@ struct JobRunnerCore {
         isStalled = deadline == nil && leaseEndsAt.map { now >= $0 + Nanoseconds(options.stallGrace) } ?? true
     }
 
-    mutating func follow(_ update: JobUpdate, members: @autoclosure () -> MemberStatus) {
+    /// - Parameter members: matters only for a job that `isBlamed`.
+    mutating func follow(_ update: JobUpdate, members: MemberStatus) {
         outbox.follow(update)
         slotsOfCluster = update.slotsOfCluster
         if update.isComplete {
@@ -133,7 +142,7 @@ struct JobRunnerCore {
             if !takesClaims || isCancelled || record.claim?.takesSlot != record.needsSlot {
                 report(.returned, of: work)
             } else if record.isBlamed {
-                judge(work, members())
+                judge(work, members)
             } else {
                 begin(work)
             }
@@ -153,12 +162,12 @@ struct JobRunnerCore {
             reportProgress(token, at: now)
         }
         if outbox.holdsValue, warnings.space.allows(at: now, every: times.warningInterval) {
-            effects.append(.log(.valuesWait))
+            emit(.log(.valuesWait))
         }
         if options.rate != nil, outbox.version.storesJobsAsRecords, !outbox.version.recordsJobEndings,
             warnings.upgrade.allows(at: now, every: times.reminder, grace: times.shortWait)
         {
-            effects.append(.log(.rateNeedsUpgrade))
+            emit(.log(.rateNeedsUpgrade))
         }
     }
 
@@ -172,21 +181,17 @@ struct JobRunnerCore {
     /// Call this after each run of events, so that their reports share a batch.
     ///
     /// - Parameter reserveBytes: what values may still add beyond the memory limit.
-    mutating func flush(
-        at now: Nanoseconds,
-        logTime: @autoclosure () -> Microseconds,
-        reserveBytes: @autoclosure () -> Int = 0
-    ) {
+    mutating func flush(at now: Nanoseconds, logTime: Microseconds, reserveBytes: Int = 0) {
         let offered = takesClaims ? slots.offered : nil
-        if let batch = outbox.next(slots: offered, at: now, reserveBytes: reserveBytes(), logTime: logTime) {
-            return effects.append(.propose(batch))
+        if let batch = outbox.next(slots: offered, at: now, reserveBytes: reserveBytes, logTime: logTime) {
+            return emit(.propose(batch))
         }
         // Ticks are too coarse for a rate.
-        guard let claimsAt = outbox.claimsAt, claimsAt > 0, case let wait = claimsAt.since(logTime()), wait > 0,
+        guard let claimsAt = outbox.claimsAt, claimsAt > 0, case let wait = claimsAt.since(logTime), wait > 0,
             wait <= times.tick.microseconds, now >= wakesAt || now + wait.nanoseconds + Self.shortestWake < wakesAt
         else { return }
         wakesAt = now + max(wait.nanoseconds, Self.shortestWake)
-        effects.append(.wake(wakesAt - now))
+        emit(.wake(wakesAt - now))
     }
 
     private mutating func reportProgress(_ token: UInt64, at now: Nanoseconds) {
@@ -197,7 +202,7 @@ struct JobRunnerCore {
             works[token] = work
         }
         let isCleared = now.microseconds >= work.clearedAt ?? .max
-        guard isCleared || !work.newCheckpoint.isEmpty && !PlantedBug.lostCheckpoint.fires else { return }
+        guard isCleared || !work.newCheckpoint.isEmpty && !losesCheckpoints else { return }
         report(.running, of: work)
         if isCleared { work.clearedAt = .max }
         work.newCheckpoint = []
