@@ -17,6 +17,12 @@ private final class Ticket: Sendable {}
 /// A router and its budget, with three owners that answer when the test tells them to.
 private struct RouterWorld {
     static let servers = (1...3).map { ServerProcess(server: NodeID($0), process: $0) }
+    static let times = LeaseTimes(lease: 2000)
+
+    /// What the random events must reach.
+    enum Situation: CaseIterable {
+        case settled, givenUpAtSuspension, keptAtSuspension, givenUpLate, drainWaits, drainGivesUp, cancelled
+    }
 
     var core: RouterCore
     var budget: CallBudget
@@ -31,13 +37,25 @@ private struct RouterWorld {
     /// The calls whose callers were told that they had no effect.
     var withoutEffect: Set<UInt64> = []
     var releasedCount = 0
+    var reached: Set<Situation> = []
+    /// The servers that have announced their stop, and wait for `settle`.
+    private var draining: Set<ServerProcess> = []
+    private var settled: Set<ServerProcess> = []
+    /// By a shard's former epoch: its owner, and when the router learned of the move.
+    private var moves: [UInt64: (owner: UInt64, time: Nanoseconds)] = [:]
+    private var asks: Set<UInt64> = []
+    /// The asks that were cancelled while they waited, and those of them that a tick has seen.
+    private var cancelled: Set<UInt64> = []
+    private var expired: Set<UInt64> = []
+    private var drainBeganAt: Nanoseconds?
+    private var discardedCount = 0
     private var lastApplied: [ActorKey: UInt64] = [:]
     private var counter: UInt64 = 0
 
     init(_ change: (inout DurableOptions) -> Void = { _ in }) throws {
         var options = DurableOptions()
         change(&options)
-        core = RouterCore(own: Self.servers[0], LeaseTimes(lease: 2000), options)
+        core = RouterCore(own: Self.servers[0], Self.times, options)
         budget = CallBudget(.init(options))
         for _ in 0..<2 { _ = budget.addShare() }
         ownership.memberships = Self.servers.map {
@@ -50,11 +68,88 @@ private struct RouterWorld {
     var inFlightCount: Int { atOwner.values.joined().count }
 
     mutating func place(on hosts: [UInt64]) throws {
-        shards.kinds[try ClusterName("k"), default: .init()].hosts = hosts
+        let epochs = ownership.memberships.filter { hosts.contains($0.process) }.map(\.epoch)
+        shards.kinds[try ClusterName("k"), default: .init()].hosts = epochs
         shards.follow(ownership, counter: &counter)
     }
 
-    mutating func follow() { core.follow(shards, ownership, at: now) }
+    /// Checks that the router gives up exactly the calls that have waited long enough for a former owner.
+    mutating func follow() {
+        let inFlight = core.pendingCalls.filter(\.value.isInFlight)
+        for id in inFlight.values.map(\.call.actor.shard) where core.shards[id].epoch != shards[id].epoch {
+            moves[core.shards[id].epoch] = (core.shards[id].owner, now)
+        }
+        let acceptedKeys = Set(inFlight.values.filter { $0.sender != .unconfirmed }.map(\.call.actor))
+        core.follow(shards, ownership, at: now)
+        for (call, epoch) in atOwner.values.joined() where inFlight[call.number] != nil {
+            let isKept = core.pendingCalls[call.number] != nil
+            guard let move = moves[epoch] else {
+                #expect(isKept, "a call waits for its current owner")
+                continue
+            }
+            let isSuspended = ownership.membership(epoch: move.owner)?.phase == .suspended
+            let patience = acceptedKeys.contains(call.actor) ? Self.times.longWait : isSuspended ? 0 : Self.times.lease
+            #expect(isKept == (now < move.time + patience))
+            if isSuspended { reached.insert(isKept ? .keptAtSuspension : .givenUpAtSuspension) }
+            if !isSuspended, !isKept { reached.insert(.givenUpLate) }
+        }
+    }
+
+    mutating func setPhase(_ phase: MembershipEntry.Phase, of server: ServerProcess) {
+        guard let index = ownership.memberships.firstIndex(where: { $0.holder == server }) else { return }
+        ownership.memberships[index].phase = phase
+        shards.follow(ownership, counter: &counter)
+    }
+
+    /// A member stops gracefully.
+    mutating func drain(_ server: ServerProcess) {
+        guard ownership.membership(of: server.server)?.phase == .active else { return }
+        setPhase(.retiring, of: server)
+        core.noteShutdown(of: server)
+        if linked.contains(server) { draining.insert(server) }
+    }
+
+    mutating func rejoin(_ server: ServerProcess) throws {
+        guard ownership.membership(of: server.server)?.phase != .active else { return }
+        if draining.contains(server) || settled.contains(server) { disconnect(server) }
+        counter += 1
+        ownership.memberships.removeAll { $0.holder == server }
+        ownership.memberships.append(
+            MembershipEntry(server: server.server, process: server.process, epoch: counter, leaseNanoseconds: 2000)
+        )
+        try place(on: [1, 2, 3])
+    }
+
+    /// The router's own server stops. It keeps all its calls, or ends and reports all.
+    mutating func drainRouter(hasMajority: Bool, hasFailed: Bool) {
+        endBatch()
+        let count = open.count
+        let beganAt = drainBeganAt ?? now
+        drainBeganAt = beganAt
+        discardedCount = 0
+        core.beginDrain(nil, at: now)
+        core.checkDrain(at: now, hasMajority: hasMajority, hasFailed: hasFailed)
+        endBatch()
+        let givesUp = hasFailed || !hasMajority && now >= beganAt + Self.times.lease
+        #expect(open.count == (givesUp ? 0 : count))
+        #expect(discardedCount == count - open.count)
+        if count > 0 { reached.insert(givesUp ? .drainGivesUp : .drainWaits) }
+    }
+
+    mutating func cancelWaitingAsks() {
+        endBatch()
+        cancelled.formUnion(asks.intersection(open).filter { core.pendingCalls[$0]?.isInFlight != true })
+        if !cancelled.isEmpty { reached.insert(.cancelled) }
+    }
+
+    mutating func tick() {
+        core.tick(abandoned: abandoned(among: core.callsToExpire))
+        expired = cancelled
+    }
+
+    private func abandoned(among calls: some Sequence<PendingCall>) -> Set<UInt64> {
+        Set(calls.map(\.call).filter { $0.expiresAt <= now || cancelled.contains($0.number) }.map(\.number))
+    }
 
     @discardableResult
     mutating func call(
@@ -78,12 +173,14 @@ private struct RouterWorld {
         pending.sender = sender
         if sender == .sendWhenRoom { pending.ticket = Ticket() }
         if sender == .offer, !budget.reserve(bytes: call.sizeBytes, for: actor) { return false }
-        guard budget.take(pending.charge) else {
+        guard let slot = budget.take(pending.charge) else {
             #expect(sender == .unconfirmed)
             return false
         }
         open.insert(counter)
-        core.add(pending) { [now] in $0.call.expiresAt <= now }
+        if isAsk { asks.insert(counter) }
+        pending.slot = slot
+        core.add(pending, abandoned: abandoned(among: core.calls(aheadOf: pending)))
         return true
     }
 
@@ -101,29 +198,50 @@ private struct RouterWorld {
         }
     }
 
+    mutating func answerAll() {
+        endBatch()
+        while inFlightCount > 0 {
+            for server in Self.servers { answer(.max, at: server) }
+            endBatch()
+        }
+    }
+
     mutating func disconnect(_ server: ServerProcess) {
         guard linked.remove(server) != nil else { return }
         atOwner[server] = nil
+        draining.remove(server)
+        settled.remove(server)
         core.disconnected(from: server)
     }
 
     mutating func endBatch(flushes: Bool = true) {
         let linkCount = linked.count
-        core.dispatch { [now] in $0.call.expiresAt <= now }
+        while !core.dispatch(abandoned: abandoned(among: core.callsToDispatch)) {}
         if flushes { core.flush() }
-        for (pending, outcome) in core.output.ended { end(pending, outcome) }
-        for effect in core.output.effects {
+        var effects: [RouterCore.Effect] = []
+        core.takeEffects(into: &effects)
+        for effect in effects {
             switch effect {
+            case .end(let pending, let outcome): end(pending, outcome)
             case .send(let calls, let server):
                 #expect(linked.contains(server))
+                #expect(cancelled.isDisjoint(with: calls.map(\.call.number)), "a cancelled ask is not sent")
                 atOwner[server, default: []] += calls
             case .connect(let server):
                 if !unreachable.contains(server), linked.insert(server).inserted { core.connected(to: server) }
             case .release: releasedCount += 1
-            default: break
+            case .settle(let server):
+                #expect(draining.remove(server) != nil)
+                settled.insert(server)
+                reached.insert(.settled)
+            case .reportDiscarded(let count, _, _): discardedCount += count
+            case .requestFlush: break
             }
         }
-        core.output.clear()
+        let busy = Set(atOwner.filter { $1.contains { open.contains($0.call.number) } }.keys)
+        #expect(settled.isDisjoint(with: busy), "a member that may stop has no calls, and gets none")
+        #expect(!flushes || draining.isSubset(of: busy), "a member waits only for its calls")
+        #expect(open.isDisjoint(with: expired), "a tick ends the cancelled asks")
         #expect(core.isConsistent)
         if linked.count > linkCount { endBatch(flushes: flushes) }
     }
@@ -144,7 +262,9 @@ private struct RouterWorld {
 @Suite struct RouterCoreTests {
     @Test("under random events, calls end once and in order, and the budget returns to zero", .proves("durable-12"))
     func randomEvents() throws {
-        for seed in testSeeds(count: 40) {
+        let seeds = testSeeds(count: 40)
+        var missed = Set(RouterWorld.Situation.allCases)
+        for seed in seeds {
             var random = TestRandom(seed: seed)
             var world = try RouterWorld {
                 $0.routerLimit = [4, 20, 100][random.below(3)]
@@ -153,23 +273,21 @@ private struct RouterWorld {
             for _ in 0..<600 { try step(&world, &random) }
             world.endBatch()
             world.unreachable = []
-            for server in RouterWorld.servers { world.disconnect(server) }
+            for server in RouterWorld.servers { try world.rejoin(server) }
             try world.place(on: [1, 2, 3])
             world.follow()
-            world.endBatch()
-            while world.inFlightCount > 0 {
-                for server in RouterWorld.servers { world.answer(.max, at: server) }
-                world.endBatch()
-            }
+            world.answerAll()
+            missed.subtract(world.reached)
             #expect(world.open == [], "\(repeatCommand(seed: seed))")
             #expect(world.budget.isEmpty, "\(repeatCommand(seed: seed))")
             #expect(world.applied.isDisjoint(with: world.withoutEffect), "\(repeatCommand(seed: seed))")
         }
+        if seeds.count >= 40 { #expect(missed == []) }
     }
 
     private func step(_ world: inout RouterWorld, _ random: inout TestRandom) throws {
         let server = RouterWorld.servers[random.below(3)]
-        switch random.below(200) {
+        switch random.below(212) {
         case 0..<80:
             let share = random.below(2)
             guard !world.budget.isFull(share) else { return }
@@ -185,12 +303,15 @@ private struct RouterWorld {
         case 160..<175: world.follow()
         case 175..<188:
             world.now += [100, 100, 2000, 20_000][random.below(4)]
-            world.core.tick { [now = world.now] in $0.call.expiresAt <= now }
+            world.tick()
         case 188..<193: try world.place(on: (1...3).filter { _ in random.below(3) > 0 })
         case 193..<196: world.disconnect(server)
         case 196..<198: world.unreachable.formSymmetricDifference([server])
-        case 198: world.core.noteShutdown(of: server)
-        default: if random.below(4) == 0 { world.core.failAll(because: "the test stops") }
+        case 198..<200: world.drain(server)
+        case 200..<202: world.setPhase(.suspended, of: server)
+        case 202..<207: try world.rejoin(server)
+        case 207..<211: world.cancelWaitingAsks()
+        default: world.drainRouter(hasMajority: random.below(3) > 0, hasFailed: random.below(8) == 0)
         }
     }
 
@@ -234,6 +355,22 @@ private struct RouterWorld {
         for key in 0..<100 { try world.call("\(key)", message: message, by: .sendWhenRoom) }
         world.endBatch()
         #expect(world.releasedCount == 39)
+    }
+
+    @Test("offers that have reached no front do not pause one, and take no slot")
+    func reservations() throws {
+        var world = try RouterWorld { $0.routerLimit = 4 }
+        let actors = try (0..<8).map { try ActorKey(kind: "k", key: "\($0)") }
+        let reserved = actors.filter { world.budget.reserve(bytes: 300, for: $0) }
+        #expect(reserved == actors)
+        for actor in actors {
+            try world.call(actor.key.text)
+            #expect(!world.budget.isFull(0))
+            #expect(world.core.pendingCalls.values.map(\.slot) == [0])
+            world.answerAll()
+        }
+        for actor in actors { world.budget.release(bytes: 300, for: actor) }
+        #expect(world.budget.isEmpty)
     }
 
     @Test("a front pauses while too many keys have calls")

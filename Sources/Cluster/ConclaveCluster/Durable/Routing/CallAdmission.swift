@@ -52,7 +52,10 @@ final class CallAdmission: Sendable {
         func pauses(_ share: CallBudget.Share) -> Bool { !isClosed && budget.isFull(share) }
     }
 
-    private enum Verdict { case accepted, acceptedLast, refused, closed }
+    private enum Verdict {
+        case accepted(CallBudget.Slot, isLast: Bool)
+        case refused, closed
+    }
 
     private let parts: ClusterParts
     private let state: Guarded<State>
@@ -85,16 +88,18 @@ final class CallAdmission: Sendable {
         let charge = pending.charge
         let verdict: Verdict = state.withLock { state in
             guard !state.isClosed else { return .closed }
-            guard state.budget.take(charge) else { return .refused }
-            return state.pauses(charge.share) ? .acceptedLast : .accepted
+            guard let slot = state.budget.take(charge) else { return .refused }
+            return .accepted(slot, isLast: state.pauses(charge.share))
         }
         switch verdict {
-        case .accepted: router.send(.send(pending))
-        case .acceptedLast:
-            let front = front()
-            // Pause before listing it, so that no resumption is missed.
-            front.setPaused(true)
-            change { $0.paused.append((charge.share, front)) }
+        case .accepted(let slot, let isLast):
+            if isLast {
+                let front = front()
+                // Pause before listing it, so that no resumption is missed.
+                front.setPaused(true)
+                change { $0.paused.append((charge.share, front)) }
+            }
+            pending.slot = slot
             router.send(.send(pending))
         case .refused:
             let text = "too many messages wait for \(charge.call.actor) on \(parts.id). This one has had no effect"
@@ -103,8 +108,15 @@ final class CallAdmission: Sendable {
         }
     }
 
-    func free(_ ended: [RouterCore.EndedCall]) {
-        change { state in for index in ended.indices { state.budget.free(ended[index].pending.charge) } }
+    /// Frees the room of the calls that these effects end.
+    func free(endedBy effects: [RouterCore.Effect]) {
+        guard !effects.isEmpty, case .end = effects[0] else { return }
+        change { state in
+            for index in effects.indices {
+                guard case .end(let pending, _) = effects[index] else { break }
+                state.budget.free(pending.charge)
+            }
+        }
     }
 
     /// The router has ended.

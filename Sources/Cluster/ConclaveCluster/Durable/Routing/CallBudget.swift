@@ -9,6 +9,8 @@ import ConclaveClusterState
 struct CallBudget {
     /// Names a front.
     typealias Share = Int
+    /// Names a key while it has calls, so that `KeyQueues` needs no lookup. A small number, which is used again.
+    typealias Slot = Int32
 
     /// Each limit may be exceeded by one call.
     struct Limits {
@@ -39,16 +41,80 @@ struct CallBudget {
         let isAsk: Bool
     }
 
-    private struct Usage {
+    /// All that one key uses.
+    private struct Record {
+        /// Nil while the key has no calls.
+        var slot: Slot?
         /// The front whose call came first.
-        let share: Share
+        var share: Share = 0
         var asks = 0
         var sends = 0
-        /// Those that have reached a front. `reserve` has counted their bytes.
+        /// Those that have reached a front. Their bytes are in `reservedBytes`.
         var offers = 0
         var bytes = 0
+        /// An offer takes its room before it enters a front's mailbox. It counts apart, so it pauses no front.
+        var reservations = 0
+        var reservedBytes = 0
 
-        var isEmpty: Bool { asks + sends + offers == 0 }
+        var isEmpty: Bool { slot == nil && reservations == 0 }
+    }
+
+    /// The sums of the records. Its methods change a record in place, which needs only one lookup.
+    private struct Totals {
+        var shares: [Load] = []
+        /// Counts only the keys that have calls.
+        var server = Load()
+        var reservedBytes = 0
+        /// Invariant: these and the records' slots are the numbers from 0, without a gap.
+        var freeSlots: [Slot] = []
+
+        mutating func take(_ charge: Charge, for record: inout Record, _ limits: Limits) -> Slot? {
+            if record.slot == nil {
+                record.slot = freeSlots.popLast() ?? Slot(server.keys)
+                record.share = charge.share
+                shares[record.share].keys += 1
+                server.keys += 1
+            } else if !hasRoom(for: charge, in: record, limits) {
+                return nil
+            }
+            add(1, charge, to: &record)
+            return record.slot
+        }
+
+        mutating func free(_ charge: Charge, of record: inout Record) {
+            add(-1, charge, to: &record)
+            precondition(record.asks >= 0 && record.sends >= 0 && record.offers >= 0, "a call has freed its room twice")
+            guard record.asks + record.sends + record.offers == 0, let slot = record.slot.take() else { return }
+            precondition(record.bytes == 0, "a key without calls has \(record.bytes) bytes")
+            freeSlots.append(slot)
+            shares[record.share].keys -= 1
+            server.keys -= 1
+        }
+
+        mutating func addReservation(_ count: Int, bytes: Int, to record: inout Record) {
+            record.reservations += count
+            precondition(record.reservations >= 0, "an offer has freed its room twice")
+            record.reservedBytes += count * bytes
+            reservedBytes += count * bytes
+        }
+
+        private func hasRoom(for charge: Charge, in record: Record, _ limits: Limits) -> Bool {
+            // A caller of `sendWhenRoom` sends no more until its call is in the window. An offer has its room already.
+            guard charge.sender == .unconfirmed else { return true }
+            let window = limits.windowWeight / Call.baseWeight + 1
+            let hasFew = charge.isAsk ? record.asks - window < limits.asks : record.sends - window < 2 * limits.asks
+            guard hasFew, record.bytes - limits.windowWeight < limits.keyBytes else { return false }
+            return server.bytes < limits.sharedBytes || record.bytes < limits.windowWeight
+        }
+
+        private mutating func add(_ count: Int, _ charge: Charge, to record: inout Record) {
+            guard charge.sender != .offer else { return record.offers += count }
+            if charge.isAsk { record.asks += count } else { record.sends += count }
+            let size = count * charge.call.sizeBytes
+            record.bytes += size
+            shares[charge.share].bytes += size
+            server.bytes += size
+        }
     }
 
     /// A key with fewer offered bytes may exceed `sharedBytes`.
@@ -56,99 +122,60 @@ struct CallBudget {
 
     private let limits: Limits
     /// Invariant: none is empty.
-    private var keys: [ActorKey: Usage] = [:]
-    private var shares: [Load] = []
-    private var bytes = 0
-    /// An offer takes its room before it enters a front's mailbox. So it must not pause that front, and counts apart.
-    private var offers: [ActorKey: (count: Int, bytes: Int)] = [:]
-    private var offeredBytes = 0
+    private var records: [ActorKey: Record] = [:]
+    private var totals = Totals()
 
     init(_ limits: Limits) { self.limits = limits }
 
     var isEmpty: Bool {
-        keys.isEmpty && offers.isEmpty && bytes == 0 && offeredBytes == 0 && shares.allSatisfy { $0 == Load() }
+        records.isEmpty && totals.reservedBytes == 0 && (totals.shares + [totals.server]).allSatisfy { $0 == Load() }
     }
 
     mutating func addShare() -> Share {
-        shares.append(Load())
-        return shares.count - 1
+        totals.shares.append(Load())
+        return totals.shares.count - 1
     }
 
     /// Whether the front must pause.
     func isFull(_ share: Share) -> Bool {
-        if keys.count >= limits.keys, shares[share].keys >= limits.share.keys { return true }
-        return bytes >= limits.totalBytes && shares[share].bytes >= limits.share.bytes
+        if totals.server.keys >= limits.keys, totals.shares[share].keys >= limits.share.keys { return true }
+        return totals.server.bytes >= limits.totalBytes && totals.shares[share].bytes >= limits.share.bytes
     }
 
-    /// Returns false if the call's key has no room. Otherwise call `free` once.
-    mutating func take(_ charge: Charge) -> Bool {
-        guard let index = keys.index(forKey: charge.call.actor) else {
-            let usage = adding(1, charge, to: Usage(share: charge.share))
-            keys[charge.call.actor] = usage
-            shares[charge.share].keys += 1
-            return true
-        }
-        // A caller of `sendWhenRoom` sends no more until its call is in the window, and an offer has its room already.
-        guard charge.sender != .unconfirmed || hasRoom(keys.values[index], forAsk: charge.isAsk) else { return false }
-        keys.values[index] = adding(1, charge, to: keys.values[index])
-        return true
+    /// Returns nil if the call's key has no room. Otherwise call `free` once.
+    mutating func take(_ charge: Charge) -> Slot? {
+        totals.take(charge, for: &records[charge.call.actor, default: Record()], limits)
     }
 
+    /// The call must have left `KeyQueues`, because another key may get its slot.
     mutating func free(_ charge: Charge) {
-        guard let index = keys.index(forKey: charge.call.actor) else {
+        guard let index = records.index(forKey: charge.call.actor) else {
             preconditionFailure("the call was never counted")
         }
-        let usage = adding(-1, charge, to: keys.values[index])
-        precondition(usage.asks >= 0 && usage.sends >= 0 && usage.offers >= 0, "a call has freed its room twice")
-        guard usage.isEmpty else { return keys.values[index] = usage }
-        precondition(usage.bytes == 0, "a key without calls has \(usage.bytes) bytes")
-        keys.remove(at: index)
-        shares[usage.share].keys -= 1
-    }
-
-    private func hasRoom(_ usage: Usage, forAsk isAsk: Bool) -> Bool {
-        let window = limits.windowWeight / Call.baseWeight + 1
-        guard isAsk ? usage.asks - window < limits.asks : usage.sends - window < 2 * limits.asks else { return false }
-        guard usage.bytes - limits.windowWeight < limits.keyBytes else { return false }
-        return bytes < limits.sharedBytes || usage.bytes < limits.windowWeight
-    }
-
-    /// Also changes the totals.
-    private mutating func adding(_ count: Int, _ charge: Charge, to usage: Usage) -> Usage {
-        var usage = usage
-        guard charge.sender != .offer else {
-            usage.offers += count
-            return usage
-        }
-        if charge.isAsk { usage.asks += count } else { usage.sends += count }
-        let size = count * charge.call.sizeBytes
-        usage.bytes += size
-        shares[charge.share].bytes += size
-        bytes += size
-        return usage
+        totals.free(charge, of: &records.values[index])
+        if records.values[index].isEmpty { records.remove(at: index) }
     }
 
     // MARK: Offers
 
     func acceptsOffer(for actor: ActorKey) -> Bool {
-        let (count, bytes) = offers[actor] ?? (0, 0)
-        guard count < 2 * limits.asks, bytes < limits.keyBytes else { return false }
-        return offeredBytes < (bytes < Self.fewOfferedBytes ? limits.totalBytes : limits.sharedBytes)
+        let record = records[actor] ?? Record()
+        guard record.reservations < 2 * limits.asks, record.reservedBytes < limits.keyBytes else { return false }
+        let limit = record.reservedBytes < Self.fewOfferedBytes ? limits.totalBytes : limits.sharedBytes
+        return totals.reservedBytes < limit
     }
 
     /// Returns false if the key has no room. Otherwise call `release` once.
     mutating func reserve(bytes: Int, for actor: ActorKey) -> Bool {
         guard acceptsOffer(for: actor) else { return false }
-        let old = offers[actor] ?? (0, 0)
-        offers[actor] = (old.count + 1, old.bytes + bytes)
-        offeredBytes += bytes
+        totals.addReservation(1, bytes: bytes, to: &records[actor, default: Record()])
         return true
     }
 
     mutating func release(bytes: Int, for actor: ActorKey) {
-        guard let old = offers[actor] else { preconditionFailure("the offer was never counted") }
-        offers[actor] = old.count == 1 ? nil : (old.count - 1, old.bytes - bytes)
-        offeredBytes -= bytes
+        guard let index = records.index(forKey: actor) else { preconditionFailure("the offer was never counted") }
+        totals.addReservation(-1, bytes: bytes, to: &records.values[index])
+        if records.values[index].isEmpty { records.remove(at: index) }
     }
 }
 

@@ -4,7 +4,7 @@ import ConclaveFaultSites
 import ConclaveRemote
 import RaftCore
 
-/// Owns the `RouterCore`, and carries out its output.
+/// Owns the `RouterCore`, and performs its effects.
 struct DurableRouter: Behavior {
     enum Message: Sendable {
         /// A front, which ends with this actor.
@@ -24,6 +24,8 @@ struct DurableRouter: Behavior {
     }
 
     private var core: RouterCore
+    /// Empty outside of `perform`.
+    private var effects: [RouterCore.Effect] = []
     private let parts: ClusterParts
     private let owner: ActorRef<DurableOwner.Message>
     private let admission: CallAdmission
@@ -54,7 +56,7 @@ struct DurableRouter: Behavior {
         switch consume message {
         case .adopt(let front): adopt(front, context)
         case .frontEnded(let front): fronts.removeAll { $0 == front }
-        case .send(let pending): if !isLost(pending) { core.add(pending) { [parts] in parts.abandons($0) } }
+        case .send(let pending): if !isLost(pending) { add(pending) }
         case .outcomes(let outcomes, let sender):
             let now = parts.now
             for (number, outcome) in outcomes where !isLost(number, outcome, from: sender, context) {
@@ -85,7 +87,7 @@ struct DurableRouter: Behavior {
         // A new link lets further calls leave.
         repeat {
             linkCount = connections.count
-            core.dispatch { [parts] in parts.abandons($0) }
+            while !core.dispatch(abandoned: abandoned(among: core.callsToDispatch)) {}
             perform(context)
         } while connections.count > linkCount
         for index in connections.indices where !connections[index].queue.isEmpty {
@@ -115,6 +117,12 @@ struct DurableRouter: Behavior {
         follow()
     }
 
+    private mutating func add(_ pending: consuming PendingCall) {
+        var numbers = abandoned(among: core.calls(aheadOf: pending))
+        if isAbandoned(pending) { numbers.insert(pending.call.number) }
+        core.add(pending, abandoned: numbers)
+    }
+
     private mutating func follow() {
         let content = parts.replicaView.content
         core.follow(content.shards, content.ownership, at: parts.now)
@@ -122,7 +130,8 @@ struct DurableRouter: Behavior {
 
     private mutating func tick() {
         ticker.ticked()
-        core.tick { [parts] in parts.abandons($0) }
+        let expired = abandoned(among: core.callsToExpire)
+        core.tick(abandoned: expired)
         // A shutdown stops the fronts before it reaches the cluster. A paused front then waits for this actor.
         if let plan = parts.system.shutdownPlan { core.beginDrain(plan, at: parts.now) }
         if drained != nil || admission.hasPausedFronts {
@@ -133,14 +142,26 @@ struct DurableRouter: Behavior {
         unhosted.follow(parts.hasMajority ? core.unhostedKinds : [])
     }
 
+    private func abandoned(among calls: some Sequence<PendingCall>) -> Set<UInt64> {
+        var numbers = Set<UInt64>()
+        for pending in calls where isAbandoned(pending) { numbers.insert(pending.call.number) }
+        return numbers
+    }
+
+    private func isAbandoned(_ pending: PendingCall) -> Bool {
+        !pending.replies.isEmpty && pending.isAbandoned(at: parts.now) && !PlantedBug.lateCall.fires
+    }
+
     // MARK: Effects
 
     private mutating func perform(_ context: borrowing Context<Message>) {
+        core.takeEffects(into: &effects)
+        guard !effects.isEmpty else { return }
         // First, so that a caller who has its answer finds the room free.
-        if !core.output.ended.isEmpty { admission.free(core.output.ended) }
-        for (pending, outcome) in core.output.ended { pending.finish(outcome, parts) }
-        for effect in core.output.effects {
+        admission.free(endedBy: effects)
+        for effect in effects {
             switch effect {
+            case .end(let pending, let outcome): pending.finish(outcome, parts)
             case .send(let calls, parts.own): owner.send(.calls(calls))
             case .send(let calls, let server):
                 send(
@@ -151,7 +172,7 @@ struct DurableRouter: Behavior {
             case .requestFlush: pendingFlush.request(.flush, context)
             case .connect(let server): connect(to: server, context)
             case .settle(let server): send(.settled, to: server, at: nil)
-            // Clearing the output releases the ticket.
+            // Clearing the effects releases the ticket.
             case .release: break
             case .reportDiscarded(let count, let inFlightCount, let reason):
                 let text =
@@ -160,7 +181,7 @@ struct DurableRouter: Behavior {
                 parts.log(.warning, text, ["count": "\(count)"], printed: true)
             }
         }
-        core.output.clear()
+        effects.clear()
     }
 
     private func connection(to server: ServerProcess) -> Int? {
@@ -191,7 +212,7 @@ struct DurableRouter: Behavior {
         guard let surprises = parts.durable.surprises, pending.isAwaitedAsk,
             surprises(Surprise(.lostCall, pending.call.actor)) != nil
         else { return false }
-        core.output.ended.append((pending, .failed(.outcomeUnknown)))
+        core.reject(pending, with: .outcomeUnknown)
         return true
     }
 
@@ -213,12 +234,5 @@ struct DurableRouter: Behavior {
         guard surprises(Surprise(.lateAnswer, pending.call.actor, aftermath: wait)) != nil else { return false }
         context.after(wait, send: .outcomes([(number, outcome)], from: sender))
         return true
-    }
-}
-
-extension ClusterParts {
-    /// See `RouterCore.IsAbandoned`.
-    fileprivate func abandons(_ pending: PendingCall) -> Bool {
-        !pending.replies.isEmpty && pending.isAbandoned(at: now) && !PlantedBug.lateCall.fires
     }
 }

@@ -11,27 +11,23 @@ struct KeyQueues {
         var waiting: ArraySlice<PendingCall> = []
         var askCount = 0
 
+        var isIdle: Bool { dispatchedWeight == 0 && waiting.isEmpty }
+
         mutating func append(_ pending: PendingCall) {
             waiting.append(pending)
             if !pending.replies.isEmpty { askCount += 1 }
-        }
-
-        mutating func admit(_ pending: PendingCall, window: Int) -> Bool {
-            guard waiting.isEmpty, dispatchedWeight < window else {
-                append(pending)
-                return false
-            }
-            dispatchedWeight += pending.call.weight
-            return true
         }
     }
 
     private let windowWeight: Int
     private let weightLimit: Int
-    private var queues: [ActorKey: Queue] = [:]
+    /// By `CallBudget.Slot`.
+    private var queues: [Queue] = []
+    /// The queues that are not idle.
+    private var busyCount = 0
     private var dispatchedWeight = 0
-    /// The keys whose waiting calls may be free to leave.
-    private var changed: [ActorKey] = []
+    /// The slots whose waiting calls may be free to leave.
+    private var changed: [Int] = []
     private(set) var waitingCount = 0
 
     init(_ options: DurableOptions) {
@@ -41,36 +37,55 @@ struct KeyQueues {
 
     static func windowWeight(_ options: DurableOptions) -> Int { max(1, options.routerLimit / 20) * Call.usualWeight }
 
-    var isEmpty: Bool { queues.isEmpty && dispatchedWeight == 0 && waitingCount == 0 }
+    var isEmpty: Bool { busyCount == 0 && dispatchedWeight == 0 && waitingCount == 0 }
 
     /// The weight that a key may have in flight now. Its last call may exceed it.
     var window: Int {
-        dispatchedWeight < weightLimit ? windowWeight : min(windowWeight, 1 + weightLimit / (queues.count + 1))
+        dispatchedWeight < weightLimit ? windowWeight : min(windowWeight, 1 + weightLimit / (busyCount + 1))
+    }
+
+    /// The waiting calls of each key that has an ask among them.
+    var queuesWithAsks: [ArraySlice<PendingCall>] {
+        waitingCount == 0 ? [] : queues.indices.compactMap { queues[$0].askCount > 0 ? queues[$0].waiting : nil }
+    }
+
+    /// Whether a new call may leave now.
+    func isOpen(_ slot: CallBudget.Slot) -> Bool {
+        let slot = Int(slot)
+        return slot >= queues.count || queues[slot].waiting.isEmpty && queues[slot].dispatchedWeight < window
     }
 
     /// Returns whether the call may leave now. If so, call `finish` once. Otherwise it waits here.
     mutating func admit(_ pending: PendingCall) -> Bool {
-        let mayLeave = queues[pending.call.actor, default: Queue()].admit(pending, window: window)
-        if mayLeave { dispatchedWeight += pending.call.weight } else { waitingCount += 1 }
-        return mayLeave
+        let slot = Int(pending.slot)
+        guard isOpen(pending.slot) else {
+            queues[slot].append(pending)
+            waitingCount += 1
+            return false
+        }
+        while queues.count <= slot { queues.append(Queue()) }
+        if queues[slot].isIdle { busyCount += 1 }
+        queues[slot].dispatchedWeight += pending.call.weight
+        dispatchedWeight += pending.call.weight
+        return true
     }
 
-    mutating func finish(_ call: Call) {
-        guard let index = queues.index(forKey: call.actor) else { preconditionFailure("the call was not admitted") }
-        queues.values[index].dispatchedWeight -= call.weight
-        dispatchedWeight -= call.weight
-        if !queues.values[index].waiting.isEmpty {
-            if changed.last != call.actor { changed.append(call.actor) }
-        } else if queues.values[index].dispatchedWeight == 0 {
-            queues.remove(at: index)
-        }
+    mutating func finish(_ pending: PendingCall) {
+        let slot = Int(pending.slot)
+        queues[slot].dispatchedWeight -= pending.call.weight
+        precondition(queues[slot].dispatchedWeight >= 0, "the call was not admitted")
+        dispatchedWeight -= pending.call.weight
+        if queues[slot].isIdle { busyCount -= 1 }
+        if !queues[slot].waiting.isEmpty, changed.last != slot { changed.append(slot) }
     }
 
     /// Removes and returns the calls that now fit their keys' windows. Call `finish` once for each.
     mutating func takeDispatched() -> [PendingCall] {
         var pendingCalls: [PendingCall] = []
-        for actor in exchange(&changed, with: []) {
-            guard var queue = queues.removeValue(forKey: actor) else { continue }
+        for slot in exchange(&changed, with: []) where !queues[slot].waiting.isEmpty {
+            var queue = exchange(&queues[slot], with: Queue())
+            // `window` adds one for this key.
+            busyCount -= 1
             while queue.dispatchedWeight < window, let pending = queue.waiting.first {
                 // A slice keeps the elements before its start until it grows.
                 queue.waiting[queue.waiting.startIndex].ticket = nil
@@ -81,7 +96,8 @@ struct KeyQueues {
                 pendingCalls.append(pending)
             }
             if queue.waiting.startIndex > queue.waiting.count { queue.waiting = Array(queue.waiting)[...] }
-            if queue.dispatchedWeight > 0 { queues[actor] = queue }
+            queues[slot] = queue
+            busyCount += 1
         }
         waitingCount -= pendingCalls.count
         return pendingCalls
@@ -91,15 +107,14 @@ struct KeyQueues {
     mutating func removeWaiting(onlyAsks: Bool, where isRemoved: (PendingCall) -> Bool) -> [PendingCall] {
         guard waitingCount > 0 else { return [] }
         var removed: [PendingCall] = []
-        for actor in queues.compactMap({ $1.askCount > 0 || !onlyAsks && !$1.waiting.isEmpty ? $0 : nil }) {
-            guard queues[actor]?.waiting.contains(where: isRemoved) == true else { continue }
-            guard var queue = queues.removeValue(forKey: actor) else { continue }
-            let waiting = queue.waiting
-            queue = Queue(dispatchedWeight: queue.dispatchedWeight)
+        for slot in queues.indices where queues[slot].askCount > 0 || !onlyAsks {
+            let waiting = queues[slot].waiting
+            guard waiting.contains(where: isRemoved) else { continue }
+            queues[slot] = Queue(dispatchedWeight: queues[slot].dispatchedWeight)
             for pending in waiting {
-                if isRemoved(pending) { removed.append(pending) } else { queue.append(pending) }
+                if isRemoved(pending) { removed.append(pending) } else { queues[slot].append(pending) }
             }
-            if queue.dispatchedWeight > 0 || !queue.waiting.isEmpty { queues[actor] = queue }
+            if queues[slot].isIdle { busyCount -= 1 }
         }
         waitingCount -= removed.count
         return removed.sorted { $0.call.number < $1.call.number }

@@ -21,6 +21,8 @@ struct PendingCall: Sendable {
     var isInFlight = false
     /// Its key has a route of its own: see `RouteID`.
     var hasKeyRoute = false
+    /// Negative until the budget has accepted the call.
+    var slot: CallBudget.Slot = -1
 
     var charge: CallBudget.Charge { .init(call: call, share: share, sender: sender, isAsk: !replies.isEmpty) }
     var route: RouteID { RouteID(shard: call.actor.shard, key: hasKeyRoute ? call.actor.key : nil) }

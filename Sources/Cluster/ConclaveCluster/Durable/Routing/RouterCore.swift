@@ -3,14 +3,15 @@ import ConclaveClusterState
 
 /// Decides where and when a server's calls go, and keeps each until it has an outcome. A pure value.
 ///
-/// Pass any number of events, then call `dispatch`, and then carry out and clear `output`. Each call appears exactly
-/// once in `output.ended`.
+/// Pass any number of events, then call `dispatch` until it returns true, and then perform the effects.
+///
+/// An ask is *abandoned* once its caller has stopped waiting. It is not sent, or not again. Only the actor can read
+/// that from a reply. So `add`, `dispatch` and `tick` each have a list of calls, and take the numbers of those that are
+/// abandoned.
 struct RouterCore {
-    typealias EndedCall = (pending: PendingCall, outcome: CallOutcome)
-    /// Whether the caller of an ask has stopped waiting by now. Such an ask is not sent, or not again.
-    typealias IsAbandoned = (PendingCall) -> Bool
-
     enum Effect {
+        /// Free the call's room, and answer its caller. Each call ends exactly once. These effects come first.
+        case end(PendingCall, CallOutcome)
         case send([RoutedCall], to: ServerProcess)
         /// Call `flush` after the events that wait. Their calls then share one frame to each server.
         case requestFlush
@@ -23,16 +24,6 @@ struct RouterCore {
         case reportDiscarded(count: Int, inFlightCount: Int, reason: String)
     }
 
-    struct Output {
-        var ended: [EndedCall] = []
-        var effects: [Effect] = []
-
-        mutating func clear() {
-            ended.removeAll(keepingCapacity: ended.count <= 1024)
-            effects.removeAll(keepingCapacity: effects.count <= 1024)
-        }
-    }
-
     /// A link lasts as long as its connection, so that no call follows a lost one unnoticed.
     private struct Link {
         let server: ServerProcess
@@ -42,18 +33,22 @@ struct RouterCore {
         var owesSettled = false
     }
 
-    var output = Output()
+    /// Only `Effect.end`.
+    private var endings: [Effect] = []
+    private var effects: [Effect] = []
     private let own: ServerProcess
     private let times: LeaseTimes
     private(set) var shards = ShardMap()
     private var ownership = Ownership()
     private var keys: KeyQueues
+    /// The calls that have left `keys`, between two rounds of `dispatch`.
+    private var dequeued: [PendingCall] = []
     /// The calls that have passed `keys`. Each is in flight, or waits in its route.
     private(set) var pendingCalls: [UInt64: PendingCall] = [:]
     private var routes: [RouteID: ShardRoute] = [:]
     /// The routes of single keys. Each ends at a tick at which it has no calls.
     private var keyRoutes: Set<RouteID> = []
-    /// The routes whose waiting calls may be free to leave.
+    /// Invariant: has each route whose waiting calls are free to leave.
     private var changed: [RouteID] = []
     private var links: [Link] = []
     /// The owners without a link that calls have needed since the last `dispatch`.
@@ -73,10 +68,55 @@ struct RouterCore {
         return Set(routes.compactMap { $1.hasWaitingCalls && shards[$0.shard].owner == 0 ? $0.shard.kind : nil })
     }
 
+    /// Exchanges the pending effects with an empty buffer, so that both keep their memory.
+    mutating func takeEffects(into effects: inout [Effect]) {
+        precondition(effects.isEmpty, "the actor has not performed all effects")
+        precondition(dequeued.isEmpty, "`dispatch` needs another round")
+        swap(&endings, &effects)
+        guard !self.effects.isEmpty else { return }
+        effects.append(contentsOf: self.effects)
+        self.effects.clear()
+    }
+
+    // MARK: Calls that may be abandoned
+
+    /// The waiting calls that `add` would send before this one.
+    func calls(aheadOf pending: PendingCall) -> [PendingCall] {
+        guard !changed.isEmpty, keys.isOpen(pending.slot) else { return [] }
+        return freedCalls(on: hasKeyRoute(pending) ? pending.keyRoute : pending.route)
+    }
+
+    /// The calls that the next round of `dispatch` moves.
+    var callsToDispatch: [PendingCall] {
+        guard !changed.isEmpty else { return dequeued }
+        return Set(changed.lazy.filter { routes[$0]?.hasWaitingCalls == true }).flatMap(freedCalls)
+    }
+
+    /// Includes each ask that is not in flight.
+    var callsToExpire: FlattenSequence<[ArraySlice<PendingCall>]> {
+        (keys.queuesWithAsks + [pendingCalls.values.filter { !$0.isInFlight }[...]]).joined()
+    }
+
+    /// The route's waiting calls, if they can leave now.
+    private func freedCalls(on id: RouteID) -> [PendingCall] {
+        guard let route = routes[id], route.hasWaitingCalls else { return [] }
+        let shard = shards[id.shard]
+        guard route.isOpen(epoch: shard.epoch), let owner = ownership.membership(epoch: shard.owner),
+            let index = link(to: owner.holder), !links[index].isClosed
+        else { return [] }
+        return route.waiting.compactMap { pendingCalls[$0] }
+    }
+
     // MARK: Events
 
-    mutating func add(_ pending: consuming PendingCall, _ isAbandoned: IsAbandoned) {
-        if keys.admit(pending) { route(pending, isAbandoned) }
+    /// - Parameter abandoned: among this call and `calls(aheadOf:)`.
+    mutating func add(_ pending: consuming PendingCall, abandoned: Set<UInt64>) {
+        if keys.admit(pending) { route(pending, abandoned) }
+    }
+
+    /// Ends a call instead of adding it.
+    mutating func reject(_ pending: PendingCall, with error: ClusterError) {
+        endings.append(.end(pending, .failed(error)))
     }
 
     mutating func noteOutcome(_ number: UInt64, _ outcome: CallOutcome, from sender: ServerProcess, at now: Nanoseconds)
@@ -131,40 +171,44 @@ struct RouterCore {
         giveUp(overdue.filter { !patient.contains($0) })
     }
 
-    mutating func tick(_ isAbandoned: IsAbandoned) {
+    /// - Parameter abandoned: among `callsToExpire`.
+    mutating func tick(abandoned: Set<UInt64>) {
         assert(isConsistent, "the routes do not match the calls")
-        for id in busyRoutes {
-            let abandoned = routes[id]?.removeWaiting { [pendingCalls] in pendingCalls[$0].map(isAbandoned) == true }
-            for number in abandoned ?? [] { finish(number, .timedOut) }
-        }
-        for pending in keys.removeWaiting(onlyAsks: true, where: isAbandoned) {
-            output.ended.append((pending, .timedOut))
+        if !abandoned.isEmpty {
+            for id in busyRoutes {
+                for number in routes[id]?.removeWaiting(where: abandoned.contains) ?? [] { finish(number, .timedOut) }
+            }
+            let queued = keys.removeWaiting(onlyAsks: true) { abandoned.contains($0.call.number) }
+            for pending in queued { endings.append(.end(pending, .timedOut)) }
         }
         removeIdleKeyRoutes()
     }
 
-    /// Lets the calls leave that the events have freed.
-    mutating func dispatch(_ isAbandoned: IsAbandoned) {
-        for id in changed where routes[id]?.hasWaitingCalls == true { _ = dispatch(id, with: nil, isAbandoned) }
+    /// Lets the calls leave that the events have freed. Returns false if another round must follow before any event.
+    ///
+    /// - Parameter abandoned: among `callsToDispatch`.
+    mutating func dispatch(abandoned: Set<UInt64>) -> Bool {
+        for id in changed where routes[id]?.hasWaitingCalls == true { _ = dispatch(id, with: nil, abandoned) }
         changed.removeAll(keepingCapacity: true)
-        while case let dispatched = keys.takeDispatched(), !dispatched.isEmpty {
-            for pending in dispatched { route(pending, isAbandoned) }
-        }
+        for pending in dequeued { route(pending, abandoned) }
+        dequeued = keys.takeDispatched()
+        guard dequeued.isEmpty else { return false }
         precondition(pendingCalls.isEmpty == keys.isEmpty, "the windows do not match the calls")
         for index in links.indices {
             let server = links[index].server
-            if !links[index].calls.isEmpty { output.effects.append(server == own ? takeCalls(index) : .requestFlush) }
+            if !links[index].calls.isEmpty { effects.append(server == own ? takeCalls(index) : .requestFlush) }
             guard links[index].owesSettled,
                 !routes.values.contains(where: { $0.hasCallsInFlight && $0.isAimed(at: server) })
             else { continue }
             links[index].owesSettled = false
-            output.effects.append(.settle(server))
+            effects.append(.settle(server))
         }
-        while let server = unlinked.popLast() { output.effects.append(.connect(server)) }
+        while let server = unlinked.popLast() { effects.append(.connect(server)) }
+        return true
     }
 
     mutating func flush() {
-        for index in links.indices where !links[index].calls.isEmpty { output.effects.append(takeCalls(index)) }
+        for index in links.indices where !links[index].calls.isEmpty { effects.append(takeCalls(index)) }
     }
 
     // MARK: Stopping
@@ -186,18 +230,18 @@ struct RouterCore {
         let count = pendingCalls.count + keys.waitingCount
         guard count > 0 else { return }
         let inFlightCount = pendingCalls.values.count { $0.isInFlight }
-        output.effects.append(.reportDiscarded(count: count, inFlightCount: inFlightCount, reason: reason))
+        effects.append(.reportDiscarded(count: count, inFlightCount: inFlightCount, reason: reason))
         giveUp(busyRoutes)
         for id in busyRoutes { _ = routes[id]?.removeWaiting { _ in true } }
         for number in pendingCalls.keys.sorted() { finish(number, .failed(.stopped)) }
         for pending in keys.removeWaiting(onlyAsks: false, where: { _ in true }) {
-            output.ended.append((pending, .failed(.stopped)))
+            endings.append(.end(pending, .failed(.stopped)))
         }
     }
 
     // MARK: Routes
 
-    /// Whether the routes count exactly the calls in flight, and list exactly the others.
+    /// Whether the routes count exactly the calls in flight and list exactly the others, and `changed` lacks none.
     var isConsistent: Bool {
         let calls = Dictionary(grouping: pendingCalls.values, by: \.route)
         guard routes.values.count(where: { $0.hasCallsInFlight || $0.hasWaitingCalls }) == calls.count else {
@@ -205,6 +249,7 @@ struct RouterCore {
         }
         return calls.allSatisfy { id, calls in
             let waiting = calls.filter { !$0.isInFlight }.map(\.call.number).sorted()
+            guard freedCalls(on: id).isEmpty || changed.contains(id) else { return false }
             return routes[id]?.waiting.sorted() == waiting && routes[id]?.inFlightCount == calls.count - waiting.count
         }
     }
@@ -213,25 +258,29 @@ struct RouterCore {
 
     private func link(to server: ServerProcess) -> Int? { links.indices.first { links[$0].server == server } }
 
+    private func hasKeyRoute(_ pending: PendingCall) -> Bool {
+        !keyRoutes.isEmpty && keyRoutes.contains(pending.keyRoute)
+    }
+
     private mutating func takeCalls(_ index: Int) -> Effect {
         .send(exchange(&links[index].calls, with: []), to: links[index].server)
     }
 
-    private mutating func route(_ pending: consuming PendingCall, _ isAbandoned: IsAbandoned) {
+    private mutating func route(_ pending: consuming PendingCall, _ abandoned: Set<UInt64>) {
         // The sender of a call that exceeds a whole window waits for the outcome. That limits large calls to many keys.
         if pending.sender == .sendWhenRoom, pending.call.weight <= keys.window, let ticket = pending.ticket.take() {
-            output.effects.append(.release(ticket: ticket))
+            effects.append(.release(ticket: ticket))
         }
-        guard !isAbandoned(pending) else { return finish(pending, .timedOut) }
-        pending.hasKeyRoute = !keyRoutes.isEmpty && keyRoutes.contains(pending.keyRoute)
-        pending.isInFlight = dispatch(pending.route, with: pending.call, isAbandoned)
+        guard !abandoned.contains(pending.call.number) else { return finish(pending, .timedOut) }
+        pending.hasKeyRoute = hasKeyRoute(pending)
+        pending.isInFlight = dispatch(pending.route, with: pending.call, abandoned)
         let number = pending.call.number
         let replaced = pendingCalls.updateValue(pending, forKey: number)
         precondition(replaced == nil, "two calls have the same number")
     }
 
     /// Sends the waiting calls of a route, and then `new`. Returns false if they all must wait.
-    private mutating func dispatch(_ id: RouteID, with new: Call?, _ isAbandoned: IsAbandoned) -> Bool {
+    private mutating func dispatch(_ id: RouteID, with new: Call?, _ abandoned: Set<UInt64>) -> Bool {
         let shard = shards[id.shard]
         guard let owner = ownership.membership(epoch: shard.owner), let index = openLink(to: owner.holder),
             let waiting = routes[id, default: ShardRoute()]
@@ -242,7 +291,7 @@ struct RouterCore {
         }
         if links[index].calls.isEmpty { links[index].calls.reserveCapacity(Packet.usualCount) }
         for number in waiting {
-            guard pendingCalls[number].map(isAbandoned) == false else {
+            guard !abandoned.contains(number) else {
                 _ = routes[id]?.noteOutcome(number, wasRefused: false)
                 finish(number, .timedOut)
                 continue
@@ -305,8 +354,8 @@ struct RouterCore {
 
     /// For a call that has passed `keys`.
     private mutating func finish(_ pending: PendingCall, _ outcome: CallOutcome) {
-        keys.finish(pending.call)
-        output.ended.append((pending, outcome))
+        keys.finish(pending)
+        endings.append(.end(pending, outcome))
     }
 }
 
@@ -321,4 +370,9 @@ extension ClusterError {
         "contact with the actor's server was lost, so the message may or may not have taken effect. "
             + "Use a request id to retry safely"
     )
+}
+
+extension [RouterCore.Effect] {
+    /// Keeps the memory, except after a burst.
+    mutating func clear() { removeAll(keepingCapacity: count <= 2048) }
 }

@@ -41,6 +41,9 @@ struct ShardRoute {
 
     func isAimed(at server: ServerProcess) -> Bool { target?.owner.holder == server }
 
+    /// Whether calls may go to the owner of this epoch.
+    func isOpen(epoch: UInt64) -> Bool { epoch > refusedEpoch && (inFlightCount == 0 || epoch == target?.epoch) }
+
     mutating func hold(_ number: UInt64) { waiting.append(number) }
 
     /// A call in flight has its outcome. Returns whether calls wait.
@@ -86,7 +89,7 @@ struct ShardRoute {
     /// Lets the waiting calls and `newCount` new ones go to this owner, and returns the waiting ones, which go first.
     /// Returns nil if none may go yet.
     mutating func dispatch(newCount: Int, epoch: UInt64, owner: MembershipEntry) -> [UInt64]? {
-        guard epoch > refusedEpoch, inFlightCount == 0 || epoch == target?.epoch else { return nil }
+        guard isOpen(epoch: epoch) else { return nil }
         target = (epoch, owner)
         movedAt = nil
         inFlightCount += waiting.count + newCount
