@@ -1,6 +1,5 @@
 // Runs the callers of a load, and times them.
 
-import ConclaveCluster
 import Dispatch
 
 /// Nanoseconds on a clock that all processes of this machine share.
@@ -37,13 +36,6 @@ func repeating(
             count += 1
         }
         return count
-    }
-}
-
-extension ActorSystem {
-    /// Callers on the system's own workers ask without waking another thread.
-    func onWorkers(_ work: () async throws -> Figures) async throws -> Figures {
-        try await withTaskExecutorPreference(taskExecutor, operation: work)
     }
 }
 

@@ -9,13 +9,6 @@
 import ConclaveCluster
 import Foundation
 
-/// The answer to a command.
-typealias Figures = [String: Double]
-
-struct Failure: Error, CustomStringConvertible {
-    let description: String
-}
-
 @main struct ClusterLoad {
     let cluster: ActorCluster
     let directory: String
@@ -23,31 +16,22 @@ struct Failure: Error, CustomStringConvertible {
     let bank: BankLoad
 
     static func main() async throws {
-        let words = Array(CommandLine.arguments.dropFirst())
-        guard words.count >= 4, let id = UInt64(words[0]) else {
-            print("usage: ClusterLoad ID DIRECTORY SECRET-FILE ADDRESS...")
-            exit(2)
-        }
-        let peers = Dictionary(uniqueKeysWithValues: zip((1...).lazy.map { NodeID(UInt64($0)) }, words[3...]))
-        let secret = Secret(try Data(contentsOf: URL(filePath: words[2])))
-        var options = ActorClusterOptions(id: NodeID(id), peers: peers, secret: secret, directory: words[1])
-        options.isNewCluster = peers.count == 1
+        let arguments = try LoadArguments(of: "ClusterLoad")
+        var options = arguments.options
         options.messageLimitBytes = 128 << 20
         if let seconds = ProcessInfo.processInfo.environment["LOAD_RETENTION"].flatMap({ Int($0) }) {
             options.requestIDRetention = .seconds(seconds)
         }
         if let mode = ProcessInfo.processInfo.environment["LOAD_ENCRYPTION"] { try encrypt(&options, mode) }
-        let workers = ProcessInfo.processInfo.environment["LOAD_WORKERS"].flatMap { Int($0) }
-        let system = ActorSystem("load", workers: workers ?? ActorSystem.processorCount, failureOutput: .none)
-        system.onLog { FileHandle.standardError.write(Data("\(now() / 1_000_000) \($0.level): \($0.text)\n".utf8)) }
+        let system = makeLoadSystem()
         if ProcessInfo.processInfo.environment["LOAD_MACHINE"] != nil {
-            let load = try MachineLoad(id: NodeID(id), peers: peers, secret: secret, directory: words[1], in: system)
-            try await serve(load.run)
+            try await serveCommands(MachineLoad(arguments, in: system).run)
         } else {
-            let journal = try Journal(words[1] + ".journal")
+            let journal = try Journal(arguments.directory + ".journal")
             let cluster = try await ActorCluster(options, in: system)
             let bank = BankLoad(cluster: cluster, journal: journal)
-            try await serve(ClusterLoad(cluster: cluster, directory: words[1], journal: journal, bank: bank).run)
+            let load = ClusterLoad(cluster: cluster, directory: arguments.directory, journal: journal, bank: bank)
+            try await serveCommands(load.run)
         }
         await system.shutdown()
     }
@@ -57,19 +41,6 @@ struct Failure: Error, CustomStringConvertible {
             if let encryption = LinkEncryption(rawValue: mode) { return options.encryption = encryption }
         #endif
         throw Failure(description: "this build has no encryption '\(mode)'")
-    }
-
-    private static func serve(_ run: (_ command: String, _ numbers: [Int]) async throws -> Figures) async throws {
-        while let words = readLine()?.split(separator: " ") {
-            let answer: Data
-            do {
-                let figures = try await run(String(words.first ?? ""), words.compactMap { Int($0) })
-                answer = try JSONEncoder().encode(figures)
-            } catch {
-                answer = try JSONEncoder().encode(["error": "\(error)"])
-            }
-            FileHandle.standardOutput.write(answer + [UInt8(ascii: "\n")])
-        }
     }
 
     private func run(_ command: String, _ numbers: [Int]) async throws -> Figures {

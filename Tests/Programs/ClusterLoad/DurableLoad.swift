@@ -78,18 +78,6 @@ extension ActorCluster {
     }
 }
 
-private struct Cell: DurableBehavior {
-    static let kind = "cell"
-    enum Message: Codable { case set([UInt8], Reply<Done>) }
-    var value: [UInt8] = []
-
-    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) {
-        guard case .set(let new, let reply) = message else { return }
-        value = new
-        reply()
-    }
-}
-
 private struct Account: DurableBehavior {
     static let kind = "account"
     enum Message: Codable {

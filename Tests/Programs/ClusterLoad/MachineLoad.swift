@@ -6,14 +6,15 @@ struct MachineLoad {
     private let client: RaftClient<Cells>
     private let system: ActorSystem
 
-    init(id: NodeID, peers: [NodeID: String], secret: Secret, directory: String, in system: ActorSystem) throws {
-        let addresses = try peers.mapValues { try HostAddress($0) }
+    init(_ arguments: LoadArguments, in system: ActorSystem) throws {
+        let id = arguments.id
+        let addresses = try arguments.peers.mapValues { try HostAddress($0) }
         guard let own = addresses[id] else { throw Failure(description: "\(id) has no address") }
         node = try RaftNode(
-            RaftNodeOptions(cluster: "load", id: id, members: Set(peers.keys)),
+            RaftNodeOptions(cluster: "load", id: id, members: Set(addresses.keys)),
             machine: Cells(),
-            storage: .directory(directory),
-            transport: .tcp(RaftPort(on: own), addresses: addresses, secret: secret),
+            storage: .directory(arguments.directory),
+            transport: .tcp(RaftPort(on: own), addresses: addresses, secret: arguments.secret),
             in: system
         )
         client = try RaftClient([node], in: system)

@@ -8,13 +8,6 @@
 import ConclaveCluster
 import Foundation
 
-/// The answer to a command.
-typealias Figures = [String: Double]
-
-struct Failure: Error, CustomStringConvertible {
-    let description: String
-}
-
 @main struct JobLoad {
     let cluster: ActorCluster
     let directory: String
@@ -22,36 +15,17 @@ struct Failure: Error, CustomStringConvertible {
     let shop: ShopLoad
 
     static func main() async throws {
-        let words = Array(CommandLine.arguments.dropFirst())
+        let arguments = try LoadArguments(of: "JobLoad")
         let environment = ProcessInfo.processInfo.environment
-        guard words.count >= 4, let id = UInt64(words[0]) else {
-            print("usage: JobLoad ID DIRECTORY SECRET-FILE ADDRESS...")
-            exit(2)
-        }
         signal(SIGPIPE, SIG_IGN)
-        let peers = Dictionary(uniqueKeysWithValues: zip((1...).lazy.map { NodeID(UInt64($0)) }, words[3...]))
-        let secret = Secret(try Data(contentsOf: URL(filePath: words[2])))
-        var options = ActorClusterOptions(id: NodeID(id), peers: peers, secret: secret, directory: words[1])
-        options.isNewCluster = peers.count == 1
+        var options = arguments.options
         options.memoryLimitBytes = environment["LOAD_MEMORY_MIB"].flatMap { Int($0) }.map { $0 << 20 }
-        let workers = environment["LOAD_WORKERS"].flatMap { Int($0) } ?? ActorSystem.processorCount
-        let system = ActorSystem("load", workers: workers, failureOutput: .none)
-        system.onLog { FileHandle.standardError.write(Data("\($0.level): \($0.text)\n".utf8)) }
+        let system = makeLoadSystem()
         let cluster = try await ActorCluster(options, in: system)
         let shop = ShopLoad(cluster, service: environment["LOAD_PAYMENTS"] ?? "")
-        let load = JobLoad(cluster: cluster, directory: words[1], rates: JobRates(cluster), shop: shop)
-        while let words = readLine()?.split(separator: " ") {
-            let answer: Data
-            do {
-                // Callers on the system's own workers ask without waking another thread.
-                let figures = try await withTaskExecutorPreference(system.taskExecutor) {
-                    try await load.run(String(words.first ?? ""), words.compactMap { Int($0) })
-                }
-                answer = try JSONEncoder().encode(figures)
-            } catch {
-                answer = try JSONEncoder().encode(["error": "\(error)"])
-            }
-            FileHandle.standardOutput.write(answer + [UInt8(ascii: "\n")])
+        let load = JobLoad(cluster: cluster, directory: arguments.directory, rates: JobRates(cluster), shop: shop)
+        try await serveCommands { @Sendable command, numbers in
+            try await system.onWorkers { try await load.run(command, numbers) }
         }
         await system.shutdown()
     }

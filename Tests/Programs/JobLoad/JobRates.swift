@@ -145,18 +145,6 @@ final class JobRates: Sendable {
     }
 }
 
-private struct Cell: DurableBehavior {
-    static let kind = "cell"
-    enum Message: Codable { case set([UInt8], Reply<Done>) }
-    var value: [UInt8] = []
-
-    mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) {
-        guard case .set(let new, let reply) = message else { return }
-        value = new
-        reply()
-    }
-}
-
 private struct Starter: DurableBehavior {
     static let kind = "starter"
     enum Message: Codable {

@@ -1,0 +1,1 @@
+../ClusterLoad/LoadProgram.swift
