@@ -13,6 +13,7 @@ struct Customer: DurableBehavior {
         case topUp(amount: Decimal)
         case sendNewsletter
         case greeted
+        case registerAndGreet(Reply<Done>)
     }
 
     struct NoCredit: Error, CustomStringConvertible { let description: String }
@@ -23,20 +24,22 @@ struct Customer: DurableBehavior {
 
     /// A second registration changes nothing.
     func receiveReadOnly(_ message: Message) -> Bool {
-        guard case .register(let reply) = message, since != nil else { return false }
-        reply()
+        guard since != nil else { return false }
+        switch message {
+        case .register(let reply), .registerAndGreet(let reply): reply()
+        default: return false
+        }
         return true
     }
 
     mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
         switch message {
         case .register(let reply):
-            since = turn.now
-            // The timer waits until the send is set aside. So the send succeeds only if an operator retries it.
-            try turn.send(.spend(amount: Decimal(1999) / 100), to: Self.self, key: turn.key)
-            try turn.startTimer("top-up", after: .seconds(1), send: .topUp(amount: 50))
-            try turn.startTimer("newsletter", every: .seconds(7 * 86_400), send: .sendNewsletter)
-            if turn.key == Self.names[0] { try turn.start(Greeting(address: "\(turn.key)@example.test")) }
+            try register(&turn)
+            reply()
+        case .registerAndGreet(let reply):
+            try register(&turn)
+            try turn.start(Greeting(address: "\(turn.key)@example.test"))
             reply()
         case .spend(let amount):
             guard amount <= credit else { throw NoCredit(description: "\(turn.key) has no credit for \(amount)") }
@@ -45,6 +48,14 @@ struct Customer: DurableBehavior {
         case .topUp(let amount): credit += amount
         case .sendNewsletter, .greeted: break
         }
+    }
+
+    private mutating func register(_ turn: inout Turn<Self>) throws {
+        since = turn.now
+        // The timer waits until the send is set aside. So the send succeeds only if an operator retries it.
+        try turn.send(.spend(amount: Decimal(1999) / 100), to: Self.self, key: turn.key)
+        try turn.startTimer("top-up", after: .seconds(1), send: .topUp(amount: 50))
+        try turn.startTimer("newsletter", every: .seconds(7 * 86_400), send: .sendNewsletter)
     }
 }
 

@@ -26,7 +26,7 @@ enum Command: Codable {
     case audit(Range<Int>)
     /// Restocks an item and orders it. Not answered, and not repeated if it fails.
     case sell(Int)
-    /// Not answered.
+    /// The first one gets a greeting, whose job keeps failing. Not answered.
     case registerCustomers([String])
     /// Copies the orders into a database from now on. Answered when that is current. It is answered again when it has
     /// written the key `stopsAt`, and then stays within that transaction.
@@ -107,10 +107,7 @@ actor ShopServer: Partners {
             let item = Plan.items[number % Plan.items.count]
             try cluster.host(Stock.self).send(.to(item, .putBack))
             _ = try? await cluster.host(Order.self).ask("\(number)") { .place(item: item, cents: 500, $0) }
-        case .registerCustomers(let names):
-            for name in names {
-                _ = try? await cluster.host(Customer.self).ask(name, timeout: .seconds(600)) { .register($0) }
-            }
+        case .registerCustomers(let names): for name in names { await register(name, isGreeted: name == names[0]) }
         case .copy(let path, let key): try await copyOrders(to: path, stoppingAt: key)
         case .delete(let number):
             let repairs = cluster.durableRepairs
@@ -122,6 +119,19 @@ actor ShopServer: Partners {
     }
 
     // MARK: Customers
+
+    private func register(_ name: String, isGreeted: Bool) async {
+        do {
+            let customers = try cluster.host(Customer.self)
+            _ = try await answered {
+                try await customers.ask(name, timeout: .seconds(600)) {
+                    isGreeted ? .registerAndGreet($0) : .register($0)
+                }
+            }
+        } catch {
+            FileHandle.standardError.write(Data("   cannot register \(name.debugDescription): \(error)\n".utf8))
+        }
+    }
 
     /// An order ignores a second `place`, so repeating the ask is safe.
     private func place(_ number: Int) async throws {

@@ -71,7 +71,7 @@ struct TroubledShop: Partners {
         for name in ["spring", "summer", "autumn"] {
             _ = try await cluster.host(Coupon.self).ask(name, timeout: patience) { .issue(percent: 10, $0) }
         }
-        _ = try await cluster.host(Customer.self).ask("ann", timeout: patience) { .register($0) }
+        _ = try await cluster.host(Customer.self).ask("ann", timeout: patience) { .registerAndGreet($0) }
         for number in 1...20 {
             let key = "\(number)"
             let item = number == 17 ? "lmap" : Plan.items[number % Plan.items.count]
