@@ -43,6 +43,7 @@ final class DurableWorkload: ActorWorkload {
         jobs = JobLoad(runState, callers)
         reader = TicketReader(runState, tickets)
         carts = CartLoad(runState, callers)
+        prepareNextProbe()
     }
 
     deinit { callers.end() }
@@ -75,7 +76,6 @@ final class DurableWorkload: ActorWorkload {
         if program.cluster.id.rawValue == 2, runState.simulation.seed % 4 < 2 {
             return bank.startRead(on: program, &random)
         }
-        if jobs.mayFillMemory { bank.expectFullMemory() }
         jobs.work(on: program)
         if random.oneIn(4) { tickets.work(on: program, &random) }
         if random.oneIn(8) { reader.restart(on: program, &random) }
@@ -109,7 +109,13 @@ final class DurableWorkload: ActorWorkload {
         bank.endRound()
     }
 
-    func probe(_ person: Operator<DurableProgram>) async { await jobs.probe(person) }
+    func probe(_ person: Operator<DurableProgram>) async {
+        guard let probe = jobs.takeProbe() else { return }
+        prepareNextProbe()
+        await jobs.run(probe, person)
+    }
+
+    private func prepareNextProbe() { if jobs.nextProbe == .fullMemory { bank.expectFullMemory() } }
 
     /// Neither a partition nor a full inbox may set a message aside.
     private func retrySetAsideMessages(_ directory: DurableDirectory) async throws {

@@ -104,21 +104,18 @@ final class JobLoad: Sendable {
     /// Lets the open jobs end soon.
     func repairService() { jobWork.setService(isRepaired: true) }
 
-    /// Runs the next probe after each third check. The seed decides where they begin.
-    func probe(_ person: Operator<DurableProgram>) async {
+    /// Counts a check. After each third one, returns the next probe. The seed decides where they begin.
+    func takeProbe() -> JobProbe? {
         let count = state.withLock { state in
             defer { state.checkCount += 1 }
             return state.checkCount
         }
-        guard count.isMultiple(of: 3) else { return }
-        await probe(number: count / 3).run(person, runState, jobWork)
+        return count.isMultiple(of: 3) ? probe(number: count / 3) : nil
     }
 
-    /// Whether the next probe fills the memory, or an earlier one has.
-    var mayFillMemory: Bool {
-        let next = (state.withLock { $0.checkCount } + 2) / 3
-        return (0...next).contains { probe(number: $0) == .fullMemory }
-    }
+    var nextProbe: JobProbe { probe(number: (state.withLock { $0.checkCount } + 2) / 3) }
+
+    func run(_ probe: JobProbe, _ person: Operator<DurableProgram>) async { await probe.run(person, runState, jobWork) }
 
     private func probe(number: Int) -> JobProbe {
         let probes = JobProbe.allCases
