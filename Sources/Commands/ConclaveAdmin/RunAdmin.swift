@@ -155,7 +155,7 @@ private func insist(_ words: [String], _ options: AdminOptions, _ write: (String
     var hasSaidSo = false
     while true {
         do throws(CommandFailure) { return try order(words, options, write) } catch {
-            guard error.message.hasSuffix("\(AdminRefusal.notCaughtUp)"), ContinuousClock.now - start < patience else {
+            guard error.cause as? AdminRefusal == .notCaughtUp, ContinuousClock.now - start < patience else {
                 throw error
             }
         }
@@ -179,7 +179,8 @@ private func order(_ words: [String], _ options: AdminOptions, _ write: (String)
         }
         return .success
     }
-    throw CommandFailure(code: .errorReply, message: "\(error.code) \(error.message)".printable)
+    let message = "\(error.code) \(error.message)".printable
+    throw CommandFailure(code: .errorReply, message: message, cause: AdminRefusal(reply: reply))
 }
 
 private func takeSnapshots(_ options: AdminOptions, _ write: (String) -> Void) throws(CommandFailure) -> ExitCode {

@@ -12,7 +12,7 @@ package struct HTTPQuery: Equatable {
             guard allowed.contains(name) else {
                 let known =
                     allowed.isEmpty ? "no parameters" : "only these parameters: \(allowed.joined(separator: ", "))"
-                throw .badRequest("This path takes \(known).")
+                throw .badRequest("This path takes \(known).").with(.unknownParameter)
             }
             let value = try Self.decode(pair.dropFirst(encodedName.count + 1))
             if name == repeated { repeatedValues.append(value) }

@@ -22,13 +22,8 @@ package struct HTTPRefusal: Error, Equatable {
     package static func notFound(_ advice: String) -> Self { Self("404 Not Found", advice) }
     package static func unavailable(_ advice: String) -> Self { Self("503 Service Unavailable", advice) }
 
-    /// Tells a client that the path is unknown, and not the thing that the request names.
-    package static let unknownPathHeader = "Conclave-Error: unknown-path"
-
     package static var unknownPath: Self {
-        var refusal = notFound("This path does not exist. Use /, /metrics, /livez or /readyz.")
-        refusal.response.headers = [unknownPathHeader]
-        return refusal
+        notFound("This path does not exist. Use /, /metrics, /livez or /readyz.").with(.unknownPath)
     }
 
     package static func tooLarge(limitBytes: Int) -> Self {
@@ -44,6 +39,26 @@ package struct HTTPRefusal: Error, Equatable {
     package static func wrongMethod(allowed: HTTPRequest.Method) -> Self {
         var refusal = Self("405 Method Not Allowed", "Use \(allowed.rawValue) for this path.")
         refusal.response.headers = [allowed == .get ? "Allow: GET, HEAD" : "Allow: \(allowed.rawValue)"]
+        return refusal
+    }
+}
+
+extension HTTPRefusal {
+    /// Lets a client tell apart refusals with the same status.
+    package enum Code: String, CaseIterable, Sendable {
+        /// The path is unknown, and not the thing that the request names.
+        case unknownPath = "unknown-path"
+        case unknownParameter = "unknown-parameter"
+        /// Only the server that has begun an export has its next page.
+        case otherServer = "other-server"
+        case positionLost = "position-lost"
+
+        package var header: String { "Conclave-Error: \(rawValue)" }
+    }
+
+    package func with(_ code: Code) -> Self {
+        var refusal = self
+        refusal.response.headers.append(code.header)
         return refusal
     }
 }

@@ -49,9 +49,12 @@ final class RepairDesk: Sendable {
             return try await running.run { try await answer(question) }
         } catch let error as ClusterError {
             let advice = String.sentence(error.description)
+            let conflict = HTTPRefusal("409 Conflict", advice)
             switch error.reason {
             case .outcomeUnknown: throw HTTPRefusal("504 Gateway Timeout", advice)
-            case .conflict, .incompatible, .limit, .positionLost: throw HTTPRefusal("409 Conflict", advice)
+            case .positionLost: throw conflict.with(.positionLost)
+            case .conflict where error.description.hasPrefix(ExportPage.otherServer): throw conflict.with(.otherServer)
+            case .conflict, .incompatible, .limit: throw conflict
             default: throw error
             }
         } catch let error where !(error is HTTPRefusal) {

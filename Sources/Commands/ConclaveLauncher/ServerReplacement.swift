@@ -48,7 +48,7 @@ struct ServerReplacement: Sendable {
         } catch {
             // A leader gives these answers only if its configuration is committed, so an earlier attempt succeeded.
             let done: AdminRefusal = step == .add ? .alreadyMember : .unknownServer
-            return error.message.hasSuffix("\(done)") ? nil : error.message
+            return error.cause as? AdminRefusal == done ? nil : error.message
         }
     }
 

@@ -26,9 +26,14 @@ package enum ExitCode: Int32, Error, Equatable {
 package struct CommandFailure: Error, Equatable {
     package var code: ExitCode
     package var message: String
+    /// For a caller that treats some failures in a way of their own. The user does not see it, and `==` ignores it.
+    package var cause: (any Error)?
 
-    package init(code: ExitCode, message: String) {
+    package init(code: ExitCode, message: String, cause: (any Error)? = nil) {
         self.code = code
         self.message = message
+        self.cause = cause
     }
+
+    package static func == (a: Self, b: Self) -> Bool { a.code == b.code && a.message == b.message }
 }

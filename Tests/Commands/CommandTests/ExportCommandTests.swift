@@ -68,7 +68,8 @@ private final class Folder {
 private final class ScriptedInspector: Sendable {
     let address: HostAddress
 
-    init(_ answers: [(status: Int, body: String)]) throws {
+    /// - Parameter conflict: the code of each answer with the status 409.
+    init(_ answers: [(status: Int, body: String)], conflict: String? = nil) throws {
         let socket = try Socket.listen(on: .loopback(port: 0))
         address = HostAddress(try #require(socket.localAddress))
         _ = fcntl(socket.descriptor.rawValue, F_SETFL, 0)
@@ -78,7 +79,8 @@ private final class ScriptedInspector: Sendable {
                 _ = fcntl(client.descriptor.rawValue, F_SETFL, 0)
                 var request = [UInt8](repeating: 0, count: 4096)
                 _ = request.withUnsafeMutableBytes { client.receive(into: $0) }
-                let response = "HTTP/1.1 \(status) X\r\nContent-Type: text/plain\r\n\r\n\(body)\n"
+                let code = status == 409 ? conflict.map { "Conclave-Error: \($0)\r\n" } ?? "" : ""
+                let response = "HTTP/1.1 \(status) X\r\n\(code)Content-Type: text/plain\r\n\r\n\(body)\n"
                 _ = Array(response.utf8).withUnsafeBytes { client.send($0) }
             }
         }
@@ -153,8 +155,8 @@ struct ExportCommandTests {
         #expect(output.contains("different moments") && folder.text("old") == "1\n2\n")
         let refusal = await failure([folder["csv"], "--csv"], at: try ScriptedInspector([older]).address)
         #expect(refusal.contains("older release"))
-        let elsewhere = (409, ExportPage.otherServer)
-        _ = try await export([folder["proxy"]], at: ScriptedInspector([first, elsewhere, older, last]).address)
+        let proxy = try ScriptedInspector([first, (409, "Any text."), older, last], conflict: "other-server")
+        _ = try await export([folder["proxy"]], at: proxy.address)
         #expect(folder.text("proxy") == "1\n2\n")
         let expired = await failure([folder["cut"]], at: try ScriptedInspector([first, (409, "Expired.")]).address)
         let files = try FileManager.default.contentsOfDirectory(atPath: folder.path)

@@ -1,10 +1,10 @@
-import ConclaveHTTP
 import ConclaveSimulation
 import ConclaveTestSupport
 import Foundation
 import Testing
 
 @testable import ConclaveCluster
+@testable import ConclaveHTTP
 @testable import ConclaveInspector
 
 @Suite("Exports of one moment")
@@ -77,8 +77,8 @@ struct ExportTests {
             return response.status + " " + (response.body ?? "")
         }
         #expect(try answer(cursors[0], from: viewer).hasPrefix("409 Conflict The export has expired"))
-        // The command and repair.js look for these words.
-        #expect(try answer(cursors[1], from: world.viewer(2)).contains("Another server has begun this export"))
+        let elsewhere = try world.viewer(2).send(Self.plain + "&after=" + cursors[1])
+        #expect(elsewhere.status == "409 Conflict" && elsewhere.headers == ["Conclave-Error: other-server"])
         #expect(try answer(cursors[1], from: viewer, more: "&table=1").hasPrefix("400"))
         #expect(try answer(cursors[1], from: viewer).hasPrefix("200") && open.count == OpenExports.limit - 1)
         // The minutes of one server cost less than those of three.
@@ -134,6 +134,7 @@ struct ExportTests {
         #expect(try world.viewer().code("/api/export?kind=till&position=nonsense") == 400)
         let foreign = try "/api/export?kind=cart&position=" + #require(second.last?.position)
         #expect(try world.viewer().code(foreign) == 409)
+        #expect(try world.viewer().send(foreign).headers == ["Conclave-Error: position-lost"])
     }
 
     @Test("an import skips the removal of a key without state, and refuses any other", .proves("export-2"))

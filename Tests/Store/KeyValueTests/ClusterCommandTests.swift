@@ -14,6 +14,16 @@ struct ClusterCommandTests {
         } catch { return error.message }
     }
 
+    @Test("a client finds each refusal in its reply, which keeps the form of all releases")
+    func refusalReplies() {
+        #expect(AdminRefusal.allCases.allSatisfy { AdminRefusal(reply: AdminError.refused($0).reply) == $0 })
+        let released: [String: AdminRefusal?] = [
+            "the learner has not caught up yet, try again later": .notCaughtUp, "no member has this id": .unknownServer,
+            "a member already has this id": .alreadyMember, "syntax error": nil,
+        ]
+        for (text, refusal) in released { #expect(AdminRefusal(reply: .error("ERR", text)) == refusal) }
+    }
+
     @Test("each command is parsed in any letter case")
     func happy() throws {
         let four = NodeID(4)

@@ -1,5 +1,4 @@
 import ConclaveAdmin
-import ConclaveHTTP
 import ConclaveNet
 import ConclaveProgram
 import ConclaveSystem
@@ -44,7 +43,7 @@ struct InspectorClient {
         throws(CommandFailure) -> (value: Value, json: String)
     {
         let lost = isChange ? ExitCode.unknownOutcome : .unavailable
-        let stranger = CommandFailure(code: lost, message: strangerMessage)
+        let stranger = CommandFailure(code: lost, message: strangerMessage, cause: InspectorFault.stranger)
         guard response.starts(with: "HTTP/1.".utf8), let gap = response.firstRange(of: Array("\r\n\r\n".utf8)),
             let status = Int(String(decoding: response.dropFirst(9).prefix(3), as: UTF8.self))
         else { throw stranger }
@@ -56,22 +55,21 @@ struct InspectorClient {
         }
         let reason = text.trimmed.printable(limitBytes: 1200)
         // A proxy or another web server has answered. Only a failure of a proxy may hide a change.
-        let head = Array(String(decoding: response[..<gap.lowerBound], as: UTF8.self).lowercased().utf8)
-        if status != 401, head.firstRange(of: Array("content-type: text/plain".utf8)) == nil {
+        let head = String(decoding: response[..<gap.lowerBound], as: UTF8.self).lowercased().split { $0 == "\r\n" }
+        if status != 401, !head.contains(where: { $0.hasPrefix("content-type: text/plain") }) {
             let message = "the answer has the status \(status), and is not an inspector's. \(advice)"
             throw CommandFailure(code: (300..<500).contains(status) ? .unavailable : lost, message: message)
         }
-        let isUnknownPath = head.firstRange(of: Array(HTTPRefusal.unknownPathHeader.lowercased().utf8)) != nil
+        let fault = InspectorFault(status: status, head: head, text: reason)
         switch status {
         case 401:
             throw CommandFailure(
                 code: .errorReply,
                 message: "the password is missing or wrong: pass --password-file FILE"
             )
-        // The store's page has the same default port. Release 0.5.0 and older send only the text.
-        case 404 where isUnknownPath || reason.hasPrefix("This path"):
-            throw CommandFailure(code: .unavailable, message: stranger.message)
-        case 400..<500: throw CommandFailure(code: .errorReply, message: reason)
+        case 404 where fault == .stranger:
+            throw CommandFailure(code: .unavailable, message: strangerMessage, cause: fault)
+        case 400..<500: throw CommandFailure(code: .errorReply, message: reason, cause: fault)
         case 503: throw CommandFailure(code: .unavailable, message: reason)
         default: throw CommandFailure(code: lost, message: reason)
         }

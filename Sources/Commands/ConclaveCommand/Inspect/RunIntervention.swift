@@ -14,7 +14,7 @@ func runIntervention(_ options: InspectOptions, _ client: InspectorClient, summa
     let answer: (value: InterventionReport, json: String)
     do { answer = try post(options.target + "&" + query) } catch {
         // An inspector of release 0.4.0 or earlier has no plans, and refuses these parameters.
-        guard error.message.hasPrefix("This path takes only"), !options.isDryRun, options.plan == nil else {
+        guard error.inspectorFault == .refused(.unknownParameter), !options.isDryRun, options.plan == nil else {
             throw error
         }
         answer = try post(options.target)

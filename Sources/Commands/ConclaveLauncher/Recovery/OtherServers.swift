@@ -2,7 +2,6 @@ import ConclaveAdmin
 import ConclaveKeyValue
 import ConclaveNet
 import ConclaveProgram
-import ConclaveRaft
 import ConclaveRaftLog
 import ConclaveStoreNode
 import RaftCore
@@ -42,7 +41,8 @@ struct OtherServers {
             options.patienceSeconds = Self.patienceSeconds
             do throws(CommandFailure) {
                 var connection = try RESPClient.open(options)
-                note(try connection.ask(["RAFT.INFO"]), of: record)
+                let info = try connection.ask(["RAFT.INFO"])
+                note(info, isDamaged: Self.isQuarantined(try? connection.ask(["INFO", "raft"])), of: record)
             } catch {
                 // A server that refuses to answer is running, and may well have its data.
                 if error.code == .errorReply { intact[record.id] = "perhaps at \(address) (\(error.message))" }
@@ -50,12 +50,15 @@ struct OtherServers {
         }
     }
 
-    private mutating func note(_ info: RESPReply, of record: MemberRecord) {
+    private static func isQuarantined(_ section: RESPReply?) -> Bool {
+        guard case .verbatim(_, let lines)? = section else { return false }
+        return lines.text.split(whereSeparator: \.isNewline).contains("raft_quarantined:1")
+    }
+
+    private mutating func note(_ info: RESPReply, isDamaged: Bool, of record: MemberRecord) {
         guard info.field("cluster_id")?.plainText == own.remains.identity?.cluster.description,
             info.field("node_id")?.plainText == "\(record.id.rawValue)", info.field("last_index")?.number ?? 0 > 0
         else { return }
-        let errors = info.field("errors")?.elements.compactMap(\.plainText) ?? []
-        let isDamaged = [true, false].contains { errors.contains("\(RaftHealth.Problem.quarantined(hasLeader: $0))") }
         if !isDamaged { intact[record.id] = "at \(record.clientAddress)" }
         if let commit = info.field("commit_index")?.number, commit > own.remains.last.index.rawValue {
             newer = newer ?? "the server at \(record.clientAddress) has entries up to \(commit)"

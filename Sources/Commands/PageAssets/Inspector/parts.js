@@ -69,7 +69,9 @@ export async function request(path, parameters = {}, method = "GET", body = unde
     throw new Error(`The inspector does not answer.${advice}`);
   });
   if (response.ok) return response.json();
-  if (response.headers.get("Content-Type")?.startsWith("text/plain")) throw new Error((await response.text()).trim());
+  if (response.headers.get("Content-Type")?.startsWith("text/plain")) {
+    throw Object.assign(new Error((await response.text()).trim()), { code: response.headers.get("Conclave-Error") });
+  }
   const doubt = method !== "GET" && response.status >= 500 ? " The change may have been made." : "";
   throw new Error(`A proxy has answered with the status ${response.status}.${doubt}`);
 }

@@ -76,7 +76,7 @@ async function exportPage(kind, after) {
     try {
       return await request("export", { kind, moment: 1, after });
     } catch (error) {
-      if (attempt === attempts || !error.message.startsWith("Another server has begun this export")) throw error;
+      if (attempt === attempts || error.code !== "other-server") throw error;
     }
   }
 }

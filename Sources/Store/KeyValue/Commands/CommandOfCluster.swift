@@ -112,3 +112,11 @@ extension AdminError {
         }
     }
 }
+
+extension AdminRefusal {
+    /// The inverse of `AdminError.reply`. All releases send a refusal in that form, which has no code of its own.
+    package init?(reply: RESPReply) {
+        guard let refusal = Self.allCases.first(where: { AdminError.refused($0).reply == reply }) else { return nil }
+        self = refusal
+    }
+}

@@ -148,8 +148,7 @@ struct ExportRun {
     private func page(_ target: String) throws(CommandFailure) -> ExportPage {
         for _ in 1..<Self.attemptsPerPage {
             do { return try ask(target) } catch {
-                guard error.message.lowercased().hasPrefix(ExportPage.otherServer) || Self.isOfOlderRelease(error)
-                else {
+                guard error.inspectorFault == .refused(.otherServer) || Self.isOfOlderRelease(error) else {
                     throw error
                 }
             }
@@ -158,14 +157,14 @@ struct ExportRun {
     }
 
     private static func isOfOlderRelease(_ failure: CommandFailure) -> Bool {
-        failure.message == "This path takes only these parameters: kind, after."
+        failure.inspectorFault == .refused(.unknownParameter)
     }
 
     private func ask(_ target: String) throws(CommandFailure) -> ExportPage {
         do { return try client.ask(target, for: ExportPage.self, body: options.begins ? [] : nil).value } catch {
             var error = error
-            if error.message.hasSuffix("without a position.") { error.message += " For that, add --begin" }
-            if options.begins, error.message == InspectorClient.strangerMessage {
+            if error.inspectorFault == .refused(.positionLost) { error.message += " For that, add --begin" }
+            if options.begins, error.inspectorFault == .stranger {
                 error.message += ". An inspector of release 0.5.0 or older cannot follow a kind"
             }
             throw error
