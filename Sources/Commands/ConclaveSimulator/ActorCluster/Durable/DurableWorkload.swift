@@ -1,4 +1,5 @@
 import ConclaveCluster
+import ConclaveClusterState
 import ConclaveSimulation
 import Synchronization
 
@@ -121,7 +122,7 @@ final class DurableWorkload: ActorWorkload {
     private func retrySetAsideMessages(_ directory: DurableDirectory) async throws {
         for message in try await directory.setAsideMessages() where !sessions.isFailingTimer(message) {
             // A message whose owner crashed three times is taken for the cause.
-            let followsCrashes = message.reason.contains("three times") && runState.endedProcessCount >= 3
+            let followsCrashes = message.reason == InboxItem.failedServerText && runState.endedProcessCount >= 3
             guard followsCrashes || ProfileLoad.needsNewBuild(message) else {
                 return runState.fail("inboxes", "a message for \(message.key) was set aside: \(message.reason)")
             }

@@ -179,7 +179,7 @@ final class JobLoad: Sendable {
                 entry.isCancelled || state.withLock { $0.cancelled.contains(key) }
             case .done(let value): value == key && jobWork.ledger.attempts(of: key).contains(where: \.hasValue)
             case .failed(let failure) where entry.kind == NewCharge.kind:
-                failure.description == "refused" && OldCharge.isRefused(entry.number)
+                failure == JobWork.refusal && OldCharge.isRefused(entry.number)
             case .failed(let failure):
                 entry.kind == Report.kind.name
                     && (failure.description == "\(JobWork.Unavailable())" || failure.description.contains("timed out"))

@@ -10,6 +10,7 @@ final class JobWork: Sendable {
     static let attemptLimit = 3
     static let partialValue = "partial"
     static let importTimeout = Duration.seconds(6)
+    static let refusal = JobFailure("refused")
 
     /// The error of a service that may work later.
     struct Unavailable: Error, CustomStringConvertible {
@@ -123,7 +124,7 @@ final class JobWork: Sendable {
         try await run.sleep(for: run.luck.isMultiple(of: 2) ? run.delay : .zero)
         if run.luck == 13 { throw JobRetry("busy", after: run.delay) }
         if run.luck > 13 { throw Unavailable() }
-        if OldCharge.isRefused(job.number) { throw JobFailure("refused") }
+        if OldCharge.isRefused(job.number) { throw Self.refusal }
     }
 
     private func runImport(_ job: Import, _ run: Run) async throws {
