@@ -44,6 +44,17 @@ public struct ClusterError: Error, Hashable, Sendable, CustomStringConvertible {
         self.description = description
     }
 
+    /// Compares the reasons and the descriptions.
+    public static func == (a: ClusterError, b: ClusterError) -> Bool {
+        a.reason == b.reason && a.description == b.description
+    }
+
+    /// Hashes the reason and the description.
+    public func hash(into hasher: inout Hasher) {
+        hasher.combine(reason)
+        hasher.combine(description)
+    }
+
     static let stopped = ClusterError(.stopped, "this server of the cluster has stopped")
     static let runsAlone = ClusterError(
         .invalid,

@@ -21,6 +21,18 @@ import Testing
         for error in errors { #expect(error.mayHaveTakenEffect == false, "\(error)") }
     }
 
+    @Test("a refusal after earlier commits equals the same refusal without them")
+    func equality() {
+        let refusal = ClusterError(.limit, "full")
+        var late = refusal
+        late.mayFollowCommits = true
+        #expect(late.mayHaveTakenEffect)
+        #expect(late == refusal)
+        #expect(late.hashValue == refusal.hashValue)
+        #expect(late != ClusterError(.invalid, "full"))
+        #expect(late != ClusterError(.limit, "large"))
+    }
+
     @Test("after any other error, a request may have taken effect")
     func otherErrors() {
         var errors: [any Error] = [
