@@ -1,8 +1,9 @@
-package import RaftCore
+public import RaftCore
 
 /// A change of `ClusterState`. Stored in the log: see "An actor cluster's commands" in Internals/Formats.md.
 ///
 /// Commands need no session. Each names an epoch, a token or a ticket, so that a late or repeated one is harmless.
+@usableFromInline
 package enum ClusterCommand: Hashable, Sendable {
     /// Begins a membership, unless the server still has one.
     case join(NodeID, process: UInt64, leaseNanoseconds: Nanoseconds, mayVote: Bool = true)
@@ -95,6 +96,7 @@ package enum ClusterQuery: Sendable {
 }
 
 /// The response to a command or a query.
+@usableFromInline
 package enum ClusterAnswer: Hashable, Sendable {
     case done
     /// The command names an epoch, a token or a ticket that is no longer current. It had no effect.

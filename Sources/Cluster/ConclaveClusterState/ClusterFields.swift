@@ -1,53 +1,57 @@
-import ConclaveBytes
+public import ConclaveBytes
 package import RaftCore
 
 /// An encoded `RemoteAddress`. The state machine only stores and compares it.
-package typealias StoredAddress = [UInt8]
+@usableFromInline package typealias StoredAddress = [UInt8]
 
 /// Bytes that this build cannot read as a command, an answer or a snapshot of the cluster.
+@usableFromInline
 package struct UnreadableClusterData: Error, Hashable, CustomStringConvertible {
-    package init() {}
+    @usableFromInline package init() {}
 
-    package var description: String {
+    @usableFromInline package var description: String {
         "the data is not an actor cluster's, or a newer build wrote it. Upgrade this server"
     }
 }
 
 /// Writes the fields of the cluster's stored formats. Integers are little-endian.
-package struct FieldWriter {
+@frozen
+@usableFromInline
+package struct FieldWriter: Sendable {
     package static let addressLimitBytes = 4096
     /// Set in a membership's phase if its server never votes. Only a command of version 1 makes such a membership.
     static let noVoteBit: UInt8 = 0x80
 
-    package private(set) var bytes: [UInt8] = []
+    @usableFromInline package internal(set) var bytes: [UInt8] = []
 
-    package init() {}
+    @inlinable package init() {}
 
-    package mutating func reserve(bytes count: Int) { bytes.reserveCapacity(bytes.count + count) }
+    @inlinable package mutating func reserve(bytes count: Int) { bytes.reserveCapacity(bytes.count + count) }
 
-    package mutating func put(byte: UInt8) { bytes.append(byte) }
+    @inlinable package mutating func put(byte: UInt8) { bytes.append(byte) }
 
-    package mutating func put(raw: some Collection<UInt8>) { bytes.append(contentsOf: raw) }
+    @inlinable package mutating func put(raw: some Collection<UInt8>) { bytes.append(contentsOf: raw) }
 
+    @inlinable
     package mutating func put(_ numbers: UInt64...) {
         for number in numbers { withUnsafeBytes(of: number.littleEndian) { bytes.append(contentsOf: $0) } }
     }
 
-    package mutating func put(short number: UInt64) { Varint.write(number) { bytes.append($0) } }
+    @inlinable package mutating func put(short number: UInt64) { Varint.write(number) { bytes.append($0) } }
 
-    package mutating func put<Unit>(short time: Time<Unit>) { put(short: time.count) }
+    @inlinable package mutating func put<Unit>(short time: Time<Unit>) { put(short: time.count) }
 
     package mutating func put(_ name: ClusterName) {
         bytes.append(UInt8(name.count))
         name.forEachPiece { bytes.append(contentsOf: $0) }
     }
 
-    package mutating func put(_ address: StoredAddress) {
+    mutating func put(_ address: StoredAddress) {
         withUnsafeBytes(of: UInt16(address.count).littleEndian) { bytes.append(contentsOf: $0) }
         bytes += address
     }
 
-    package mutating func put(_ membership: MembershipEntry) {
+    mutating func put(_ membership: MembershipEntry) {
         put(
             membership.server.rawValue,
             membership.process,
@@ -58,35 +62,39 @@ package struct FieldWriter {
         put(byte: membership.phase.rawValue | (membership.mayVote ? 0 : Self.noVoteBit))
     }
 
-    package mutating func put(_ binding: NameBinding) {
+    mutating func put(_ binding: NameBinding) {
         put(binding.epoch, binding.token)
         put(binding.address)
     }
 }
 
 /// Reads what `FieldWriter` wrote. Each length is checked before it is used.
+@usableFromInline
 package struct FieldReader {
-    private var reader: ByteReader<ArraySlice<UInt8>>
+    @usableFromInline var reader: ByteReader<ArraySlice<UInt8>>
     /// If set, `blob` only checks the data, and returns no bytes.
     var skipsBlobs = false
 
     package init(_ bytes: ArraySlice<UInt8>) { reader = ByteReader(bytes) }
 
     /// The index of the next byte.
-    package var position: Int { reader.position }
+    var position: Int { reader.position }
 
-    package var isAtEnd: Bool { reader.remaining == 0 }
+    @inlinable package var isAtEnd: Bool { reader.remaining == 0 }
 
+    @inlinable
     package func require(_ condition: Bool) throws(UnreadableClusterData) {
         if !condition { throw UnreadableClusterData() }
     }
 
+    @inlinable
     package mutating func byte() throws(UnreadableClusterData) -> UInt8 {
         guard let byte = reader.byte() else { throw UnreadableClusterData() }
         return byte
     }
 
     /// A `Varint` of at most nine bytes.
+    @usableFromInline
     package mutating func short(atMost limit: UInt64 = DurableLimit.number) throws(UnreadableClusterData) -> UInt64 {
         let start = position
         guard let number = try? reader.varint(allowsPadding: true), position - start <= 9, number <= limit else {
@@ -95,19 +103,20 @@ package struct FieldReader {
         return number
     }
 
+    @inlinable
     package mutating func short<Unit>() throws(UnreadableClusterData) -> Time<Unit> { Time(count: try short()) }
 
     package mutating func number() throws(UnreadableClusterData) -> UInt64 { try integer(UInt64.self) }
 
     package mutating func server() throws(UnreadableClusterData) -> NodeID { NodeID(try number()) }
 
-    package mutating func lease() throws(UnreadableClusterData) -> Nanoseconds {
+    mutating func lease() throws(UnreadableClusterData) -> Nanoseconds {
         let nanoseconds = Nanoseconds(count: try number())
         try require(LeaseTimes.allowedNanoseconds.contains(nanoseconds))
         return nanoseconds
     }
 
-    package mutating func restoreTime() throws(UnreadableClusterData) -> Microseconds {
+    mutating func restoreTime() throws(UnreadableClusterData) -> Microseconds {
         let time = Microseconds(count: try number())
         try require(time <= ClusterState.latestRestoreTime)
         return time
@@ -122,13 +131,13 @@ package struct FieldReader {
         try take(Int(byte())) { ClusterName(bytes: $0) }
     }
 
-    package mutating func address() throws(UnreadableClusterData) -> StoredAddress {
+    mutating func address() throws(UnreadableClusterData) -> StoredAddress {
         let count = Int(try integer(UInt16.self))
         try require(count <= FieldWriter.addressLimitBytes)
         return try take(count) { Array($0) }
     }
 
-    package mutating func membership() throws(UnreadableClusterData) -> MembershipEntry {
+    mutating func membership() throws(UnreadableClusterData) -> MembershipEntry {
         var membership = try MembershipEntry(
             server: server(),
             process: number(),
@@ -160,7 +169,7 @@ package struct FieldReader {
     }
 
     /// Passes the next bytes to `read`. They are valid only during the call.
-    package mutating func take<Value>(_ count: Int, _ read: (UnsafeRawBufferPointer) -> Value)
+    mutating func take<Value>(_ count: Int, _ read: (UnsafeRawBufferPointer) -> Value)
         throws(UnreadableClusterData)
         -> Value
     {

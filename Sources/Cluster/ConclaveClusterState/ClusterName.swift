@@ -4,17 +4,20 @@ import ConclaveText
 ///
 /// Names are compared as bytes, because the equality of strings depends on the Unicode version of each server.
 /// The first 15 bytes are stored inline, so a short name needs no allocation.
+@frozen
+@usableFromInline
 package struct ClusterName: Hashable, Comparable, Sendable, CustomStringConvertible {
-    package static let limitBytes = 255
-    private static let headBytes = 15
+    @usableFromInline package static let limitBytes = 255
+    @usableFromInline static let headBytes = 15
 
     /// The first bytes, from the highest bits down and padded with zeros. The lowest byte of `low` is `count`.
-    private let high: UInt64
-    private let low: UInt64
+    @usableFromInline let high: UInt64
+    @usableFromInline let low: UInt64
     /// The other bytes. Invariant: not empty.
-    private var tail: [UInt8]?
+    @usableFromInline var tail: [UInt8]?
 
     /// Fails unless there are 1 to `limitBytes` bytes.
+    @inlinable
     package init?(bytes: some Collection<UInt8>) {
         let count = bytes.count
         guard (1...Self.limitBytes).contains(count) else { return nil }
@@ -26,10 +29,10 @@ package struct ClusterName: Hashable, Comparable, Sendable, CustomStringConverti
     }
 
     /// The number of bytes.
-    package var count: Int { Int(low & 0xFF) }
+    @inlinable package var count: Int { Int(low & 0xFF) }
 
     /// See `MemoryCost`.
-    var heapBytes: Int { MemoryCost.array(max(0, count - Self.headBytes)) }
+    @inlinable var heapBytes: Int { MemoryCost.array(max(0, count - Self.headBytes)) }
 
     package var bytes: [UInt8] {
         var bytes: [UInt8] = []
@@ -38,6 +41,7 @@ package struct ClusterName: Hashable, Comparable, Sendable, CustomStringConverti
     }
 
     /// Passes all bytes to `body`, in order.
+    @inlinable
     package func forEachPiece(_ body: (UnsafeRawBufferPointer) -> Void) {
         withUnsafeBytes(of: (high.bigEndian, low.bigEndian)) {
             body(UnsafeRawBufferPointer(rebasing: $0[..<min(count, Self.headBytes)]))
@@ -51,12 +55,12 @@ package struct ClusterName: Hashable, Comparable, Sendable, CustomStringConverti
     }
 
     /// - Parameter prefix: has 8 to 15 bytes.
-    package func starts(with prefix: ClusterName) -> Bool {
+    func starts(with prefix: ClusterName) -> Bool {
         count >= prefix.count && high == prefix.high && (low ^ prefix.low) >> (8 * (16 - prefix.count)) == 0
     }
 
     /// Quoted and escaped, for logs and errors.
-    package var description: String { text.jsonQuoted }
+    @usableFromInline package var description: String { text.jsonQuoted }
 
     /// A short hash that is the same in each process. Not stored.
     package var tag: UInt16 {
@@ -65,13 +69,18 @@ package struct ClusterName: Hashable, Comparable, Sendable, CustomStringConverti
         return UInt16(truncatingIfNeeded: bits.mixed)
     }
 
+    @inlinable
     package func hash(into hasher: inout Hasher) {
         hasher.combine(high)
         hasher.combine(low)
         tail?.withUnsafeBytes { hasher.combine(bytes: $0) }
     }
 
+    @inlinable
+    package static func == (a: Self, b: Self) -> Bool { a.high == b.high && a.low == b.low && a.tail == b.tail }
+
     /// The lexicographic order of the bytes.
+    @inlinable
     package static func < (a: Self, b: Self) -> Bool {
         guard a.high == b.high, a.low >> 8 == b.low >> 8 else { return (a.high, a.low) < (b.high, b.low) }
         guard let first = a.tail, let second = b.tail else { return a.count < b.count }

@@ -10,7 +10,7 @@ package struct ClusterState: Equatable, Sendable {
     package static let latestRestoreTime = Microseconds(count: 1 << 58)
 
     /// The last epoch or token. Both come from this counter, so each is higher than all before it.
-    package private(set) var counter: UInt64 = 0
+    private(set) var counter: UInt64 = 0
     package private(set) var ownership = Ownership()
     /// Invariant: each epoch has a membership.
     package private(set) var names: [ClusterName: NameBinding] = [:]
@@ -212,7 +212,7 @@ extension ClusterState {
         try emit(writer.bytes)
     }
 
-    package init(decoding bytes: [UInt8]) throws(UnreadableClusterData) {
+    init(decoding bytes: [UInt8]) throws(UnreadableClusterData) {
         self.init()
         var from = FieldReader(bytes[...])
         guard try from.byte() == Self.format else { throw UnreadableClusterData() }

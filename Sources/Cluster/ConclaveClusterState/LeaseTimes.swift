@@ -1,13 +1,14 @@
 /// The times that follow from the length of a lease. The comments give them for 2 s.
+@usableFromInline
 package struct LeaseTimes: Sendable {
     package static let allowedNanoseconds: ClosedRange<Nanoseconds> = 500_000_000...120_000_000_000
 
-    package let lease: Nanoseconds
+    @usableFromInline package let lease: Nanoseconds
 
-    package init(lease: Nanoseconds) { self.lease = lease }
+    @inlinable package init(lease: Nanoseconds) { self.lease = lease }
 
     /// Raft's heartbeat, and the interval of retries: 100 ms.
-    package var tick: Nanoseconds { lease / 20 }
+    @inlinable package var tick: Nanoseconds { lease / 20 }
     /// 200 ms: an actor that needs a tick within this time does not pause its ticks.
     package var shortestSleep: Nanoseconds { 2 * tick }
     /// The interval of renewals: 200 ms.

@@ -1,16 +1,18 @@
 /// What stored values take in memory, in bytes, with the headers and the free room of their collections.
 ///
 /// The costs follow from the contents alone, so all replicas count the same. No command's result depends on them.
+@usableFromInline
 package enum MemoryCost {
     /// An object or an array's buffer has a header, and `malloc` adds 8 bytes and rounds up to 16.
-    package static func object(_ bytes: Int) -> Int { (16 + bytes + 8 + 15) & ~15 }
+    @inlinable static func object(_ bytes: Int) -> Int { (16 + bytes + 8 + 15) & ~15 }
 
-    package static func array(_ bytes: Int) -> Int { bytes == 0 ? 0 : object(16 + bytes) }
+    @inlinable package static func array(_ bytes: Int) -> Int { bytes == 0 ? 0 : object(16 + bytes) }
 
     /// An array that grows has up to twice the room that it needs.
-    package static func element<Element>(_: Element.Type) -> Int { MemoryLayout<Element>.stride * 3 / 2 }
+    @inlinable package static func element<Element>(_: Element.Type) -> Int { MemoryLayout<Element>.stride * 3 / 2 }
 
     /// A hash table that grows is three eighths to three quarters full.
+    @inlinable
     package static func slot<Value>(_: Value.Type, for key: ClusterName) -> Int {
         2 * (MemoryLayout<ClusterName>.stride + MemoryLayout<Value>.stride) + key.heapBytes
     }
@@ -18,6 +20,7 @@ package enum MemoryCost {
 
 extension Dictionary {
     /// Call this after a removal. A dictionary never gives memory back by itself.
+    @inlinable
     package mutating func shrinkIfSparse() {
         guard capacity > 12, count < capacity / 3 else { return }
         var smaller = Self(minimumCapacity: count)

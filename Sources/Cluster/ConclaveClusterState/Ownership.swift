@@ -1,4 +1,4 @@
-package import RaftCore
+public import RaftCore
 
 /// One join of one process, during which it may own names, singletons and shards. A server has at most one membership.
 ///
@@ -7,7 +7,9 @@ package import RaftCore
 ///               suspended → (evict or leave)
 ///
 /// An active membership may also leave. A suspended one never becomes active again: its server joins with a new epoch.
+@usableFromInline
 package struct MembershipEntry: Hashable, Sendable {
+    @usableFromInline
     package enum Phase: UInt8, Sendable {
         case active = 1
         /// The server stops gracefully. It keeps its lease, but gets no more singletons.
@@ -16,8 +18,8 @@ package struct MembershipEntry: Hashable, Sendable {
         case suspended = 3
     }
 
-    package let server: NodeID
-    package let process: UInt64
+    @usableFromInline package let server: NodeID
+    @usableFromInline package let process: UInt64
     package let epoch: UInt64
     /// Stored, so that an eviction waits long enough even if the servers' options differ.
     package let leaseNanoseconds: Nanoseconds
@@ -29,6 +31,7 @@ package struct MembershipEntry: Hashable, Sendable {
 }
 
 /// The actor that has a name.
+@usableFromInline
 package struct NameBinding: Hashable, Sendable {
     package let epoch: UInt64
     package let token: UInt64
@@ -36,6 +39,7 @@ package struct NameBinding: Hashable, Sendable {
 }
 
 /// Where a singleton runs, and where it could.
+@usableFromInline
 package struct Placement: Hashable, Sendable {
     /// The epochs that have offered to run it. Invariant: ascending, not empty, and each has a membership.
     package var candidates: [UInt64]
@@ -48,6 +52,7 @@ package struct Placement: Hashable, Sendable {
 }
 
 /// The memberships and singletons: the part of the state that each server follows. Small, and cheap to copy.
+@usableFromInline
 package struct Ownership: Hashable, Sendable {
     /// Invariant: ascending by epoch.
     package var memberships: [MembershipEntry]

@@ -1,10 +1,12 @@
-package import RaftCore
+public import RaftCore
 
 /// One start of one server.
+@usableFromInline
 package struct ServerProcess: Hashable, Sendable {
-    package let server: NodeID
-    package let process: UInt64
+    @usableFromInline package let server: NodeID
+    @usableFromInline package let process: UInt64
 
+    @inlinable
     package init(server: NodeID, process: UInt64) {
         self.server = server
         self.process = process
@@ -12,11 +14,11 @@ package struct ServerProcess: Hashable, Sendable {
 }
 
 extension ServerProcess: Comparable {
-    package static func < (a: Self, b: Self) -> Bool { (a.server, a.process) < (b.server, b.process) }
+    @usableFromInline package static func < (a: Self, b: Self) -> Bool { (a.server, a.process) < (b.server, b.process) }
 }
 
 extension MembershipEntry {
-    package var holder: ServerProcess { ServerProcess(server: server, process: process) }
+    @inlinable package var holder: ServerProcess { ServerProcess(server: server, process: process) }
 }
 
 extension Ownership {

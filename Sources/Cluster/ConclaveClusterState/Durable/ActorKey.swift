@@ -1,9 +1,10 @@
 import ConclaveBytes
 
 /// Names one durable actor.
+@usableFromInline
 package struct ActorKey: Hashable, Comparable, Sendable, CustomStringConvertible {
-    package let shard: ShardID
-    package let key: ClusterName
+    @usableFromInline package let shard: ShardID
+    @usableFromInline package let key: ClusterName
 
     package init(kind: ClusterName, key: ClusterName) {
         // The hash is part of the stored format.
@@ -15,47 +16,58 @@ package struct ActorKey: Hashable, Comparable, Sendable, CustomStringConvertible
     }
 
     /// - Parameter shard: that of the key.
+    @inlinable
     package init(_ key: ClusterName, in shard: ShardID) {
         self.shard = shard
         self.key = key
     }
 
-    package var kind: ClusterName { shard.kind }
+    @inlinable package var kind: ClusterName { shard.kind }
 
-    package var description: String { "\(kind) \(key)" }
+    @usableFromInline package var description: String { "\(kind) \(key)" }
 
     /// The shard's index stands for the kind.
+    @inlinable
     package func hash(into hasher: inout Hasher) {
         hasher.combine(key)
         hasher.combine(UInt8(truncatingIfNeeded: shard.index))
     }
 
+    @inlinable package static func == (a: Self, b: Self) -> Bool { a.shard == b.shard && a.key == b.key }
+
+    @inlinable
     package static func < (a: Self, b: Self) -> Bool { a.shard == b.shard ? a.key < b.key : a.shard < b.shard }
 }
 
 /// The actors of one kind that move together.
+@usableFromInline
 package struct ShardID: Hashable, Comparable, Sendable {
-    package static let count = 256
+    @usableFromInline package static let count = 256
 
-    package let kind: ClusterName
-    package let index: Int
+    @usableFromInline package let kind: ClusterName
+    @usableFromInline package let index: Int
 
+    @inlinable
     package init(kind: ClusterName, index: Int) {
         self.kind = kind
         self.index = index
     }
 
+    @inlinable package static func == (a: Self, b: Self) -> Bool { a.kind == b.kind && a.index == b.index }
+
+    @inlinable
     package static func < (a: Self, b: Self) -> Bool { a.kind == b.kind ? a.index < b.index : a.kind < b.kind }
 }
 
 /// The limits of durable actors. They decide what a command does, so a change needs a new `machineVersion`.
+@usableFromInline
 package enum DurableLimit {
     package static let kinds = 256
-    package static let stateBytes = 256 << 10
+    @usableFromInline package static let stateBytes = 256 << 10
     /// Of a message, and of all answers to one message.
-    package static let messageBytes = 1 << 20
+    @usableFromInline package static let messageBytes = 1 << 20
     /// Of everything that one turn sends and schedules.
-    package static let turnBytes = 4 << 20
+    @usableFromInline package static let turnBytes = 4 << 20
     /// The messages, timers and set-aside messages of one actor.
     package static let inboxItems = 10_000
     package static let failures: UInt64 = 5
@@ -68,17 +80,17 @@ package enum DurableLimit {
     package static let reasonBytes = 1000
     package static let traceBytes = 1024
     /// How many commands one server may have in flight.
-    package static let lanes = 4
+    @usableFromInline package static let lanes = 4
     static let endedHosts = 2 * ClusterState.serverLimit
     /// The highest counter. The sum of two cannot overflow.
-    package static let number: UInt64 = 1 << 60
+    @usableFromInline package static let number: UInt64 = 1 << 60
     /// The highest time and delay.
     package static let time = Microseconds(count: 1 << 60)
 }
 
 extension UInt64 {
     /// The finalizer of SplitMix64.
-    package var mixed: UInt64 {
+    @inlinable package var mixed: UInt64 {
         var bits = (self ^ self >> 30) &* 0xBF58_476D_1CE4_E5B9
         bits = (bits ^ bits >> 27) &* 0x94D0_49BB_1331_11EB
         return bits ^ bits >> 31

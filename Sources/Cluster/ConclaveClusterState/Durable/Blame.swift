@@ -6,7 +6,7 @@
 /// The numbers decide what a command does, so a change needs a new `StoredVersion`.
 package struct Blame {
     /// The processes that have failed while they held the work, and have not rejoined.
-    package let losses: Int
+    let losses: Int
     /// Those of them that are known to have ended. The others may only be cut off or paused.
     var crashes: Int
 

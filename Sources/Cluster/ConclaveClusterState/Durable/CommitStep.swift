@@ -1,4 +1,5 @@
 /// One change that a turn makes.
+@usableFromInline
 package enum CommitStep: Equatable, Sendable {
     case save(StoredState)
     /// Removes the state and the timers.
@@ -31,21 +32,21 @@ package enum CommitStep: Equatable, Sendable {
 }
 
 extension CommitStep {
-    package var changesState: Bool {
+    @inlinable package var changesState: Bool {
         switch self {
         case .save, .delete: true
         default: false
         }
     }
 
-    package var changesOwnInbox: Bool {
+    @inlinable package var changesOwnInbox: Bool {
         switch self {
         case .save, .send, .remember, .mayWait, .startJob, .cancelJob, .cancelOwnJobs, .trace, .noteError: false
         default: true
         }
     }
 
-    package var receiver: ActorKey? { if case .send(let receiver, _) = self { receiver } else { nil } }
+    @inlinable package var receiver: ActorKey? { if case .send(let receiver, _) = self { receiver } else { nil } }
 
     /// The item whose turn this step ends.
     var deliveredItem: UInt64? {

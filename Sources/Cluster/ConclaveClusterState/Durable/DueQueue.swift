@@ -1,13 +1,18 @@
 /// Ordered by the time, and then by the value.
+@usableFromInline
 package struct Timed<Value: Comparable & Sendable>: Comparable, Sendable {
-    package let time: Microseconds
-    package let value: Value
+    @usableFromInline package let time: Microseconds
+    @usableFromInline package let value: Value
 
+    @inlinable
     package init(time: Microseconds, value: Value) {
         self.time = time
         self.value = value
     }
 
+    @inlinable package static func == (a: Self, b: Self) -> Bool { a.time == b.time && a.value == b.value }
+
+    @inlinable
     package static func < (a: Self, b: Self) -> Bool { a.time == b.time ? a.value < b.value : a.time < b.time }
 }
 
@@ -35,7 +40,7 @@ package struct DueQueue: Sendable {
     package init() {}
 
     /// What one actor takes in a queue.
-    package static func memoryBytes(of key: ClusterName) -> Int {
+    static func memoryBytes(of key: ClusterName) -> Int {
         MemoryCost.slot(Microseconds.self, for: key) + MemoryCost.element(Timed<ClusterName>.self)
     }
 
@@ -43,7 +48,7 @@ package struct DueQueue: Sendable {
     package var next: Microseconds? { earliest.first?.time }
 
     /// The actor that is due at `next`.
-    package var first: ActorKey? {
+    var first: ActorKey? {
         guard let shard = earliest.first?.value, let key = shards[shard]?.order.first?.value else { return nil }
         return ActorKey(key, in: shard)
     }

@@ -1,28 +1,34 @@
 /// An actor's encoded value, and the `DurableBehavior.version` of the build that wrote it.
+@frozen
+@usableFromInline
 package struct StoredState: Equatable, Sendable {
-    package let version: UInt64
-    package let bytes: [UInt8]
+    @usableFromInline package let version: UInt64
+    @usableFromInline package let bytes: [UInt8]
     /// The log time of the actor's last turn, or 0: see `KeyHistory`. Only the table sets it.
     package var turnAt: Microseconds = 0
 
+    @inlinable
     package init(version: UInt64, bytes: [UInt8]) {
         self.version = version
         self.bytes = bytes
     }
 
     /// Compares the values, and not their times.
-    package static func == (a: Self, b: Self) -> Bool { a.version == b.version && a.bytes == b.bytes }
+    @inlinable package static func == (a: Self, b: Self) -> Bool { a.version == b.version && a.bytes == b.bytes }
 }
 
 /// The steps of one or more turns of one actor. All are applied, or none.
+@frozen
+@usableFromInline
 package struct Commit: Equatable, Sendable {
-    package let actor: ActorKey
+    @usableFromInline let actor: ActorKey
     /// The shard's epoch when the turns ran.
-    package let epoch: UInt64
-    package let steps: [CommitStep]
+    @usableFromInline let epoch: UInt64
+    @usableFromInline let steps: [CommitStep]
     /// If set, the commit is refused while a caller must wait for a send with a higher id.
-    var afterSends: UInt64?
+    @usableFromInline var afterSends: UInt64?
 
+    @inlinable
     package init(actor: ActorKey, epoch: UInt64, steps: [CommitStep], afterSends: UInt64? = nil) {
         self.actor = actor
         self.epoch = epoch
@@ -35,6 +41,7 @@ package struct Commit: Equatable, Sendable {
 }
 
 /// What became of a commit. The raw value is stored.
+@usableFromInline
 package enum CommitResult: UInt8, Sendable {
     case applied
     /// The shard has moved.
@@ -64,6 +71,7 @@ package enum CommitResult: UInt8, Sendable {
 ///
 /// A lane has one batch in flight. The table keeps the results of each lane's last batch, so the server can repeat a
 /// batch until it knows the outcome, and the batch is applied once.
+@usableFromInline
 package struct CommitBatch: Equatable, Sendable {
     package let memberEpoch: UInt64
     package let lane: Int
@@ -74,7 +82,7 @@ package struct CommitBatch: Equatable, Sendable {
     /// The `machineVersion` that the batch needs.
     package var version = StoredVersion.v0
     /// Encoded, so that a replica needs no memory for them as a list.
-    package let commits: ArraySlice<UInt8>
+    let commits: ArraySlice<UInt8>
 
     package init(memberEpoch: UInt64, lane: Int, sequence: UInt64, commits: ArraySlice<UInt8>) {
         self.memberEpoch = memberEpoch
@@ -88,7 +96,7 @@ package struct CommitBatch: Equatable, Sendable {
     }
 
     /// Throws if `forEachCommit` would.
-    package func check() throws(UnreadableClusterData) { try read(onlyChecks: true) { _ in } }
+    func check() throws(UnreadableClusterData) { try read(onlyChecks: true) { _ in } }
 
     @inline(__always)
     private func read(onlyChecks: Bool, _ body: (Commit) -> Void) throws(UnreadableClusterData) {
@@ -118,6 +126,7 @@ package struct CommitBatch: Equatable, Sendable {
 }
 
 /// A change of `DurableTable`. Stored in the log: see "Durable actors" in Internals/Formats.md.
+@usableFromInline
 package enum DurableCommand: Equatable, Sendable {
     /// The server can run this kind. With fields, the command needs `machineVersion` 1 and upgrades the table.
     case host(ClusterName, memberEpoch: UInt64, KindFields?)
@@ -167,7 +176,10 @@ extension DurableCommand {
         return (code.lowestVersion...StoredVersion.latest.rawValue).contains(version) ? code : nil
     }
 
-    package static func isOne(_ bytes: some Collection<UInt8>) -> Bool { code(of: bytes) != nil }
+    // Not generic, because another module could not specialise it.
+    package static func isOne(_ bytes: ArraySlice<UInt8>) -> Bool { code(of: bytes) != nil }
+    package static func isOne(_ bytes: [UInt8]) -> Bool { code(of: bytes) != nil }
+    package static func isOne(_ bytes: UnsafeMutableRawBufferPointer) -> Bool { code(of: bytes) != nil }
 
     package static func mayGrow(_ bytes: [UInt8]) -> Bool {
         [.commit, .jobsWithGrowth, .repairWithGrowth].contains(code(of: bytes))
@@ -268,7 +280,7 @@ extension FieldWriter {
     /// A guess at the size of a call or a commit, to reserve memory.
     package static let usualEntryBytes = 400
 
-    package mutating func put(count: Int) { put(short: UInt64(count)) }
+    @inlinable package mutating func put(count: Int) { put(short: UInt64(count)) }
 
     package mutating func put(blob: [UInt8]) {
         put(count: blob.count)
@@ -282,7 +294,7 @@ extension FieldWriter {
         put(actor.key)
     }
 
-    package mutating func put(_ state: StoredState) {
+    mutating func put(_ state: StoredState) {
         put(short: state.version)
         put(blob: state.bytes)
     }
@@ -292,7 +304,7 @@ extension FieldWriter {
         put(short: UInt64(digest.arguments))
     }
 
-    package mutating func put(_ fields: KindFields) {
+    mutating func put(_ fields: KindFields) {
         put(short: fields.version)
         put(count: fields.digests.count)
         for digest in fields.digests.sorted() { put(digest) }
@@ -389,7 +401,7 @@ extension FieldReader {
 
     package mutating func actor() throws(UnreadableClusterData) -> ActorKey { try ActorKey(kind: name(), key: name()) }
 
-    package mutating func state() throws(UnreadableClusterData) -> StoredState {
+    mutating func state() throws(UnreadableClusterData) -> StoredState {
         try StoredState(version: short(), bytes: blob(atMost: DurableLimit.stateBytes))
     }
 
@@ -398,7 +410,7 @@ extension FieldReader {
         return try MessageDigest(caseName: UInt32(short(atMost: limit)), arguments: UInt32(short(atMost: limit)))
     }
 
-    package mutating func fields() throws(UnreadableClusterData) -> KindFields {
+    mutating func fields() throws(UnreadableClusterData) -> KindFields {
         var fields = KindFields(version: try short(), digests: [])
         for _ in 0..<(try count(atMost: DurableLimit.fields)) { fields.digests.insert(try number()) }
         return fields

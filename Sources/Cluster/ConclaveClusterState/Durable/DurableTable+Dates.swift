@@ -4,7 +4,7 @@ extension DurableTable {
     private static let inboxesPerCommand = 10_000
 
     /// Notes a step, if there was one, and moves the timers of the next shards.
-    package mutating func follow(timeOfDay: Microseconds, _ output: inout Output) {
+    mutating func follow(timeOfDay: Microseconds, _ output: inout Output) {
         if let step = time.follow(timeOfDay: timeOfDay) {
             steppedShards = shards.compactMap { $0.value.inboxes.isEmpty ? nil : $0.key }.sorted(by: >)
             expiries.skippedAt = step >= settings.requests.keptFor.signed ? time.now : 0

@@ -3,7 +3,7 @@
 // An owner keeps states in memory, and has turns in flight that build on them. So a repair gives each shard that it
 // changes a new epoch, as a move does. Those turns are then refused, and run again with the new state.
 extension DurableTable {
-    package mutating func apply(_ repair: Repair, at now: Microseconds, _ ownership: Ownership, _ output: inout Output)
+    mutating func apply(_ repair: Repair, at now: Microseconds, _ ownership: Ownership, _ output: inout Output)
         -> RepairAnswer
     {
         var firstKey: ClusterName?

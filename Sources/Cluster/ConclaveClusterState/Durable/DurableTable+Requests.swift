@@ -50,7 +50,7 @@ extension DurableTable {
         return fingerprints.contains(Self.fingerprint(of: id, actor)) ? (MessageDigest(), []) : nil
     }
 
-    package mutating func remember(_ entry: RequestLog.Entry, answer: [UInt8], of actor: ActorKey) {
+    mutating func remember(_ entry: RequestLog.Entry, answer: [UInt8], of actor: ActorKey) {
         func add(to log: inout RequestLog) -> (bytes: Int, isFirst: Bool, mayExpireEarlier: Bool) {
             let before = log.memoryBytes(of: actor.key)
             let wentBack = entry.time < log.lastTime
@@ -74,7 +74,7 @@ extension DurableTable {
         if old == 0 { expiries.shards.insert(Timed(time: time, value: shard)) }
     }
 
-    package mutating func add(fingerprint: UInt64, to shard: ShardID) {
+    mutating func add(fingerprint: UInt64, to shard: ShardID) {
         guard shards[shard, default: Content()].fingerprints.insert(fingerprint).inserted else { return }
         sizeBytes += Self.fingerprintBytes
     }

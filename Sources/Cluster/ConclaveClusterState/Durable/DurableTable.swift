@@ -6,14 +6,16 @@ import ConclaveFaultSites
 /// command copies only the shards that it changes.
 ///
 /// What a command does depends on the abilities of `map.version`.
+@usableFromInline
 package struct DurableTable: Sendable {
+    @usableFromInline
     package struct Content: Sendable {
-        package var states: [ClusterName: StoredState] = [:]
+        @usableFromInline package var states: [ClusterName: StoredState] = [:]
         /// Invariant: none is empty.
-        package var inboxes: [ClusterName: Inbox] = [:]
+        @usableFromInline package var inboxes: [ClusterName: Inbox] = [:]
         /// The sends in `inboxes`.
         package var mailCount = 0
-        package var requests: [ClusterName: RequestLog] = [:]
+        @usableFromInline var requests: [ClusterName: RequestLog] = [:]
         /// The time of the latest request id that has expired since the upgrade. 0 once no call can depend on it.
         package var forgottenThrough: Microseconds = 0
         /// The fingerprints of request ids that were removed within their retention. See `RequestExpiries.skippedAt`.
@@ -23,15 +25,15 @@ package struct DurableTable: Sendable {
     /// The last batch of a lane.
     package struct Lane: Sendable {
         package var sequence: UInt64 = 0
-        package var results: [UInt8] = []
+        var results: [UInt8] = []
     }
 
     /// Not replicated. The result of a command does not depend on which request ids are kept.
     package struct Settings: Sendable {
-        package var requests: RequestRetention
+        var requests: RequestRetention
         /// Only simulations change it, for all servers alike.
-        package var inboxLimit: Int
-        package var feedLimits: FeedLimits
+        var inboxLimit: Int
+        var feedLimits: FeedLimits
 
         package init(
             requests: RequestRetention = RequestRetention(),
@@ -60,7 +62,7 @@ package struct DurableTable: Sendable {
 
         package init() {}
 
-        package mutating func note(_ change: Replacement) {
+        mutating func note(_ change: Replacement) {
             if isWatched { changed.append(change.actor) }
             if indexedKinds.contains(change.actor.kind) { replacements.append(change) }
         }
@@ -80,9 +82,9 @@ package struct DurableTable: Sendable {
     /// By the epoch of each membership that hosts a kind, and of `endedHosts`.
     package var lanes: [UInt64: [Lane]] = [:]
     package var time = LogTime()
-    package var shards: [ShardID: Content] = [:]
+    @usableFromInline package var shards: [ShardID: Content] = [:]
     /// The sends in all inboxes. While it is 0, the commit of a call needs no lookup of its inbox.
-    package private(set) var mailCount = 0
+    private(set) var mailCount = 0
     package var jobs = JobTable()
     package var history = KeyHistory()
     package var repairs = RepairTable()
@@ -93,17 +95,17 @@ package struct DurableTable: Sendable {
     var steppedShards: [ShardID] = []
     /// The `MemoryCost` of `shards`, and of their entries in the queues.
     package var sizeBytes = 0
-    package var sizes = TableSizes()
+    var sizes = TableSizes()
     package var settings = Settings()
     var expiries = RequestExpiries()
 
     package init() {}
 
-    package func state(of actor: ActorKey) -> StoredState? { shards[actor.shard]?.states[actor.key] }
+    @inlinable package func state(of actor: ActorKey) -> StoredState? { shards[actor.shard]?.states[actor.key] }
 
-    package func inbox(of actor: ActorKey) -> Inbox? { shards[actor.shard]?.inboxes[actor.key] }
+    @inlinable package func inbox(of actor: ActorKey) -> Inbox? { shards[actor.shard]?.inboxes[actor.key] }
 
-    package func requests(of actor: ActorKey) -> RequestLog? { shards[actor.shard]?.requests[actor.key] }
+    @inlinable package func requests(of actor: ActorKey) -> RequestLog? { shards[actor.shard]?.requests[actor.key] }
 
     /// Call this after each change of the memberships.
     package mutating func follow(_ ownership: Ownership) {
@@ -261,7 +263,7 @@ package struct DurableTable: Sendable {
         return inbox.isInOrder(commit.steps, at: PlantedBug.ownClock.fires ? .max : now)
     }
 
-    package mutating func apply(
+    mutating func apply(
         _ step: CommitStep,
         to actor: ActorKey,
         trace: [UInt8],
@@ -380,11 +382,11 @@ package struct DurableTable: Sendable {
         return counter
     }
 
-    package func wake(_ actor: ActorKey, _ output: inout Output) {
+    func wake(_ actor: ActorKey, _ output: inout Output) {
         output.wakes.append((actor, inbox(of: actor)?.nextDue ?? .max))
     }
 
-    package mutating func send(
+    mutating func send(
         _ message: [UInt8],
         to receiver: ActorKey,
         fromJob kind: ClusterName? = nil,
@@ -435,7 +437,7 @@ package struct DurableTable: Sendable {
 
     /// Keeps the state's own time. Returns the old state.
     @discardableResult
-    package mutating func store(_ state: StoredState?, of actor: ActorKey) -> StoredState? {
+    mutating func store(_ state: StoredState?, of actor: ActorKey) -> StoredState? {
         func memoryBytes(_ state: StoredState?) -> Int {
             guard let state else { return 0 }
             // A write during a snapshot copies its shard's table, which is most of the memory of small states.

@@ -1,6 +1,7 @@
 /// The stored messages of one actor. A pure value.
 ///
 /// Sends and timers are delivered in one order: that of the sends' commits and the timers' due times.
+@usableFromInline
 package struct Inbox: Sendable {
     private struct Rare: RareFields {
         var delayedThrough: UInt64 = 0
@@ -37,14 +38,14 @@ package struct Inbox: Sendable {
     }
 
     /// With its places in the table and in its owner's `DueQueue`.
-    package func memoryBytes(of key: ClusterName) -> Int {
+    func memoryBytes(of key: ClusterName) -> Int {
         guard count > 0 else { return 0 }
         return MemoryCost.slot(Self.self, for: key) + DueQueue.memoryBytes(of: key) + rare.memoryBytes + itemBytes
     }
 
     package var count: Int { sends.count - handledCount + timers.count + setAside.count }
 
-    package var brokenInvariant: String? {
+    var brokenInvariant: String? {
         guard count > 0 else { return "an inbox is empty" }
         guard zip(timers, timers.dropFirst()).allSatisfy({ ($0.due, $0.id) < ($1.due, $1.id) }) else {
             return "an inbox's timers are out of order"
@@ -91,11 +92,11 @@ package struct Inbox: Sendable {
         return true
     }
 
-    package func item(_ id: UInt64) -> InboxItem? { mail.first { $0.id == id } ?? timers.first { $0.id == id } }
+    func item(_ id: UInt64) -> InboxItem? { mail.first { $0.id == id } ?? timers.first { $0.id == id } }
 
     package func timer(named name: ClusterName) -> InboxItem? { timers.first { $0.timer == name } }
 
-    package mutating func add(_ item: InboxItem) {
+    mutating func add(_ item: InboxItem) {
         itemBytes += item.memoryBytes
         guard item.reason.isEmpty else { return setAside.append(item) }
         guard item.timer != nil else { return sends.append(item) }
@@ -105,7 +106,7 @@ package struct Inbox: Sendable {
 
     /// Removes an item that is not set aside.
     @discardableResult
-    package mutating func remove(_ id: UInt64) -> InboxItem? {
+    mutating func remove(_ id: UInt64) -> InboxItem? {
         waitsFor = nil
         guard let index = index(ofSend: id) else {
             return timers.firstIndex { $0.id == id }.map { removed(timers.removeAndShrink(at: $0)) }
@@ -141,7 +142,7 @@ package struct Inbox: Sendable {
     }
 
     /// Changes an item. A send keeps its place, unless the change sets it aside.
-    package mutating func change(_ id: UInt64, _ change: (inout InboxItem) -> Void) {
+    mutating func change(_ id: UInt64, _ change: (inout InboxItem) -> Void) {
         guard var item = item(id) else { return }
         change(&item)
         waitsFor = nil

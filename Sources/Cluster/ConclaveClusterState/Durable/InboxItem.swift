@@ -1,4 +1,5 @@
 /// A stored message: a durable send or a timer. Its times are log times.
+@usableFromInline
 package struct InboxItem: Equatable, Sendable {
     private struct Rare: RareFields {
         var failures: UInt64 = 0
@@ -17,7 +18,7 @@ package struct InboxItem: Equatable, Sendable {
     package var due: Microseconds = 0
     /// For a send, the time of its commit; 0 if that came before the upgrade. For a timer, the due time that a failure
     /// has postponed, or 0.
-    package var time: Microseconds = 0
+    var time: Microseconds = 0
     /// Nil for a send.
     package var timer: ClusterName?
     /// 0 unless the timer repeats.
@@ -26,7 +27,7 @@ package struct InboxItem: Equatable, Sendable {
     package var date: Microseconds = 0
     private var rare = Boxed<Rare>()
 
-    package init(id: UInt64, message: [UInt8]) {
+    init(id: UInt64, message: [UInt8]) {
         self.id = id
         self.message = message
     }
@@ -74,7 +75,7 @@ package struct InboxItem: Equatable, Sendable {
 
     static let failedOwnerLimit = 16
 
-    package var memoryBytes: Int {
+    var memoryBytes: Int {
         let bytes = MemoryCost.element(Self.self) + MemoryCost.array(message.count) + (timer?.heapBytes ?? 0)
         guard !rare.isEmpty else { return bytes }
         let arrays = [reason.count, trace.count, failedOwners.count * MemoryLayout<ServerProcess>.stride]
@@ -84,7 +85,7 @@ package struct InboxItem: Equatable, Sendable {
     /// The failures of owners that it may have caused.
     package var suspectedCrashes: Int { Int(attempts) + failedOwners.count }
 
-    /// Parts of `reason`.
+    /// Parts of `reason`, and of the stored format: no other field says why an item was set aside.
     package static let trapText = "the handler did not return"
     package static let failedServerText = "its server failed three times while it was delivered"
 

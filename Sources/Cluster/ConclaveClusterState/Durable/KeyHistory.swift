@@ -4,7 +4,7 @@
 /// members, and no command's result depends on any of it.
 package struct KeyHistory: Sendable {
     package struct Failure: Sendable {
-        package let key: ClusterName
+        let key: ClusterName
         package let time: Microseconds
         package let reason: [UInt8]
 
@@ -28,7 +28,7 @@ package struct KeyHistory: Sendable {
     package func lastError(of actor: ActorKey) -> Failure? { errors[actor.shard]?.first { $0.key == actor.key } }
 
     /// Passes each record of a snapshot to `emit`.
-    package func write(_ emit: ((inout FieldWriter) -> Void) throws -> Void) rethrows {
+    func write(_ emit: ((inout FieldWriter) -> Void) throws -> Void) rethrows {
         if beganAt > 0 {
             try emit {
                 $0.put(byte: 22)
@@ -69,7 +69,7 @@ extension DurableTable {
         }
     }
 
-    package mutating func noteError(_ reason: [UInt8], of actor: ActorKey, at now: Microseconds) {
+    mutating func noteError(_ reason: [UInt8], of actor: ActorKey, at now: Microseconds) {
         guard map.version.keepsKeyHistory, state(of: actor) != nil || inbox(of: actor) != nil else { return }
         forgetError(of: actor)
         if let failures = history.errors[actor.shard], failures.count >= KeyHistory.errorsOfShard {

@@ -1,11 +1,12 @@
 /// A key and the size of its state. Ordered by the size.
+@usableFromInline
 package struct SizedKey: Comparable, Sendable {
     package let key: ClusterName
     private let size: Int32
     /// Orders equal sizes, so that deleting keys in their own order does not remove the largest each time.
     private let tag: UInt16
 
-    package init(_ key: ClusterName, bytes: Int) {
+    init(_ key: ClusterName, bytes: Int) {
         self.key = key
         size = Int32(clamping: bytes)
         tag = key.tag
@@ -13,6 +14,7 @@ package struct SizedKey: Comparable, Sendable {
 
     package var bytes: Int { Int(size) }
 
+    @usableFromInline
     package static func < (a: Self, b: Self) -> Bool {
         if a.size != b.size { return a.size < b.size }
         return a.tag == b.tag ? a.key < b.key : a.tag < b.tag

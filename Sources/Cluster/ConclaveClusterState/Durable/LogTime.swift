@@ -2,6 +2,7 @@
 ///
 /// It begins as the time of day, but makes none of its steps, and never goes back. `shift` is the difference. Before
 /// `machineVersion` 2, each command's stamp is its time, and this value does not change.
+@usableFromInline
 package struct LogTime: Equatable, Sendable {
     /// Set in a stamp that is a log time. Any other stamp is a time of day: see `SteadyClock`.
     package static let steadyFlag: UInt64 = 1 << 63
@@ -21,21 +22,21 @@ package struct LogTime: Equatable, Sendable {
         self.undatedThrough = undatedThrough
     }
 
-    package mutating func advance(to stamp: UInt64) -> Microseconds {
+    mutating func advance(to stamp: UInt64) -> Microseconds {
         let stamped = Microseconds(stamp: stamp)
         now = max(now, stamp & Self.steadyFlag == 0 ? time(of: stamped) : stamped)
         return now
     }
 
     /// Returns by how much the time of day has stepped ahead, or nil if it has made no step.
-    package mutating func follow(timeOfDay: Microseconds) -> Int64? {
+    mutating func follow(timeOfDay: Microseconds) -> Int64? {
         let step = timeOfDay.signed + shift - now.signed
         guard step.magnitude > Self.tolerance.count else { return nil }
         shift -= step
         return step
     }
 
-    package func time(of date: Microseconds) -> Microseconds { Microseconds(bounding: date.signed + shift) }
+    func time(of date: Microseconds) -> Microseconds { Microseconds(bounding: date.signed + shift) }
 
     package func date(of time: Microseconds) -> Microseconds { Microseconds(bounding: time.signed - shift) }
 
@@ -49,7 +50,7 @@ package struct LogTime: Equatable, Sendable {
 }
 
 extension Microseconds {
-    package init(stamp: UInt64) { self.init(count: stamp & ~LogTime.steadyFlag) }
+    init(stamp: UInt64) { self.init(count: stamp & ~LogTime.steadyFlag) }
 
     package init(bounding time: Int64) { self = Swift.min(Microseconds(clamping: time), DurableLimit.time) }
 }

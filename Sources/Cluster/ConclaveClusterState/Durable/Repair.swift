@@ -1,6 +1,7 @@
 import ConclaveBytes
 
 /// A change that an operator makes. Stored in the log: see "Repairs" in Internals/Formats.md.
+@usableFromInline
 package struct Repair: Equatable, Sendable {
     /// Makes a repetition harmless.
     package struct Request: Equatable, Sendable {
@@ -26,9 +27,9 @@ package struct Repair: Equatable, Sendable {
     /// Binds a change to its plan. It needs `StoredVersion.checksPlans`.
     package struct Guard: Equatable, Sendable {
         /// See `RepairBasis`. The table refuses the change if it finds another.
-        package let basis: UInt64
+        let basis: UInt64
         /// For an import, a digest of all its lines. It tells another file from a repetition.
-        package var content: UInt64
+        var content: UInt64
 
         package init(basis: UInt64, content: UInt64 = 0) {
             self.basis = basis
@@ -39,7 +40,7 @@ package struct Repair: Equatable, Sendable {
     package let request: Request
     package let change: Change
     /// Whether a cluster that is short of space refuses it.
-    package var mayGrow: Bool
+    var mayGrow: Bool
     package var planned: Guard?
 
     package init(request: Request, change: Change, mayGrow: Bool = false, planned: Guard? = nil) {
@@ -50,7 +51,7 @@ package struct Repair: Equatable, Sendable {
     }
 
     /// What its command needs.
-    package var version: StoredVersion {
+    var version: StoredVersion {
         if case .importPart(let part) = change, !part.progress.isEmpty { return .v3 }
         return planned == nil ? .v2 : .v3
     }
@@ -70,7 +71,7 @@ package struct ImportPart: Equatable, Sendable {
         }
     }
 
-    package let kind: ClusterName
+    let kind: ClusterName
     /// A part that begins with line 1 discards the earlier parts of its request.
     package let lines: Range<UInt64>
     package var entries: [Entry]
@@ -131,7 +132,7 @@ package struct RepairAnswer: Equatable, Sendable {
 /// The limits of repairs. They decide what a command does, so a change needs a new `machineVersion`.
 package enum RepairLimit {
     /// How many of the latest repairs a repetition finds.
-    package static let requests = 1000
+    static let requests = 1000
     /// Of unfinished imports. A further one discards the one that has been idle for longest.
     static let imports = 4
     package static let importKeys = 1_000_000
@@ -153,7 +154,7 @@ extension [UInt8] {
 }
 
 extension RepairAnswer {
-    package var encoded: [UInt8] {
+    var encoded: [UInt8] {
         var writer = FieldWriter()
         writer.put(byte: result.rawValue)
         writer.put(short: number)
@@ -170,18 +171,18 @@ extension RepairAnswer {
 }
 
 extension FieldWriter {
-    package mutating func put(_ request: Repair.Request) {
+    mutating func put(_ request: Repair.Request) {
         put(request.id)
         put(request.digest)
     }
 
-    package mutating func put(_ entry: ImportPart.Entry) {
+    mutating func put(_ entry: ImportPart.Entry) {
         put(entry.key)
         put(short: entry.line)
         put(entry.state)
     }
 
-    package mutating func put(_ repair: Repair) {
+    mutating func put(_ repair: Repair) {
         put(repair.request)
         if let planned = repair.planned {
             put(byte: 6)
@@ -232,7 +233,7 @@ extension FieldReader {
         try blob(atMost: RepairLimit.progressBytes)
     }
 
-    package mutating func repair(mayGrow: Bool, _ version: StoredVersion) throws(UnreadableClusterData) -> Repair {
+    mutating func repair(mayGrow: Bool, _ version: StoredVersion) throws(UnreadableClusterData) -> Repair {
         let request = try repairRequest()
         var code = try byte()
         var planned: Repair.Guard?

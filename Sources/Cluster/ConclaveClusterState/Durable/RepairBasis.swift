@@ -73,7 +73,7 @@ extension DurableTable {
         return basis
     }
 
-    package func basis(ofImporting entries: some Sequence<ImportPart.Entry>, into kind: ClusterName) -> RepairBasis {
+    func basis(ofImporting entries: some Sequence<ImportPart.Entry>, into kind: ClusterName) -> RepairBasis {
         var basis = RepairBasis()
         for entry in entries { basis.add(entry, replacing: state(of: ActorKey(kind: kind, key: entry.key))) }
         return basis

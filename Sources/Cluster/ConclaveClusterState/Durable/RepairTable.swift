@@ -2,7 +2,7 @@
 package struct RepairTable: Sendable {
     package struct Import: Sendable {
         package let request: Repair.Request
-        package let kind: ClusterName
+        let kind: ClusterName
         package var nextLine: UInt64 = 1
         var lastPartAt: Microseconds = 0
         /// That of its latest part.
@@ -11,10 +11,10 @@ package struct RepairTable: Sendable {
         /// For `RepairLimit.importBytes`.
         private(set) var contentBytes = 0
         /// See `MemoryCost`.
-        package private(set) var memoryBytes = 0
+        private(set) var memoryBytes = 0
 
         /// Returns the earlier entry of the same key, if there is one.
-        package mutating func add(_ entry: ImportPart.Entry) -> ImportPart.Entry? {
+        mutating func add(_ entry: ImportPart.Entry) -> ImportPart.Entry? {
             contentBytes += entry.key.count + entry.state.bytes.count
             memoryBytes += MemoryCost.slot(ImportPart.Entry.self, for: entry.key)
             memoryBytes += MemoryCost.array(entry.state.bytes.count)
@@ -29,7 +29,7 @@ package struct RepairTable: Sendable {
 
     package var sizeBytes: Int { imports.reduce(0) { $0 + $1.memoryBytes + $1.progress.count } }
 
-    package var brokenInvariant: String? {
+    var brokenInvariant: String? {
         imports.lazy.compactMap { kept in
             var new = Import(request: kept.request, kind: kept.kind)
             for entry in kept.entries.values { _ = new.add(entry) }
@@ -39,7 +39,7 @@ package struct RepairTable: Sendable {
     }
 
     /// When the next import is discarded.
-    package var expiresAt: Microseconds? { imports.first.map { $0.lastPartAt + RepairLimit.importIdleTime } }
+    var expiresAt: Microseconds? { imports.first.map { $0.lastPartAt + RepairLimit.importIdleTime } }
 
     package func earlier(_ id: ClusterName) -> (request: Repair.Request, file: UInt64)? {
         done.last { $0.request.id == id }
@@ -56,7 +56,7 @@ package struct RepairTable: Sendable {
         return earlier.request.digest != request.digest || isOtherFile ? .idTaken : .repeated
     }
 
-    package mutating func remember(_ request: Repair.Request, file: UInt64 = 0) {
+    mutating func remember(_ request: Repair.Request, file: UInt64 = 0) {
         if done.count == RepairLimit.requests { done.removeFirst() }
         done.append((request, file))
     }
@@ -67,7 +67,7 @@ package struct RepairTable: Sendable {
         imports.firstIndex { $0.request == request }.map { imports.remove(at: $0) }
     }
 
-    package mutating func keep(_ unfinished: Import) {
+    mutating func keep(_ unfinished: Import) {
         if imports.count == RepairLimit.imports { imports.removeFirst() }
         imports.append(unfinished)
     }
@@ -78,7 +78,7 @@ extension RepairTable {
     static let recordCodes: ClosedRange<UInt8> = 30...33
 
     /// Calls `record` for each record, with the function that writes it.
-    package func write(_ record: ((inout FieldWriter) -> Void) throws -> Void) rethrows {
+    func write(_ record: ((inout FieldWriter) -> Void) throws -> Void) rethrows {
         for (request, file) in done {
             try record {
                 $0.put(byte: 30)

@@ -1,10 +1,12 @@
 import ConclaveCoding
 
 /// Tells a retry from another message with the same request id. A part is 0 if it is unknown or not compared.
+@usableFromInline
 package struct MessageDigest: Equatable, Sendable {
-    var caseName: UInt32
-    package var arguments: UInt32
+    @usableFromInline var caseName: UInt32
+    @usableFromInline var arguments: UInt32
 
+    @inlinable
     package init(caseName: UInt32 = 0, arguments: UInt32 = 0) {
         self.caseName = caseName
         self.arguments = arguments
@@ -22,11 +24,12 @@ package struct MessageDigest: Equatable, Sendable {
 ///
 /// The latest `keptCount` ids stay with their answers. An older id stays without them until it expires, so that a retry
 /// is also safe on a busy actor. Such an actor has millions of ids, so they are packed into one array.
+@usableFromInline
 package struct RequestLog: Sendable {
-    package struct Entry: Sendable {
-        package let id: ClusterName
-        package let time: Microseconds
-        package var digest = MessageDigest()
+    struct Entry: Sendable {
+        let id: ClusterName
+        let time: Microseconds
+        var digest = MessageDigest()
     }
 
     /// A request that was done. The answer is an encoded `CallOutcome`, or empty if only the id is kept.
@@ -44,7 +47,7 @@ package struct RequestLog: Sendable {
     /// A longer log has a hash table.
     private static let scannedCount = 256
 
-    package private(set) var count = 0
+    private(set) var count = 0
     private var entryBytes = 0
     /// When the latest id was added.
     private(set) var lastTime: Microseconds = 0
@@ -62,7 +65,7 @@ package struct RequestLog: Sendable {
     var firstTime: Microseconds? { count > 0 ? entry(at: start).entry.time : nil }
 
     /// With the headers of three arrays, and its places in the table and in two queues.
-    package func memoryBytes(of key: ClusterName) -> Int {
+    func memoryBytes(of key: ClusterName) -> Int {
         guard count > 0 else { return 0 }
         let places = MemoryCost.slot(Self.self, for: key) + 2 * DueQueue.memoryBytes(of: key)
         return places + 3 * MemoryCost.array(1) + entryBytes
@@ -75,7 +78,7 @@ package struct RequestLog: Sendable {
         MemoryCost.element((Int, [UInt8]).self) + MemoryCost.array(answer.count)
     }
 
-    package var brokenInvariant: String? {
+    var brokenInvariant: String? {
         var bytes = answers.reduce(0) { $0 + Self.memoryBytes(answer: $1.answer) }
         var ids = 0
         var place = start
@@ -89,13 +92,13 @@ package struct RequestLog: Sendable {
             ?? miscount(of: "a request log's entryBytes", entryBytes, bytes)
     }
 
-    package func find(_ id: ClusterName) -> Done? {
+    func find(_ id: ClusterName) -> Done? {
         place(of: id).map { place in (entry(at: place).entry.digest, answers.first { $0.place == place }?.answer ?? [])
         }
     }
 
     /// Passes each id with its answer to `body`, oldest first.
-    package func forEach(_ body: (Entry, [UInt8]) throws -> Void) rethrows {
+    func forEach(_ body: (Entry, [UInt8]) throws -> Void) rethrows {
         var place = start
         for index in answers.count - count..<answers.count {
             let (entry, end) = entry(at: place)
@@ -105,7 +108,7 @@ package struct RequestLog: Sendable {
     }
 
     /// Does nothing if the id is known.
-    package mutating func remember(_ entry: Entry, answer: [UInt8]) {
+    mutating func remember(_ entry: Entry, answer: [UInt8]) {
         guard place(of: entry.id) == nil else { return }
         if answers.count == Self.keptCount { entryBytes -= Self.memoryBytes(answer: answers.removeFirst().answer) }
         let place = records.bytes.count
@@ -136,7 +139,7 @@ package struct RequestLog: Sendable {
 
     /// - Precondition: the log is not empty.
     @discardableResult
-    package mutating func removeFirst() -> (entry: Entry, answerBytes: Int) {
+    mutating func removeFirst() -> (entry: Entry, answerBytes: Int) {
         let (first, end) = entry(at: start)
         let answer = answers.count == count ? answers.removeFirst().answer : nil
         start = end

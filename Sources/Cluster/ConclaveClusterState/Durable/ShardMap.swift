@@ -1,9 +1,10 @@
 package import RaftCore
 
 /// The fields of a durable actor's state in one build. See `OpenedState`.
+@usableFromInline
 package struct KindFields: Equatable, Sendable {
     package let version: UInt64
-    package var digests: Set<UInt64>
+    var digests: Set<UInt64>
 
     package init(version: UInt64, digests: Set<UInt64>) {
         self.version = version
@@ -18,7 +19,9 @@ package struct KindFields: Equatable, Sendable {
 ///
 /// A move is one step: the shard gets a new epoch, and commits with the old one are refused. `ShardRoute` keeps the
 /// messages in order.
+@usableFromInline
 package struct ShardMap: Equatable, Sendable {
+    @usableFromInline
     package struct Shard: Equatable, Sendable {
         /// The epoch of the owner's membership; 0 if no active server hosts the kind.
         package var owner: UInt64 = 0
@@ -32,6 +35,7 @@ package struct ShardMap: Equatable, Sendable {
         package var failedOwner: ServerProcess?
     }
 
+    @usableFromInline
     package struct Kind: Equatable, Sendable {
         /// The epochs of the memberships that host this kind, ascending.
         package var hosts: [UInt64] = []
@@ -40,7 +44,7 @@ package struct ShardMap: Equatable, Sendable {
         package var fields: [UInt64: Set<UInt64>] = [:]
 
         /// Beyond the limits, it forgets the lowest version, and records no further fields.
-        package mutating func record(_ new: KindFields) {
+        mutating func record(_ new: KindFields) {
             let all = fields[new.version, default: []].union(new.digests)
             if all.count <= DurableLimit.fields { fields[new.version] = all }
             if fields.count > DurableLimit.versions, let lowest = fields.keys.min() { fields[lowest] = nil }
@@ -55,7 +59,7 @@ package struct ShardMap: Equatable, Sendable {
     package subscript(id: ShardID) -> Shard { kinds[id.kind]?.shards[id.index] ?? Shard() }
 
     /// Moves the shards after a change of the hosts or their memberships. New epochs come from `counter`.
-    package mutating func follow(_ ownership: Ownership, counter: inout UInt64) {
+    mutating func follow(_ ownership: Ownership, counter: inout UInt64) {
         for (name, var kind) in kinds.sorted(by: { $0.key < $1.key }) {
             let memberships = kind.hosts.compactMap { ownership.membership(epoch: $0) }
             let active = memberships.filter { $0.phase == .active }

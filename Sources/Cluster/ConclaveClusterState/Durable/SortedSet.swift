@@ -1,37 +1,39 @@
 /// Distinct elements in ascending order. A pure value.
 ///
 /// It is a B+ tree of two levels. So a change moves few elements, and after a copy it copies only one leaf.
+@usableFromInline
 package struct SortedSet<Element: Comparable & Sendable>: Sendable {
     private static var leafLimit: Int { 256 }
 
     /// Invariant: none is empty.
-    private var leaves: [[Element]] = []
-    package private(set) var count = 0
+    @usableFromInline var leaves: [[Element]] = []
+    private(set) var count = 0
 
-    package var isEmpty: Bool { leaves.isEmpty }
+    var isEmpty: Bool { leaves.isEmpty }
 
-    package var first: Element? { leaves.first?.first }
+    var first: Element? { leaves.first?.first }
 
     /// The lowest element for which `isBefore` is false. It must be true for all lower elements, and for no higher one.
-    package func first(after isBefore: (Element) -> Bool) -> Element? {
+    func first(after isBefore: (Element) -> Bool) -> Element? {
         let (leaf, index) = place(isBefore)
         return leaf < leaves.count && index < leaves[leaf].count ? leaves[leaf][index] : nil
     }
 
     /// The number of elements for which `isBefore` is true. It visits each leaf before them.
-    package func count(before isBefore: (Element) -> Bool) -> Int {
+    func count(before isBefore: (Element) -> Bool) -> Int {
         let (leaf, index) = place(isBefore)
         return leaves[..<leaf].reduce(index) { $0 + $1.count }
     }
 
     /// The elements for which `isBefore` is false, ascending.
+    @inlinable
     package func elements(after isBefore: (Element) -> Bool) -> [Element] {
         guard !leaves.isEmpty else { return [] }
         let (leaf, index) = place(isBefore)
         return leaves[(leaf + 1)...].reduce(into: Array(leaves[leaf][index...])) { $0 += $1 }
     }
 
-    package mutating func insert(_ element: Element) {
+    mutating func insert(_ element: Element) {
         if leaves.isEmpty {
             leaves.append([element])
             count = 1
@@ -46,7 +48,7 @@ package struct SortedSet<Element: Comparable & Sendable>: Sendable {
         leaves.replaceSubrange(leaf...leaf, with: halves)
     }
 
-    package mutating func remove(_ element: Element) {
+    mutating func remove(_ element: Element) {
         let (leaf, index) = place { $0 < element }
         guard leaf < leaves.count, index < leaves[leaf].count, leaves[leaf][index] == element else { return }
         leaves[leaf].remove(at: index)
@@ -60,7 +62,8 @@ package struct SortedSet<Element: Comparable & Sendable>: Sendable {
     }
 
     /// Where the first element stands that is not before. Without one, the place after the last element.
-    private func place(_ isBefore: (Element) -> Bool) -> (leaf: Int, index: Int) {
+    @inlinable
+    func place(_ isBefore: (Element) -> Bool) -> (leaf: Int, index: Int) {
         guard !leaves.isEmpty else { return (0, 0) }
         let leaf = (0..<leaves.count - 1).partitionPoint { isBefore(leaves[$0][leaves[$0].count - 1]) }
         return (leaf, leaves[leaf].indices.partitionPoint { isBefore(leaves[leaf][$0]) })
@@ -69,6 +72,7 @@ package struct SortedSet<Element: Comparable & Sendable>: Sendable {
 
 extension Range<Int> {
     /// The first number for which `isBefore` is false, or `upperBound`. A binary search.
+    @inlinable
     package func partitionPoint(_ isBefore: (Int) -> Bool) -> Int {
         var range = self
         while !range.isEmpty {

@@ -12,7 +12,7 @@ package struct TableSizes: Sendable {
 
         package init() {}
 
-        package var isEmpty: Bool { largest.isEmpty && states.isEmpty && inboxes.isEmpty && jobs.isEmpty }
+        var isEmpty: Bool { largest.isEmpty && states.isEmpty && inboxes.isEmpty && jobs.isEmpty }
     }
 
     private struct Kind: Sendable {

@@ -1,7 +1,7 @@
 // The jobs of release 0.3.0 become records.
 extension DurableTable {
     /// Raises the table to `StoredVersion.v2`.
-    package mutating func upgrade() {
+    mutating func upgrade() {
         time.undatedThrough = counter
         raise(to: .v2)
         upgradeJobs()

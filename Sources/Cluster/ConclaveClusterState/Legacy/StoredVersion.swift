@@ -2,6 +2,7 @@
 ///
 /// Without an ability, each command does exactly what it does in the release that lacks it, because servers of that
 /// release may be members. So old logs replay alike. Other files ask for an ability, and compare no versions.
+@usableFromInline
 package enum StoredVersion: UInt8, Sendable {
     /// Release 0.2.0.
     case v0
@@ -20,7 +21,7 @@ package enum StoredVersion: UInt8, Sendable {
 
     mutating func raise(to version: Self) { if !includes(version) { self = version } }
 
-    private func includes(_ version: Self) -> Bool { rawValue >= version.rawValue }
+    @inlinable func includes(_ version: Self) -> Bool { rawValue >= version.rawValue }
 
     package var needsUpgrade: Bool { !includes(.automatic) }
 
@@ -30,20 +31,20 @@ package enum StoredVersion: UInt8, Sendable {
     /// Cancelling a timer also removes it from the set-aside messages.
     var cancelsSetAsideTimers: Bool { includes(.v1) }
     /// A turn waits for room in a full inbox, instead of failing.
-    package var waitsForRoom: Bool { includes(.v1) }
+    var waitsForRoom: Bool { includes(.v1) }
     /// Request ids have digests and deadlines, and shards note which ids they have forgotten.
     var guardsRequestIDs: Bool { includes(.v1) }
     var namesFailedOwners: Bool { includes(.v1) }
-    package var sendsTimesOfCalls: Bool { includes(.v1) }
+    @inlinable package var sendsTimesOfCalls: Bool { includes(.v1) }
     package var carriesOriginalErrors: Bool { includes(.v1) }
     /// A job that is stored as an actor may continue in a full cluster.
     var letsOldJobsGrow: Bool { includes(.v1) }
 
     /// Jobs are records in `JobTable`, not actors.
-    package var storesJobsAsRecords: Bool { includes(.v2) }
+    @inlinable package var storesJobsAsRecords: Bool { includes(.v2) }
     package var hasUpkeep: Bool { includes(.v2) }
     /// See `LogTime`.
-    package var usesLogTime: Bool { includes(.v2) }
+    @inlinable package var usesLogTime: Bool { includes(.v2) }
     var storesTraces: Bool { includes(.v2) }
     /// The table has the time of each key's last turn, and its last error.
     package var keepsKeyHistory: Bool { includes(.v2) }
@@ -53,7 +54,7 @@ package enum StoredVersion: UInt8, Sendable {
     var expiresAllRequestIDs: Bool { includes(.v2) }
 
     /// The log refuses the turn of a call that has overtaken a send. See `Commit.afterSends`.
-    package var ordersCallsAfterSends: Bool { includes(.v3) }
+    @inlinable package var ordersCallsAfterSends: Bool { includes(.v3) }
     /// Jobs have a `JobHistory` and a `JobPace`, and starters share the slots.
     package var recordsJobEndings: Bool { includes(.v3) }
     /// In a full cluster, a turn may add as many bytes as it frees by cancelling jobs and timers.

@@ -225,6 +225,9 @@ import Testing
         #expect(table.requests(of: deleted) == nil)
     }
 
+    @Test("the answer that request ids share is that of a turn which replies Done")
+    func usualAnswer() { #expect(RequestLog.usualAnswer == CallOutcome.done(Answer.onlyDone).stored) }
+
     @Test("a request log finds its ids and last answers while it grows and shrinks")
     func requestLog() throws {
         var random = TestRandom.seeded()

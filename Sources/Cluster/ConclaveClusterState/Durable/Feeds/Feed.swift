@@ -22,20 +22,23 @@ package struct FeedLimits: Sendable {
 }
 
 /// The last change of one key. Ordered by its place alone.
+@frozen
+@usableFromInline
 package struct KeyChange: Comparable, Sendable {
     /// The stamp of the command, and the key.
-    package let place: Timed<ClusterName>
+    @usableFromInline package let place: Timed<ClusterName>
     /// Nil for a deletion.
-    package var state: StoredState?
+    @usableFromInline package var state: StoredState?
 
+    @inlinable
     package init(place: Timed<ClusterName>, state: StoredState? = nil) {
         self.place = place
         self.state = state
     }
 
-    package static func == (a: Self, b: Self) -> Bool { a.place == b.place }
+    @inlinable package static func == (a: Self, b: Self) -> Bool { a.place == b.place }
 
-    package static func < (a: Self, b: Self) -> Bool { a.place < b.place }
+    @inlinable package static func < (a: Self, b: Self) -> Bool { a.place < b.place }
 }
 
 /// What the table keeps of one followed kind. A pure value.
@@ -58,7 +61,7 @@ package struct Feed: Sendable {
     package private(set) var recent = SortedSet<KeyChange>()
     package private(set) var recentAfter: Microseconds
 
-    package init(id: UInt64, changedAt: Microseconds, droppedThrough: Microseconds = 0) {
+    init(id: UInt64, changedAt: Microseconds, droppedThrough: Microseconds = 0) {
         self.id = id
         self.changedAt = changedAt
         self.droppedThrough = droppedThrough
@@ -69,9 +72,9 @@ package struct Feed: Sendable {
     static func deletionBytes(of key: ClusterName) -> Int { 128 + key.count }
 
     /// When the oldest record expires.
-    package var expiresAt: Microseconds? { deletions.next.map { $0 + FeedLimits.deletionTime } }
+    var expiresAt: Microseconds? { deletions.next.map { $0 + FeedLimits.deletionTime } }
 
-    package mutating func note(_ change: DurableTable.Replacement, at stamp: Microseconds, _ limits: FeedLimits) {
+    mutating func note(_ change: DurableTable.Replacement, at stamp: Microseconds, _ limits: FeedLimits) {
         guard change.old != nil || change.new != nil else { return }
         let actor = change.actor
         changedAt = stamp

@@ -9,10 +9,10 @@ package struct FeedTable: Sendable {
     package var sizeBytes: Int { kinds.values.reduce(0) { $0 + $1.deletionBytes } }
 
     /// When the next record of a deletion expires.
-    package var expiresAt: Microseconds? { kinds.values.lazy.compactMap(\.expiresAt).min() }
+    var expiresAt: Microseconds? { kinds.values.lazy.compactMap(\.expiresAt).min() }
 
     /// The stamp that a change of this kind gets in the current command. Nil if the kind is not followed.
-    package func stamp(of kind: ClusterName) -> Microseconds? { kinds.index(forKey: kind) == nil ? nil : stamp }
+    func stamp(of kind: ClusterName) -> Microseconds? { kinds.index(forKey: kind) == nil ? nil : stamp }
 
     mutating func beginCommand(at now: Microseconds) {
         stamp = kinds.values.reduce(now) { max($0, $1.changedAt + 1) }
@@ -21,14 +21,14 @@ package struct FeedTable: Sendable {
     }
 
     /// Does nothing if the kind is followed. Returns false if too many others are.
-    package mutating func follow(_ kind: ClusterName, id: UInt64) -> Bool {
+    mutating func follow(_ kind: ClusterName, id: UInt64) -> Bool {
         guard kinds[kind] == nil else { return true }
         guard kinds.count < DurableLimit.kinds else { return false }
         kinds[kind] = Feed(id: id, changedAt: stamp)
         return true
     }
 
-    package mutating func note(_ change: DurableTable.Replacement, _ limits: FeedLimits) {
+    mutating func note(_ change: DurableTable.Replacement, _ limits: FeedLimits) {
         kinds[change.actor.kind]?.note(change, at: stamp, limits)
     }
 
@@ -49,7 +49,7 @@ extension FeedTable {
     static let recordCodes: ClosedRange<UInt8> = 34...35
 
     /// Calls `record` for each record, with the function that writes it.
-    package func write(_ record: ((inout FieldWriter) -> Void) throws -> Void) rethrows {
+    func write(_ record: ((inout FieldWriter) -> Void) throws -> Void) rethrows {
         for (kind, feed) in kinds.sorted(by: { $0.key < $1.key }) {
             try record {
                 $0.put(byte: 34)

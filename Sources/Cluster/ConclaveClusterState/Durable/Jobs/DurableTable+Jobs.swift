@@ -26,7 +26,7 @@ extension DurableTable {
 
     /// Returns false if there is no such job.
     @discardableResult
-    package mutating func intervene(_ intervention: JobIntervention, inJob id: ActorKey, at now: Microseconds) -> Bool {
+    mutating func intervene(_ intervention: JobIntervention, inJob id: ActorKey, at now: Microseconds) -> Bool {
         convertOldJob(id, at: now)
         return jobs.change(id) { if intervention == .cancel { $0.cancel() } else { $0.resume() } }
     }

@@ -1,8 +1,10 @@
 import RaftCore
 
 /// What a runner tells the table about one claim.
+@usableFromInline
 package struct JobReport: Equatable, Sendable {
     /// What follows a failed attempt.
+    @usableFromInline
     package enum Next: Equatable, Sendable {
         case retry(after: Microseconds)
         /// One attempt is left, and it must run on another server if there is one.
@@ -11,6 +13,7 @@ package struct JobReport: Equatable, Sendable {
         case end
     }
 
+    @usableFromInline
     package enum Result: Equatable, Sendable {
         /// The attempt continues. It has a new checkpoint, or has outlived its `JobHistory.probation`.
         case running
@@ -29,9 +32,10 @@ package struct JobReport: Equatable, Sendable {
         case postponed(Microseconds)
     }
 
+    @usableFromInline
     package struct Fallback: Equatable, Sendable {
-        package let result: Result
-        package let ending: JobEnding
+        let result: Result
+        let ending: JobEnding
 
         package init(result: Result, ending: JobEnding) {
             self.result = result
@@ -39,7 +43,7 @@ package struct JobReport: Equatable, Sendable {
         }
     }
 
-    package let key: ClusterName
+    let key: ClusterName
     package let token: UInt64
     package var result: Result
     /// Empty if there is no new one.
@@ -88,12 +92,13 @@ package struct JobReport: Equatable, Sendable {
 }
 
 /// A runner's reports, and its request for jobs. Repeating a report changes nothing.
+@usableFromInline
 package struct JobBatch: Equatable, Sendable {
     /// A batch ends with the report that reaches this size.
     package static let limitBytes = 1 << 20
 
-    package let kind: ClusterName
-    package let runner: ServerProcess
+    let kind: ClusterName
+    let runner: ServerProcess
     /// Higher than that of the runner's previous batch. A batch that was overtaken has no effect.
     package let sequence: UInt64
     /// See `JobsOfKind.Runner`.
@@ -131,6 +136,7 @@ package struct JobBatch: Equatable, Sendable {
 }
 
 /// What an operator can do with a job.
+@usableFromInline
 package enum JobIntervention: Sendable {
     /// Ends a pause, or the delay after a failed attempt.
     case retry
@@ -139,26 +145,26 @@ package enum JobIntervention: Sendable {
 }
 
 extension FieldWriter {
-    package mutating func put(_ process: ServerProcess) { put(process.server.rawValue, process.process) }
+    mutating func put(_ process: ServerProcess) { put(process.server.rawValue, process.process) }
 
-    package mutating func put(optional number: UInt64?) {
+    mutating func put(optional number: UInt64?) {
         put(byte: number == nil ? 0 : 1)
         if let number { put(number) }
     }
 
-    package mutating func put(slots: Int?) { put(count: slots.map { $0 + 1 } ?? 0) }
+    mutating func put(slots: Int?) { put(count: slots.map { $0 + 1 } ?? 0) }
 
-    package mutating func put(_ pace: JobPace?) {
+    mutating func put(_ pace: JobPace?) {
         put(short: pace?.interval ?? 0)
         if let pace { put(short: pace.slack) }
     }
 
-    package mutating func put(_ job: StoredJob) {
+    mutating func put(_ job: StoredJob) {
         put(job.id)
         for blob in [job.bytes, job.trace, job.cancellation] { put(blob: blob) }
     }
 
-    package mutating func put(_ batch: JobBatch) {
+    mutating func put(_ batch: JobBatch) {
         put(batch.kind)
         put(batch.runner)
         put(short: batch.sequence)
@@ -203,7 +209,7 @@ extension FieldWriter {
 }
 
 extension FieldReader {
-    package mutating func process() throws(UnreadableClusterData) -> ServerProcess {
+    mutating func process() throws(UnreadableClusterData) -> ServerProcess {
         try ServerProcess(server: server(), process: number())
     }
 
@@ -211,12 +217,12 @@ extension FieldReader {
 
     mutating func optionalNumber() throws(UnreadableClusterData) -> UInt64? { try flag() ? number() : nil }
 
-    package mutating func slots() throws(UnreadableClusterData) -> Int? {
+    mutating func slots() throws(UnreadableClusterData) -> Int? {
         let count = try count(atMost: JobLimit.slots + 1)
         return count == 0 ? nil : count - 1
     }
 
-    package mutating func reason() throws(UnreadableClusterData) -> [UInt8] {
+    mutating func reason() throws(UnreadableClusterData) -> [UInt8] {
         try blob(atMost: DurableLimit.reasonBytes)
     }
 
@@ -228,11 +234,11 @@ extension FieldReader {
 
     mutating func jobID() throws(UnreadableClusterData) -> ActorKey { try ActorKey(kind: jobKind(), key: name()) }
 
-    package mutating func job() throws(UnreadableClusterData) -> StoredJob {
+    mutating func job() throws(UnreadableClusterData) -> StoredJob {
         try StoredJob(jobID(), bytes: blob(), trace: blob(), cancellation: blob())
     }
 
-    package mutating func pace() throws(UnreadableClusterData) -> JobPace? {
+    mutating func pace() throws(UnreadableClusterData) -> JobPace? {
         let interval: Microseconds = try short()
         guard interval > 0 else { return nil }
         let pace = JobPace(interval: interval, slack: try short())
@@ -240,7 +246,7 @@ extension FieldReader {
         return pace
     }
 
-    package mutating func ending() throws(UnreadableClusterData) -> JobEnding? {
+    mutating func ending() throws(UnreadableClusterData) -> JobEnding? {
         let code = try byte()
         let ending = JobEnding(rawValue: code)
         try require(code == 0 || ending != nil)

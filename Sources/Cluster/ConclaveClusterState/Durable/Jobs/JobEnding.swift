@@ -1,4 +1,5 @@
 /// Why an attempt has ended. The raw value is stored.
+@usableFromInline
 package enum JobEnding: UInt8, CaseIterable, Sendable {
     case returned = 1
     case failed
@@ -17,15 +18,15 @@ package enum JobEnding: UInt8, CaseIterable, Sendable {
     /// What follows an attempt. The runner applies `counts` and `wait`, and the replicated table the rest.
     package struct Rule {
         package enum Wait { case none, backoff, shortestBackoff, named }
-        package enum Server { case any, another, same }
+        enum Server { case any, another, same }
         /// A starter's retries take turns with its jobs that have not failed.
-        package enum Place { case kept, behindRetries }
+        enum Place { case kept, behindRetries }
 
         /// Toward `JobOptions.attempts`.
         package let counts: Bool
         package let wait: Wait
-        package let server: Server
-        package let place: Place
+        let server: Server
+        let place: Place
     }
 
     /// Nil if no attempt follows. The page "Failures" prints this table. A change needs a new `StoredVersion`.
@@ -70,7 +71,7 @@ package struct JobHistory: RareFields {
     package var probation: Microseconds { max(JobLimit.shortestProbation, 2 * longestLostRun) }
 
     /// - Parameter failures: the job's count before this ending.
-    package mutating func note(_ ending: JobEnding, of claim: JobClaim, failures: UInt64) {
+    mutating func note(_ ending: JobEnding, of claim: JobClaim, failures: UInt64) {
         lastEnding = ending
         guard let rule = ending.rule else { return }
         if rule.place == .behindRetries { retryPlace = claim.token }

@@ -2,11 +2,12 @@
 ///
 /// Each claim has a scheduled time, at least `interval` after the previous one. It is granted from then on, and counts
 /// as at most `slack` late. So N + 1 claims span at least N intervals less the slack.
+@usableFromInline
 package struct JobPace: Equatable, Sendable {
     /// Above each interval and slack.
-    package static let limit: Microseconds = 90_000_000_000
+    static let limit: Microseconds = 90_000_000_000
 
-    package let interval: Microseconds
+    let interval: Microseconds
     /// Lets a command grant the claims that became due while it travelled.
     let slack: Microseconds
 

@@ -1,9 +1,10 @@
 package import RaftCore
 
 /// What a turn stores of a job. Only a repair replaces it, and the table never looks into its bytes.
+@usableFromInline
 package final class StoredJob: Sendable {
     /// The kind has `ClusterName.jobPrefix`, and the key is the idempotency key.
-    package let id: ActorKey
+    @usableFromInline package let id: ActorKey
     package let bytes: [UInt8]
     /// See `DurableWork.trace`. Empty for nil.
     package let trace: [UInt8]
@@ -22,30 +23,33 @@ package final class StoredJob: Sendable {
 }
 
 extension StoredJob: Equatable {
+    @usableFromInline
     package static func == (a: StoredJob, b: StoredJob) -> Bool {
         a.id == b.id && a.bytes == b.bytes && a.trace == b.trace && a.cancellation == b.cancellation
     }
 }
 
 /// A job with its starter. Ordered by the starter, and then the oldest first.
+@usableFromInline
 package final class StartedJob: Comparable, Sendable {
-    package let stored: StoredJob
+    @usableFromInline package let stored: StoredJob
     package let starter: ActorKey
     /// From the table's counter.
     package let number: UInt64
     package let startedAt: Microseconds
 
-    package init(_ stored: StoredJob, starter: ActorKey, number: UInt64, startedAt: Microseconds) {
+    init(_ stored: StoredJob, starter: ActorKey, number: UInt64, startedAt: Microseconds) {
         self.stored = stored
         self.starter = starter
         self.number = number
         self.startedAt = startedAt
     }
 
-    package var id: ActorKey { stored.id }
+    @inlinable package var id: ActorKey { stored.id }
 
-    package static func == (a: StartedJob, b: StartedJob) -> Bool { a.number == b.number }
+    @usableFromInline package static func == (a: StartedJob, b: StartedJob) -> Bool { a.number == b.number }
 
+    @usableFromInline
     package static func < (a: StartedJob, b: StartedJob) -> Bool {
         a.starter == b.starter ? a.number < b.number : a.starter < b.starter
     }
@@ -58,6 +62,7 @@ extension SortedSet<StartedJob> {
 }
 
 /// A process's right to run one job. It outlasts the process's lease: see `JobTable.review`.
+@usableFromInline
 package struct JobClaim: Equatable, Sendable {
     package let holder: ServerProcess
     /// From the table's counter. Reports name it.
@@ -68,6 +73,7 @@ package struct JobClaim: Equatable, Sendable {
 }
 
 /// A claim whose process has not reported. The work may have ended that process.
+@usableFromInline
 package struct JobLoss: Equatable, Sendable {
     /// What else the process ran. The raw value is stored.
     enum Company: UInt8, Sendable {
@@ -92,7 +98,9 @@ package struct JobLoss: Equatable, Sendable {
 ///      └──────── paused ◄────────┘ blamed for crashes; or no attempt is left, and the kind asks for an operator
 ///
 /// A cancellation takes a job that does not run straight to `finished`, if its message is stored.
+@usableFromInline
 package struct JobRecord: Equatable, Sendable {
+    @usableFromInline
     package enum State: Equatable, Sendable {
         case waiting
         case delayed(until: Microseconds)
@@ -103,6 +111,7 @@ package struct JobRecord: Equatable, Sendable {
     }
 
     /// An outcome without a value. Only the job's type can make its message.
+    @usableFromInline
     package enum End: Equatable, Sendable {
         /// `lastError` has the text.
         case failed
@@ -119,7 +128,7 @@ package struct JobRecord: Equatable, Sendable {
     }
 
     package var job: StartedJob
-    package var state = State.waiting
+    @usableFromInline package var state = State.waiting
     /// Once it is set, no attempt follows.
     package var end: End?
     package var attempts: UInt64 = 0
@@ -150,12 +159,12 @@ package struct JobRecord: Equatable, Sendable {
         set { boxedHistory.fields = newValue }
     }
 
-    package var claim: JobClaim? { if case .running(let claim) = state { claim } else { nil } }
+    @inlinable package var claim: JobClaim? { if case .running(let claim) = state { claim } else { nil } }
 
-    package var isFinished: Bool { if case .finished = state { true } else { false } }
+    @inlinable package var isFinished: Bool { if case .finished = state { true } else { false } }
 
     /// See `MemoryCost`.
-    package var sizeBytes: Int {
+    var sizeBytes: Int {
         let stored = job.stored
         let outcomeBytes = if case .finished(let message) = state { message.count } else { 0 }
         var bytes = MemoryCost.slot(Self.self, for: job.id.key) + Self.fixedBytes
@@ -182,6 +191,7 @@ package struct JobRecord: Equatable, Sendable {
     // MARK: Suspects
 
     /// How a job runs beside the suspects of its process. See `Blame`.
+    @usableFromInline
     package enum Separation: Sendable {
         case none
         /// It begins some time after the previous suspect, so that a crash points to it.
@@ -205,14 +215,14 @@ package struct JobRecord: Equatable, Sendable {
     // MARK: Transitions
 
     /// A job that runs ends only with its attempt, which may still return a value.
-    package mutating func cancel() {
+    mutating func cancel() {
         guard !isFinished else { return }
         isCancelled = true
         if claim == nil { makeWaiting() }
     }
 
     /// An operator ends a delay or a pause. The wait for a failed server remains, because the work may have ended it.
-    package mutating func resume() {
+    mutating func resume() {
         switch state {
         case .paused:
             failures = 0
@@ -249,8 +259,8 @@ package enum JobLimit {
     /// The attempts of one kind on one server.
     package static let slots = 10_000
     /// The claims of one kind on one server that take no slot.
-    package static let endings = 64
-    package static let losses = 5
+    static let endings = 64
+    static let losses = 5
     /// While this many attempts of a job hang, no further one begins. If all hang on the server that has claimed the
     /// job, the attempt fails at once. Hangs on other servers only postpone the job.
     package static let hungAttempts = 2

@@ -3,7 +3,7 @@ import RaftCore
 // The records of jobs in a snapshot of format 4 or 5. See "Jobs" in Internals/Formats.md.
 extension JobTable {
     /// Calls `emit` for each record, with a function that writes it. Equal tables give equal bytes.
-    package func write(_ emit: ((inout FieldWriter) -> Void) throws -> Void) rethrows {
+    func write(_ emit: ((inout FieldWriter) -> Void) throws -> Void) rethrows {
         try emit { writer in
             writer.put(byte: 10)
             writer.put(short: counter)

@@ -4,7 +4,7 @@ import RaftCore
 // Which process gets which job, and what its reports do. A process gets claims only in its own commands, which prove
 // that it lives.
 extension JobTable {
-    package mutating func apply(_ batch: JobBatch, at now: Microseconds, _ ownership: Ownership) {
+    mutating func apply(_ batch: JobBatch, at now: Microseconds, _ ownership: Ownership) {
         guard batch.sequence > kinds[batch.kind]?.runners[batch.runner]?.sequence ?? 0 else { return }
         kinds[batch.kind, default: JobsOfKind()].runners[batch.runner] =
             JobsOfKind.Runner(sequence: batch.sequence, slots: batch.slots, pace: batch.pace)
@@ -27,7 +27,7 @@ extension JobTable {
 
     /// Gives the process as many due jobs as it has room for, but only its share of them. So they spread over the
     /// servers, and a process that still has room asks again.
-    package mutating func claim(
+    mutating func claim(
         _ kind: ClusterName,
         for process: ServerProcess,
         at now: Microseconds,

@@ -39,7 +39,7 @@ extension JobTable {
     /// Ends the claims of processes that have ended, or have had no membership for two leases.
     ///
     /// A stall ends a membership too. The wait lets that process rejoin and keep its attempts.
-    package mutating func review(at now: Microseconds, _ ownership: Ownership) {
+    mutating func review(at now: Microseconds, _ ownership: Ownership) {
         pacedAt = pacedAt.filter { now.since($0.value) < JobPace.limit }
         for process in absentHolders(ownership) {
             let since = absentSince[process] ?? now

@@ -4,6 +4,7 @@ import ConclaveFaultSites
 ///
 /// Each change takes a record out of all indexes, and adds it again. So the indexes follow from the records, and a
 /// replica that has restored a snapshot chooses the same jobs as any other.
+@usableFromInline
 package struct JobTable: Sendable {
     /// What has changed since the machine last took it. Not replicated.
     package struct Changes: Sendable {
@@ -16,14 +17,14 @@ package struct JobTable: Sendable {
 
     /// A deletion of a starter that has not reached all its jobs yet.
     package struct Deletion: Sendable {
-        package let starter: ActorKey
+        let starter: ActorKey
         /// The counter at that time.
-        package let through: UInt64
+        let through: UInt64
         let cancels: Bool
     }
 
     /// The last number of a job, rank of a starter or token of a claim.
-    package var counter: UInt64 = 0
+    var counter: UInt64 = 0
     package var kinds: [ClusterName: JobsOfKind] = [:]
     /// The oldest first.
     package var deletions: [Deletion] = []
@@ -32,9 +33,9 @@ package struct JobTable: Sendable {
     /// For each kind with a `JobPace`, the scheduled time of its last claim. It outlasts the kind's runners and jobs.
     var pacedAt: [ClusterName: Microseconds] = [:]
     /// That of the `DurableTable`.
-    package private(set) var version = StoredVersion.v0
+    private(set) var version = StoredVersion.v0
     /// By shards, so that after a copy for a snapshot a command copies only those that it changes. None is empty.
-    package private(set) var records: [ShardID: [ClusterName: JobRecord]] = [:]
+    @usableFromInline package private(set) var records: [ShardID: [ClusterName: JobRecord]] = [:]
     package private(set) var sizeBytes = 0
     /// The jobs that a deletion of their starter cancels or detaches.
     private var attached = SortedSet<StartedJob>()
@@ -44,18 +45,18 @@ package struct JobTable: Sendable {
     /// The jobs that have lost claims, and have not finished.
     private(set) var withLosses: Set<ActorKey> = []
     /// The suspects that each process runs.
-    package private(set) var suspects: [ServerProcess: [ActorKey: (claim: JobClaim, isAlone: Bool)]] = [:]
+    private(set) var suspects: [ServerProcess: [ActorKey: (claim: JobClaim, isAlone: Bool)]] = [:]
     package var changes = Changes()
     /// The starters of jobs that have just finished. `DurableTable` empties it in each command.
     var startersWithOutcomes: [ActorKey] = []
     /// The large records that were added since the machine last took them. Not replicated.
     var largeRecords: [JobRecord] = []
 
-    package subscript(id: ActorKey) -> JobRecord? { records[id.shard]?[id.key] }
+    @inlinable package subscript(id: ActorKey) -> JobRecord? { records[id.shard]?[id.key] }
 
-    package var hasOutcomes: Bool { !finished.isEmpty }
+    var hasOutcomes: Bool { !finished.isEmpty }
 
-    package var brokenInvariant: String? {
+    var brokenInvariant: String? {
         let all = records.values.flatMap(\.values)
         let byKind = Dictionary(grouping: all, by: \.job.id.kind)
         let ofKinds = Set(kinds.keys).union(byKind.keys).compactMap { name in
@@ -72,13 +73,13 @@ package struct JobTable: Sendable {
             ?? miscount(of: "the jobs' sizeBytes", sizeBytes, all.reduce(0) { $0 + $1.sizeBytes })
     }
 
-    package mutating func next() -> UInt64 {
+    mutating func next() -> UInt64 {
         counter += 1
         return counter
     }
 
     /// Counts the running attempts of each starter, if this is the first version that needs them.
-    package mutating func follow(_ newVersion: StoredVersion) {
+    mutating func follow(_ newVersion: StoredVersion) {
         let old = exchange(&version, with: newVersion)
         guard version.recordsJobEndings, !old.recordsJobEndings else { return }
         for (name, kind) in kinds {
@@ -111,7 +112,7 @@ package struct JobTable: Sendable {
 
     // MARK: Steps of a turn
 
-    package mutating func start(_ job: StoredJob, by starter: ActorKey, at now: Microseconds) {
+    mutating func start(_ job: StoredJob, by starter: ActorKey, at now: Microseconds) {
         guard self[job.id] == nil else { return }
         add(JobRecord(job: StartedJob(job, starter: starter, number: next(), startedAt: now)))
     }
@@ -161,7 +162,7 @@ package struct JobTable: Sendable {
     }
 
     /// Removes a job without an outcome.
-    package mutating func discard(_ id: ActorKey) {
+    mutating func discard(_ id: ActorKey) {
         _ = remove(id, thenRank: nil)
         changes.kinds.insert(id.kind)
         removeIfUnused(id.kind)
@@ -177,7 +178,7 @@ package struct JobTable: Sendable {
     ///
     /// - Parameter endsTurn: whether the starter moves to the end of its queue's rotation.
     @discardableResult
-    package mutating func change(_ id: ActorKey, endsTurn: Bool = false, _ change: (inout JobRecord) -> Void) -> Bool {
+    mutating func change(_ id: ActorKey, endsTurn: Bool = false, _ change: (inout JobRecord) -> Void) -> Bool {
         guard var record = remove(id, thenRank: endsTurn ? next() : nil) else { return false }
         change(&record)
         add(record)
@@ -185,7 +186,7 @@ package struct JobTable: Sendable {
     }
 
     /// - Parameter rank: of its starter, if it comes from a snapshot.
-    package mutating func add(_ record: JobRecord, rank: UInt64? = nil) {
+    mutating func add(_ record: JobRecord, rank: UInt64? = nil) {
         let id = record.job.id
         let rank = rank ?? next()
         records[id.shard, default: [:]][id.key] = record

@@ -2,13 +2,15 @@ import ConclaveFaultSites
 import RaftCore
 
 /// The runners of one kind of job, and the indexes from which they get their jobs. A pure value.
+@usableFromInline
 package struct JobsOfKind: Sendable {
     /// What a process has said in its latest batch.
+    @usableFromInline
     package struct Runner: Equatable, Sendable {
         package var sequence: UInt64
         /// How many attempts it takes. Nil while it takes no claim at all, as during a stop.
         package var slots: Int?
-        package var pace: JobPace?
+        var pace: JobPace?
 
         package init(sequence: UInt64, slots: Int? = nil, pace: JobPace? = nil) {
             self.sequence = sequence
@@ -54,12 +56,12 @@ package struct JobsOfKind: Sendable {
     package private(set) var claims: [ServerProcess: Claims] = [:]
     private(set) var alarms = SortedSet<Alarm>()
     /// The attempts of each starter. Invariant: no count is 0.
-    package private(set) var running: [ActorKey: Int] = [:]
+    private(set) var running: [ActorKey: Int] = [:]
 
     package var waitingCount: Int { queues.values.reduce(0) { $0 + $1.count } }
 
     /// - Parameter records: all of this kind.
-    package func brokenInvariant(_ records: [JobRecord], _ version: StoredVersion) -> String? {
+    func brokenInvariant(_ records: [JobRecord], _ version: StoredVersion) -> String? {
         var new = JobsOfKind()
         for (rank, record) in records.enumerated() {
             new.add(record, rank: UInt64(rank))
@@ -80,7 +82,7 @@ package struct JobsOfKind: Sendable {
     }
 
     /// The slowest pace that one of these runners asks for.
-    package func pace(among active: [ServerProcess]) -> JobPace? {
+    func pace(among active: [ServerProcess]) -> JobPace? {
         guard runners.values.contains(where: { $0.pace != nil }) else { return nil }
         return active.compactMap { runners[$0]?.pace }.max { ($0.interval, $1.slack) < ($1.interval, $0.slack) }
     }
@@ -129,7 +131,7 @@ package struct JobsOfKind: Sendable {
     }
 
     /// - Parameter rank: see `FairQueue.add`.
-    package mutating func add(_ record: JobRecord, rank: UInt64) {
+    mutating func add(_ record: JobRecord, rank: UInt64) {
         count += 1
         if let time = record.changesAt { alarms.insert(Alarm(time: time, job: record.job)) }
         switch record.state {
@@ -148,7 +150,7 @@ package struct JobsOfKind: Sendable {
     }
 
     /// - Parameter rank: see `FairQueue.remove`.
-    package mutating func remove(_ record: JobRecord, thenRank rank: UInt64?) {
+    mutating func remove(_ record: JobRecord, thenRank rank: UInt64?) {
         count -= 1
         if let time = record.changesAt { alarms.remove(Alarm(time: time, job: record.job)) }
         switch record.state {
