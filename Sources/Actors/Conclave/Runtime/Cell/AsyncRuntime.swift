@@ -115,6 +115,7 @@ extension AsyncBehavior {
             if wasInCode { thread.enterCode() }
             return .awaitTurn
         }
+        thread.forgetChildTasks()
         incarnation.resumeIdleTimer()
         incarnation.pointee.awaitCount &+= 1
         let header = incarnation.pointee.header

@@ -7,7 +7,7 @@ internal import Synchronization
 final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
     // SAFETY: `header` is only posted to, which any thread may do. The handler's task keeps it and `incarnation` alive.
     // The variables for the first job change only on the thread that makes the task, before any other job exists.
-    // Only the thread whose turn it is uses `cause`.
+    // Only the thread whose turn it is uses `cause`. The lock of `gate` guards `jobsAtGate`.
     let header: CellPointer
     let incarnation: IncarnationPointer
     /// The `awaitCount` at which the handler's task began, or 0 once it has returned. Relaxed: it is set before that
@@ -15,11 +15,9 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
     let taskNumber = Atomic(0)
     /// Set if the task or a child task has trapped in another job than one of these. Relaxed: system mail follows.
     let trapSignal = Atomic<Int32>(0)
-    /// Whether the task has enqueued a job while it was running, as it does to start a child task. Relaxed: that job is
-    /// posted afterwards.
-    let mayHaveChildTasks = Atomic(false)
-    /// Whether a task has ever left one of these jobs for a Swift actor. Relaxed: a hint.
-    let callsSwiftActors = Atomic(false)
+    let origins = JobOrigins()
+    let gate = JobGate()
+    var jobsAtGate: [HandlerJob] = []
     /// Takes the jobs once the actor has continued without the handler.
     private var abandoned: AbandonedCode?
     /// Releasing and acquiring: set once, after `abandoned`. An `AtomicLazyReference` looks up metadata for each load.
@@ -54,34 +52,17 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
         if keepsFirstJob {
             keepsFirstJob = false
             firstJob = job.job
-        } else if let abandoned = abandonedCode {
-            abandoned.enqueue(job)
         } else {
-            noteEnqueuer()
-            // The job may end both the task and the actor before `push` returns.
-            withExtendedLifetime(header.pointee.cell) { cell in
-                header.push(.job(job))
-                if callsSwiftActors.load(ordering: .relaxed) { cell.realScheduler { $0.watchJobs() } }
-            }
+            noteOrigin(of: job)
+            post(job)
         }
     }
 
-    /// Collects the facts for `RunningJob.isOutlasted`.
-    private func noteEnqueuer() {
-        let thread = ThreadState.current
-        let isInJob = thread.runsJob(of: self)
-        // Most jobs come from the replies of other actors, which should not pay for a check of their task.
-        guard isInJob || thread.pointee.current == incarnation || callsSwiftActors.load(ordering: .relaxed) else {
-            return
-        }
-        if withUnsafeCurrentTask(body: { $0 != nil }) {
-            if HandlerTask.inherited?.executor === self { mayHaveChildTasks.store(true, ordering: .relaxed) }
-        } else if isInJob {
-            thread.pointee.job.hasTaskLeft.store(true, ordering: .relaxed)
-            if callsSwiftActors.load(ordering: .relaxed) { return }
-            callsSwiftActors.store(true, ordering: .relaxed)
-            header.pointee.cell.realScheduler { $0.hasSwiftActorCalls.store(true, ordering: .relaxed) }
-        }
+    @inline(__always)
+    func post(_ job: HandlerJob) {
+        if let abandoned = abandonedCode { return abandoned.enqueue(job) }
+        // The job may end both the task and the actor before `push` returns.
+        withExtendedLifetime(header.pointee.cell) { header.push(.job(job)) }
     }
 }
 
@@ -112,11 +93,12 @@ extension ActorCell {
         let relations = require()
         relations.handlerExecutor = executor
         executor.taskNumber.store(number, ordering: .relaxed)
-        executor.mayHaveChildTasks.store(false, ordering: .relaxed)
+        executor.origins.reset()
         let keeper = lane?.keeper
         // The task retains the actor, because the parent may release the actor first. The task is detached, so that it
         // inherits nothing from a task that has lent this thread.
         relations.handler = Task.detached(executorPreference: executor) {
+            executor.origins.noteHandler()
             let mark = HandlerTask.Mark(executor, number: number)
             if let keeper {
                 await HandlerTask.mark.withValue(mark) { await keeper.runTask(of: self, body) }

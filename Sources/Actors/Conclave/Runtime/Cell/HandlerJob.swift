@@ -16,7 +16,6 @@ struct HandlerJob {
         let thread = ThreadState.current
         let lock = cell.handlerLock
         cell.expectEndOfHook()
-        if executor.callsSwiftActors.load(ordering: .relaxed) { cell.realScheduler { $0.watchJobs() } }
         lock.release(thread)
         guard run(on: thread) else { return false }
         if incarnation.pointee.isAbandoned { return true }
@@ -27,18 +26,18 @@ struct HandlerJob {
 
     /// The caller has the turn. Returns false if it has lost it.
     func run(on thread: ThreadPointer) -> Bool {
-        thread.withAskFailure(nil) {
+        if executor.keepAtGate(self) { return true }
+        return thread.withAskFailure(nil) {
             // Abandoned code may continue inside the job of an actor that was spawning it.
             let outer = (executor: thread.pointee.job.executor, turn: thread.pointee.job.turn)
+            let outerKind = thread.pointee.job.kind.load(ordering: .relaxed)
             let outerCause = thread.pointee.replies.cause
             thread.pointee.job.executor = .passUnretained(executor)
             thread.pointee.job.turn = executor.incarnation
-            thread.pointee.job.hasTaskLeft.store(false, ordering: .relaxed)
-            thread.pointee.job.count = thread.pointee.job.count &+ 1
-            thread.pointee.job.number.store(thread.pointee.job.count, ordering: .relaxed)
             thread.pointee.replies.cause = executor.cause
             thread.pointee.batch.jobStart = 0
             thread.enter(executor.incarnation)
+            executor.noteStart(of: self, on: thread)
             thread.enterCode()
             job.runSynchronously(on: executor.asUnownedTaskExecutor())
             thread.leaveCode()
@@ -49,6 +48,8 @@ struct HandlerJob {
             thread.pointee.replies.cause = outerCause
             thread.pointee.job.executor = outer.executor
             thread.pointee.job.turn = outer.turn
+            thread.pointee.job.kind.store(outerKind, ordering: .relaxed)
+            if !keepsTurn { executor.openGate(behind: thread) }
             return keepsTurn
         }
     }
@@ -62,25 +63,16 @@ struct RunningJob: ~Copyable {
     /// The incarnation for which the job has the scheduling right, or the turn of its `AbandonedCode`. Nil once
     /// another thread has taken that over. Read it only outside of the actor's code.
     @usableFromInline var turn: IncarnationPointer?
-    /// How many jobs the thread has begun.
+    /// How many of the thread's jobs have been watched.
     var count: UInt = 0
-    /// `count` during a job, or else 0. Relaxed: other threads only check whether it changes.
+    /// `count` during a watched job, or else 0: see `watchJob`. Other threads only check whether it changes.
     let number = Atomic<UInt>(0)
-    /// A task has left this job for a Swift actor, or has returned from one. Relaxed: the task's next job is
-    /// posted afterwards.
-    let hasTaskLeft = Atomic(false)
+    /// Relaxed: during a job it changes only from `unknown`, and a stale value only delays a takeover.
+    let kind = Atomic(JobKind.unknown)
     /// The executor of the task that has trapped on this thread, also outside of such a job. The task retains it.
     var trappedExecutor: Unmanaged<HandlerExecutor>?
     /// How many `HandlerLock`s the thread holds.
     var lockCount = 0
-
-    /// Whether the job now runs only other callers of a Swift actor, given that the handler's next job waits.
-    ///
-    /// A single task cannot wait and run at once. With child tasks, the task must have been seen to leave.
-    var isOutlasted: Bool {
-        hasTaskLeft.load(ordering: .relaxed)
-            || executor?.takeUnretainedValue().mayHaveChildTasks.load(ordering: .relaxed) == false
-    }
 }
 
 extension UnsafeMutablePointer where Pointee == ThreadState {

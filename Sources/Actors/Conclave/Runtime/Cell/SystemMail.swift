@@ -110,7 +110,6 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
         conclave_enter_section()
         defer { conclave_leave_section() }
         let mark = mail.endTime == nil ? 0 : CellHeader.hasDeadline
-        let isJob = mail.isJob
         let node = NodePool.store(mail)
         // Relaxed: the exchange below decides, and publishes the link.
         var newest = pointee.systemLane.load(ordering: .relaxed)
@@ -129,7 +128,6 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
         }
         let thread = ThreadState.current
         if newest == CellHeader.parked { return schedule(thread) }
-        if !isJob { pointee.cell.watchJobsForMail() }
         // Sequentially consistent: see `returnToMailbox`.
         if pointee.cell.takesOnlySystemMail.load(ordering: .sequentiallyConsistent) { return }
         let wake = NodePool.allocate(0, thread)

@@ -127,7 +127,7 @@ extension DispatchScheduler {
             found.append(Found(actor: actor, isFirstStart: false, task: nil, isAbandoned: false))
             return now + 10 * CodeDeadline.graceNanoseconds
         }
-        // The job of a Swift actor may wait behind this one, and the Swift actor has other callers.
+        // The job may be a Swift actor's, whose other callers must not be cut off.
         let losesTurn = thread.runsOnlyJob && thread.pointee.job.turn == outermost && outermost.pointee.isAwaiting
         if losesTurn { takeTurn(from: thread) }
         if !thread.runsOnlyJob { thread.cutOff() }

@@ -1,7 +1,8 @@
 // Takes an actor away from a job of its handler that then runs the host's tasks.
 //
-// A Swift actor runs all its callers in one job, and may follow one of them for any time. The handler that has caused
-// the job must not wait for that. `HandlerLock` and `hasTurn` make a takeover safe, whatever the job runs.
+// A Swift actor runs all its callers in one job, and may follow one of them for any time. The actor's system mail must
+// not wait for that. `HandlerLock` and `hasTurn` make a takeover safe, whatever the job runs, and `JobGate` keeps the
+// handler's tasks from running beside each other.
 
 internal import ConclaveSystem
 internal import Dispatch
@@ -11,10 +12,17 @@ extension DispatchScheduler {
     /// The time before each of the two checks of a job.
     private static var jobPatience: DispatchTimeInterval { .milliseconds(5) }
 
-    /// Called after a job or other system mail was posted, which may have to wait for a running one.
+    /// Checks the calling thread's job until it ends or loses its turn.
+    func watchJob(on thread: ThreadPointer) {
+        thread.pointee.job.count = thread.pointee.job.count &+ 1
+        // Sequentially consistent: see `planJobCheck`.
+        thread.pointee.job.number.store(thread.pointee.job.count, ordering: .sequentiallyConsistent)
+        planJobCheck()
+    }
+
     /// Frequent calls share one check.
-    func watchJobs() {
-        // Sequentially consistent, like the preceding post: either the check sees that job, or we schedule another.
+    private func planJobCheck() {
+        // Sequentially consistent, like the job's number: either the check sees that job, or we schedule another.
         guard !isJobCheckDue.load(ordering: .sequentiallyConsistent),
             !isJobCheckDue.exchange(true, ordering: .sequentiallyConsistent)
         else { return }
@@ -32,11 +40,15 @@ extension DispatchScheduler {
     private func check(_ job: ObservedJob) {
         _ = Self.canObserveThreads  // prepares the process for the fence
         guard ThreadState.hold(job.thread, running: job.running), let thread = ThreadPointer(bitPattern: job.thread)
-        else { return }
+        else { return planJobCheck() }
         lock.withLock { visitors += 1 }
         Fence.patient()
         var taken: CellPointer?
-        if isInCode(thread), thread.runsOnlyJob { taken = takeActor(from: thread) } else { watchJobs() }
+        if isInCode(thread), thread.pointee.job.number.load(ordering: .relaxed) == job.number {
+            taken = takeActor(from: thread)
+        } else {
+            planJobCheck()
+        }
         // Releasing: see `leaveCode`.
         thread.pointee.isHeld.store(false, ordering: .releasing)
         if let taken {
@@ -50,9 +62,12 @@ extension DispatchScheduler {
     private func takeActor(from thread: ThreadPointer) -> CellPointer? {
         guard let incarnation = thread.pointee.job.turn else { return nil }
         let actor = incarnation.pointee.cell
-        guard actor.system.scheduler === self, incarnation.pointee.isAwaiting, !incarnation.pointee.isAbandoned,
-            actor.hasWaitingMail, thread.pointee.job.isOutlasted
-        else { return nil }
+        guard actor.system.scheduler === self, !incarnation.pointee.isAbandoned else { return nil }
+        guard thread.runsOnlyJob, incarnation.pointee.isAwaiting, actor.hasWaitingMail(orJob: thread.mayJobBePassed)
+        else {
+            planJobCheck()
+            return nil
+        }
         // At the limit, the thread keeps its seat, like one that runs a task on `taskExecutor`.
         _ = giveUp(thread, incarnation)
         if actor.header.pointee.runsOnOwnThread { actor.makeOwnQueue() }
@@ -62,6 +77,7 @@ extension DispatchScheduler {
 
     /// The job of this held thread continues like a task on `taskExecutor`.
     func takeTurn(from thread: ThreadPointer) {
+        if !thread.mayJobBePassed { thread.pointee.job.executor?.takeUnretainedValue().closeGate(behind: thread) }
         thread.pointee.job.turn = nil
         // Under the lock, because the watchdog may be looking at the incarnation.
         lock.withLock { thread.enterJob() }
@@ -76,12 +92,12 @@ private struct ObservedJob: Equatable {
 }
 
 extension ThreadState {
-    /// Relaxed: the caller holds a thread before it acts.
+    /// The watched jobs. For the ordering, see `planJobCheck`. The caller holds a thread before it acts.
     fileprivate static var runningJobs: [ObservedJob] {
         var found: [ObservedJob] = []
         forEach { state in
+            let number = state.pointee.job.number.load(ordering: .sequentiallyConsistent)
             let running = state.pointee.running.load(ordering: .relaxed)
-            let number = state.pointee.job.number.load(ordering: .relaxed)
             if running > job, number != 0 {
                 found.append(ObservedJob(thread: UInt(bitPattern: state), running: running, number: number))
             }
@@ -91,22 +107,12 @@ extension ThreadState {
 }
 
 extension ActorCell {
-    /// Whether a job waits, or any system mail if the running job may be that of a Swift actor.
-    ///
     /// The caller holds the thread that has the scheduling right.
-    fileprivate var hasWaitingMail: Bool {
-        let callsSwiftActors = relations?.handlerExecutor?.callsSwiftActors.load(ordering: .relaxed) == true
-        return (header.peekSystemMail() + (relations?.unreadMail ?? [])).contains { callsSwiftActors || $0.isJob }
-    }
-
-    /// Called after system mail other than a job was posted. It may wait for a Swift actor's other callers.
-    func watchJobsForMail() {
-        guard header.pointee.runtime.runsHandlersInTasks else { return }
-        // Relaxed: a hint. `HandlerJob.run(for:)` notices mail that has come before the flag.
-        realScheduler { if $0.hasSwiftActorCalls.load(ordering: .relaxed) { $0.watchJobs() } }
+    fileprivate func hasWaitingMail(orJob countsJobs: Bool) -> Bool {
+        (header.peekSystemMail() + (relations?.unreadMail ?? [])).contains { countsJobs || !$0.isJob }
     }
 }
 
 extension SystemMail {
-    var isJob: Bool { if case .job = self { true } else { false } }
+    fileprivate var isJob: Bool { if case .job = self { true } else { false } }
 }

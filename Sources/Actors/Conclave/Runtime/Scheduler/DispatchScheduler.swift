@@ -21,10 +21,8 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     private var stopWaiters: [CheckedContinuation<Void, Never>] = []
     /// When to check for overdue code next. `.max` if no check is scheduled.
     let nextOverdueCheck = Atomic<UInt64>(.max)
-    /// See `watchJobs`.
+    /// See `planJobCheck`.
     let isJobCheckDue = Atomic<Bool>(false)
-    /// Whether any `HandlerExecutor.callsSwiftActors` has been set.
-    let hasSwiftActorCalls = Atomic<Bool>(false)
     /// Outside threads that briefly retain one of this scheduler's actors: the watchdog and trap clean-up.
     var visitors = 0
     var watch: Watch

@@ -136,6 +136,7 @@ extension DispatchScheduler {
         } else {
             incarnation.loseThread(thread, reason, isFirstStart: false)
         }
+        thread.pointee.job.executor?.takeUnretainedValue().openGate(behind: thread)
         notifyOfWork()
         visitorLeft()
     }
