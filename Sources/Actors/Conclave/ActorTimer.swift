@@ -7,12 +7,12 @@ public struct ActorTimer: @unchecked Sendable {
 }
 
 final class MessageTimer: TimerEntry, @unchecked Sendable {
-    // SAFETY: the flags are atomic. Only the owning actor uses `place` and `write`, until `deinit`.
+    // SAFETY: the flags are atomic. Only the owning actor uses `place` and `writer`, until `deinit`.
     let target: ActorCell
     private let name: String?
     /// Nanoseconds between two messages; nil for a single message.
     private let interval: UInt64?
-    private var write: MessageWriter<Void>?
+    private var writer: OwnedWriter<Void>
     private let isCancelled = Atomic<Bool>(false)
     /// A message is in the mailbox and has not been received.
     private let isWaiting = Atomic<Bool>(false)
@@ -22,13 +22,12 @@ final class MessageTimer: TimerEntry, @unchecked Sendable {
         self.name = name
         self.target = target
         self.interval = interval.map { max(1, $0.nanoseconds) }
-        self.write = write
+        writer = OwnedWriter(write)
     }
 
     deinit { releaseMessage() }
 
-    /// Avoids recursive release, because the closure may own another timer.
-    func releaseMessage() { ThreadState.current.release(write as Any) { write = nil } }
+    func releaseMessage() { writer.release() }
 
     func start(after delay: Duration) {
         let relations = target.require()
@@ -69,7 +68,7 @@ final class MessageTimer: TimerEntry, @unchecked Sendable {
 
     private func receive(at destination: UnsafeMutableRawPointer) -> Bool {
         isWaiting.store(false, ordering: .relaxed)
-        guard !isCancelled.load(ordering: .relaxed), let write else { return false }
+        guard !isCancelled.load(ordering: .relaxed), let write = writer.write else { return false }
         if interval == nil { unlist() }
         write((), destination)
         return true

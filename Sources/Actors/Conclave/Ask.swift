@@ -73,13 +73,13 @@ extension Context {
         _ request: (Reply<Value>) -> sending Other,
         _ message: @escaping (Result<Value, any Error>) -> Message
     ) -> PendingAsk {
-        let write = PipedAsk.writer(message)
+        let writer = PipedAsk.writer(message)
         let promise = PipedAsk(
             from: incarnation,
             asking: target.cell,
             holds: holds,
             valueType: Value.self,
-            write: write
+            writer: writer
         )
         if promise.begin(timeout: timeout) { promise.send(target.makeRequest(promise, request)) }
         return PendingAsk(promise: promise)

@@ -39,21 +39,21 @@ struct AgentBehavior<State: Sendable>: Behavior {
     private let loop: AgentLoop<State>
     private let isSupervised: Bool
     /// A failed agent receives actions only to discard them, until it reaches the restart that has asked for that.
-    private var failure: (any Error)? { didSet { updateRunsInPlace() } }
+    private var hasFailed = false { didSet { updateRunsInPlace() } }
     /// Whether an action that cannot throw needs no copy of the state, unless the agent is watched.
     @usableFromInline var runsInPlace = false
     /// Whether a timer will send `renewCopy`.
     private var isRenewalPlanned = false
 
     fileprivate init(state: State, shared: AgentShared<State>, loop: AgentLoop<State>, isSupervised: Bool) {
-        store = AgentStore(state, copiesEachBatch: shared.rules.copiesForSnapshots)
+        store = shared.takeStore(initialState: state)
         self.shared = shared
         self.loop = loop
         self.isSupervised = isSupervised
         updateRunsInPlace()
     }
 
-    private mutating func updateRunsInPlace() { runsInPlace = failure == nil && shared.rules.validator == nil }
+    private mutating func updateRunsInPlace() { runsInPlace = !hasFailed && shared.rules.validator == nil }
 
     @usableFromInline
     static func runBatch(_ runnable: RunnableCell) -> BatchEnd {
@@ -104,7 +104,7 @@ struct AgentBehavior<State: Sendable>: Behavior {
         case .renewCopy:
             isRenewalPlanned = false
             store.publish()
-        case _ where failure != nil: context.cell.publishDeadLetter(sender: nil, .recipientRestarted)
+        case _ where hasFailed: context.cell.publishDeadLetter(sender: nil, .recipientRestarted)
         case .run(let action): try attempt(action, context)
         case .apply(let action, let argument): try attempt({ action(&$0, argument) }, context)
         case .attempt(let action): try attempt(action, context)
@@ -181,8 +181,9 @@ struct AgentBehavior<State: Sendable>: Behavior {
 
     private mutating func setFailure(_ error: (any Error)?, _ context: borrowing Context<Message>) {
         // Kept until the end, so that no lock is held when it is released.
-        let earlier = exchange(&failure, with: error)
+        let earlier = shared.failure
         defer { withExtendedLifetime(earlier) {} }
+        hasFailed = error != nil
         context.call { cell in
             cell.require().agentFailure = error
             shared.failure = error
@@ -191,7 +192,7 @@ struct AgentBehavior<State: Sendable>: Behavior {
 
     /// Answers the open requests up to the first restart. Without one, holds the mailbox or, if told to stop, stops.
     private mutating func awaitRestart(_ context: borrowing Context<Message>) {
-        while failure != nil {
+        while hasFailed {
             switch shared.takeRequestAfterFailure() {
             case .answer(let request): if request.isOpen { answer(request, context) }
             case .discardMail: return
@@ -203,7 +204,7 @@ struct AgentBehavior<State: Sendable>: Behavior {
     }
 
     mutating func answer(_ request: AgentRequest<State>, _ context: borrowing Context<Message>) {
-        switch (request.kind, failure) {
+        switch (request.kind, hasFailed ? shared.failure : nil) {
         case (.get, let error?), (.ask, let error?): return request.reply(throwing: AgentError.failed(error))
         case (.restart, nil): return request.reply(throwing: AgentError.notFailed)
         case (.get, nil): store.publish()

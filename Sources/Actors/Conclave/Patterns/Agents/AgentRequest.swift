@@ -50,7 +50,7 @@ final class RequestSignal<State: Sendable>: Signal {
 
     override var isCode: Bool { true }
 
-    override var isLostIfDiscarded: Bool { shared.takeRequest(ticket) != nil }
+    override func discard() -> Bool { shared.takeRequest(ticket) != nil }
 
     override func run(on behavior: UnsafeMutableRawPointer, _ incarnation: IncarnationPointer) {
         guard let request = shared.takeRequest(ticket) else { return }

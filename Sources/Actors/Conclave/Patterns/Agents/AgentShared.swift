@@ -11,6 +11,7 @@ final class AgentShared<State: Sendable>: Unreflected, @unchecked Sendable {
     @usableFromInline let hasTopic = Atomic(false)
     private let lock = SpinLock()
     private var currentStore: AgentStore<State>
+    private var isFirstStoreTaken = false
     private var currentFailure: (any Error)?
     private var topic: Watchers?
     /// The requests whose `RequestSignal` has not been received.
@@ -24,7 +25,7 @@ final class AgentShared<State: Sendable>: Unreflected, @unchecked Sendable {
 
     init(_ state: State, _ rules: AgentRules<State>) {
         self.rules = rules
-        currentStore = AgentStore(state, copiesEachBatch: true)
+        currentStore = AgentStore(state, copiesEachBatch: rules.copiesForSnapshots)
     }
 
     /// Avoids recursive release, because the error may own other agents.
@@ -35,6 +36,12 @@ final class AgentShared<State: Sendable>: Unreflected, @unchecked Sendable {
     var failure: (any Error)? {
         get { lock.withLock { currentFailure } }
         set { lock.withLock { currentFailure = newValue } }
+    }
+
+    /// Returns the store for a new incarnation. The first one gets the store that readers already have.
+    func takeStore(initialState: State) -> AgentStore<State> {
+        let first = lock.withLock { exchange(&isFirstStoreTaken, with: true) ? nil : currentStore }
+        return first ?? AgentStore(initialState, copiesEachBatch: rules.copiesForSnapshots)
     }
 
     /// Returns the previous store.

@@ -3,17 +3,17 @@
 /// Not generic, because looking up generic metadata would take a third of an ask's time.
 @usableFromInline
 final class PipedAsk: AskPromise, @unchecked Sendable {
-    // SAFETY: only the asking actor uses `write` and the links of its list, until `deinit`. The rest is constant.
+    // SAFETY: only the asking actor uses `writer` and the links of its list, until `deinit`. The rest is constant.
 
     /// Takes the value out of the outcome, and writes the asker's message.
-    @usableFromInline typealias Writer = (AskOutcome, _ destination: UnsafeMutableRawPointer) -> Void
+    @usableFromInline typealias Writer = OwnedWriter<AskOutcome>
 
     private let asker: ActorCell
     /// The asking incarnation was already over, so the ask has no effect on the actor.
     private let isAbandoned: Bool
     /// The asker receives no message before the answer, which therefore travels as system mail.
     private let holdsMailbox: Bool
-    @exclusivity(unchecked) private var write: Writer?
+    @exclusivity(unchecked) private var writer: Writer
     /// The type of the reply, to destroy one that is not received.
     private let valueType: Any.Type
     /// Whether the asker still wants the result.
@@ -33,12 +33,12 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
         holds: Bool,
         isFollowed: Bool = true,
         valueType: Any.Type,
-        write: @escaping Writer
+        writer: Writer
     ) {
         asker = incarnation.pointee.cell
         holdsMailbox = holds
         self.valueType = valueType
-        self.write = write
+        self.writer = writer
         isAbandoned = incarnation.call { _ in true } == nil
         baggage = asker.packBaggage()
         super.init(asking: asked, isFollowed: isFollowed)
@@ -54,13 +54,12 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
 
     @inlinable @inline(__always)
     static func writer<Value, Message>(_ message: @escaping (Result<Value, any Error>) -> Message) -> Writer {
-        { outcome, destination in
+        Writer { outcome, destination in
             destination.initializeMemory(as: Message.self, to: message(outcome.map { NodePool.take(Value.self, $0) }))
         }
     }
 
-    /// Avoids recursive release, because the closure may own the token of another ask.
-    deinit { ThreadState.current.release(write as Any) { write = nil } }
+    deinit { writer.release() }
 
     /// Returns false if the ask has already failed, and the caller must not send a request.
     @usableFromInline
@@ -89,8 +88,8 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
     func withdraw(isChosen: Bool) {
         unlist()
         // The closure may own a reply token, whose error depends on why it is dropped. So it must not stay with an
-        // answer in the mailbox. Avoids recursive release, as in `deinit`.
-        defer { ThreadState.current.release(write as Any) { write = nil } }
+        // answer in the mailbox.
+        defer { writer.release() }
         guard cancel() else { return }
         cancelTimer()
         if withdrawRequest(), !isChosen { asked.publishDeadLetter(sender: nil, .mailboxFull(.suspendSender)) }
@@ -168,7 +167,7 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
         override var baggage: Baggage? { ask.baggage }
 
         override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool {
-            guard ask.unlist(), let write = ask.write, let outcome = ask.outcome.take() else { return false }
+            guard ask.unlist(), let write = ask.writer.write, let outcome = ask.outcome.take() else { return false }
             write(outcome, destination)
             return true
         }

@@ -103,7 +103,7 @@ extension ActorCell {
         case .hollow, .doorbell: return  // the message behind the doorbell has been taken
         case .signal:
             let signal = node.takeSignal()
-            if signal.isLostIfDiscarded { publishDeadLetter(sender: sender, reason) }
+            if signal.discard() { publishDeadLetter(sender: sender, reason) }
         case .message:
             node.pointee.kind = .hollow  // first, so that it is not destroyed again if its destruction traps
             header.pointee.runtime.discardMessage(node.payload)

@@ -40,17 +40,16 @@ final class MessageWork: @unchecked Sendable {
 
     fileprivate let target: ActorCell
     /// Nil once the work is cancelled.
-    private var write: MessageWriter<Outcome>?
+    private var writer: OwnedWriter<Outcome>
     private var task: Task<Void, Never>?
     private var place: WaitingLine<MessageWork>.Ticket = 0
 
     fileprivate init(target: ActorCell, _ write: @escaping MessageWriter<Outcome>) {
         self.target = target
-        self.write = write
+        writer = OwnedWriter(write)
     }
 
-    /// Avoids recursive release, because the closure may own other work.
-    deinit { ThreadState.current.release(write as Any) { write = nil } }
+    deinit { writer.release() }
 
     fileprivate func start<Value: Sendable>(_ work: @escaping @Sendable () async throws -> Value) {
         ThreadState.current.noteSend(in: target.owningSystem)
@@ -72,7 +71,7 @@ final class MessageWork: @unchecked Sendable {
     func cancel() {
         task?.cancel()
         leave()
-        write = nil
+        writer.write = nil
     }
 
     private func leave() {
@@ -82,7 +81,7 @@ final class MessageWork: @unchecked Sendable {
 
     private func finish(_ outcome: Outcome, _ baggage: Baggage?) {
         target.deliver(baggage: baggage) { [self] destination in
-            guard let write else { return false }
+            guard let write = writer.write else { return false }
             leave()
             write(outcome, destination)
             return true

@@ -9,7 +9,7 @@ extension Context {
             holds: true,
             isFollowed: false,
             valueType: Value.self,
-            write: PipedAsk.writer(message)
+            writer: PipedAsk.writer(message)
         )
         return Reply(ask)
     }

@@ -34,7 +34,7 @@ extension ActorRef {
 }
 
 private final class WakeSignal<Opened: OpenBehavior>: CodeSignal<Opened> {
-    override var isLostIfDiscarded: Bool { false }
+    override func discard() -> Bool { false }
 }
 
 private class CodeSignal<Opened: OpenBehavior>: Signal {

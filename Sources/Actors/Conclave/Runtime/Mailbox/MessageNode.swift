@@ -62,8 +62,9 @@ class Signal {
 
     /// Whether this is a closure for `run`.
     @usableFromInline var isCode: Bool { false }
-    /// Whether discarding it produces a dead letter.
-    var isLostIfDiscarded: Bool { isCode }
+
+    /// Called if the actor will not receive this signal. Returns true if that produces a dead letter.
+    func discard() -> Bool { isCode }
 
     /// What to bind around the handler.
     @usableFromInline var baggage: Baggage? { nil }

@@ -1,8 +1,21 @@
 /// Writes a message, made from an `Input`, to the memory that a signal is received at. It hides the message's type.
-typealias MessageWriter<Input> = (Input, UnsafeMutableRawPointer) -> Void
+@usableFromInline typealias MessageWriter<Input> = (Input, UnsafeMutableRawPointer) -> Void
 
 func messageWriter<Input, Message>(_ makeMessage: @escaping (Input) -> Message) -> MessageWriter<Input> {
     { $1.initializeMemory(as: Message.self, to: makeMessage($0)) }
+}
+
+/// The `MessageWriter` of a timer, monitor, ask or background work. Its owner's `deinit` must call `release`.
+@usableFromInline
+struct OwnedWriter<Input> {
+    /// Nil once it is released.
+    @usableFromInline var write: MessageWriter<Input>?
+
+    @inlinable init(_ write: @escaping MessageWriter<Input>) { self.write = write }
+
+    /// Avoids recursive release, because the closure may own another owner of a writer.
+    @inline(__always)
+    mutating func release() { ThreadState.current.release(write as Any) { write = nil } }
 }
 
 /// A signal whose `makeMessage` is a closure. Only the receiving actor calls it.

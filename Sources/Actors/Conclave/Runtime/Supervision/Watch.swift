@@ -33,27 +33,26 @@ class Watch: @unchecked Sendable {
 
 /// An actor's monitor of another. The DOWN arrives after all messages that the other sent.
 final class ActorWatch: Watch, @unchecked Sendable {
-    // SAFETY: only the watcher uses `placeAtWatcher` and `write`, until `deinit`.
+    // SAFETY: only the watcher uses `placeAtWatcher` and `writer`, until `deinit`.
     let watcher: ActorCell
     /// The place among the watcher's monitors.
     var placeAtWatcher: WaitingLine<ActorWatch>.Ticket = 0
-    private var write: MessageWriter<ExitReason>?
+    private var writer: OwnedWriter<ExitReason>
 
     init(watcher: ActorCell, target: ActorCell, _ write: @escaping MessageWriter<ExitReason>) {
         self.watcher = watcher
-        self.write = write
+        writer = OwnedWriter(write)
         super.init(target: target)
     }
 
     deinit { releaseMessage() }
 
-    /// Avoids recursive release, because the closure may own another monitor.
-    func releaseMessage() { ThreadState.current.release(write as Any) { write = nil } }
+    func releaseMessage() { writer.release() }
 
     override func deliverDown(_ reason: ExitReason) {
         guard isActive else { return }
         watcher.deliver { [self] destination in
-            guard isActive, let write else { return false }
+            guard isActive, let write = writer.write else { return false }
             watcher.relations?.endMonitor(self)
             write(reason, destination)
             return true

@@ -24,7 +24,7 @@ final class IdleTimer: TimerEntry, @unchecked Sendable {
     // SAFETY: only the owning actor uses the variables, and `deinit`.
     private let target: ActorCell
     private let delay: UInt64
-    private var write: MessageWriter<Void>?
+    private var writer: OwnedWriter<Void>
     private var idleAt: UInt64 = 0
     /// When the actor became busy; nil while it is idle.
     private var pausedAt: UInt64?
@@ -34,10 +34,10 @@ final class IdleTimer: TimerEntry, @unchecked Sendable {
     fileprivate init(target: ActorCell, delay: Duration, _ write: @escaping MessageWriter<Void>) {
         self.target = target
         self.delay = max(1, delay.nanoseconds)
-        self.write = write
+        writer = OwnedWriter(write)
     }
 
-    deinit { ThreadState.current.release(write as Any) { write = nil } }
+    deinit { writer.release() }
 
     override func fire() { target.deliver(receive) }
 
@@ -61,11 +61,11 @@ final class IdleTimer: TimerEntry, @unchecked Sendable {
         target.system.timers.cancel(self)
         target.relations?.activities.idleTimer = nil
         target.incarnation.pointee.notesActivity = false
-        ThreadState.current.release(write as Any) { write = nil }
+        writer.release()
     }
 
     private func receive(at destination: UnsafeMutableRawPointer) -> Bool {
-        guard target.relations?.activities.idleTimer === self, let write else { return false }
+        guard target.relations?.activities.idleTimer === self, let write = writer.write else { return false }
         resume()
         guard target.system.timers.now >= idleAt else {
             target.system.timers.add(self, deadline: idleAt)
