@@ -1,6 +1,7 @@
 #if os(Linux)
     import Conclave
     import ConclaveTestSupport
+    import Dispatch
     import Testing
 
     /// A trap in asynchronous code fails the actor whose task it is. Each test runs in a separate process.
@@ -64,6 +65,31 @@
                 first.act { _ in await scene.shared.run { _ in continuation.resume() } }
                 #expect(try await first.ask(timeout: .seconds(45)) { .count($0) } == 2)
                 try await scene.expectRestart(of: second)
+            }
+        }
+
+        @Test("a handler gets its turn if a child task traps after a stop", .proves("worker-6", "task-13"))
+        func afterTakeover() async {
+            await #expect(processExitsWith: .success) {
+                let scene = Scene()
+                let actor = try scene.spawn("actor")
+                let cancelled = DispatchSemaphore(value: 0)
+                let turns = Journal<Bool>()
+                let trap: @Sendable () -> Void = {
+                    actor.stop()
+                    cancelled.wait()
+                    fatalError("planned")
+                }
+                actor.act { _ in
+                    await withTaskCancellationHandler {
+                        async let _: Void = scene.shared.run { _ in trap() }
+                        try? await untilCancelled()
+                        turns.note(true)
+                    } onCancel: {
+                        cancelled.signal()
+                    }
+                }
+                #expect(await turns.first(1, within: 60) == [true])
             }
         }
 
