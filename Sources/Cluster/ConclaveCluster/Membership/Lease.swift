@@ -9,8 +9,28 @@ import RaftCore
 /// A server that runs alone holds the lock of the only log, and adds no servers. No other process can commit a
 /// suspension, so its lease has no time limit.
 struct Lease: Sendable {
+    /// What a lease rests on.
+    enum Basis {
+        case majority
+        /// Of the only log.
+        case lock
+
+        /// If not, the lease must end with the lock.
+        var needsRenewals: Bool { self == .majority }
+
+        /// The end of a period that only a lease with renewals has.
+        func expiry(of length: Nanoseconds, from start: Nanoseconds) -> Nanoseconds {
+            needsRenewals ? start + length : .max
+        }
+
+        /// Whether other servers may have a membership. A lock does not end those of servers that were removed.
+        func mayHaveRivals(in ownership: @autoclosure () -> Ownership) -> Bool {
+            self == .majority || ownership().memberships.count > 1
+        }
+    }
+
+    let basis: Basis
     private let process: UInt64
-    private let runsAlone: Bool
     /// Until when the last answered query counts as contact with a majority.
     private(set) var confirmedUntil: Nanoseconds = 0
     private var held: (epoch: UInt64, until: Nanoseconds)?
@@ -25,7 +45,7 @@ struct Lease: Sendable {
 
     init(process: UInt64, runsAlone: Bool = false) {
         self.process = process
-        self.runsAlone = runsAlone
+        basis = runsAlone ? .lock : .majority
     }
 
     /// When the lease ends without a renewal.
@@ -39,12 +59,12 @@ struct Lease: Sendable {
 
     /// Whether `membership` belongs to an earlier process of `server` that has certainly lost its lease with its lock.
     func supersedes(_ membership: MembershipEntry, on server: NodeID) -> Bool {
-        runsAlone && membership.server == server && membership.process != process
+        basis == .lock && membership.server == server && membership.process != process
     }
 
     /// A majority has answered a query that began at `askedAt`.
     mutating func confirm(askedAt: Nanoseconds, for length: Nanoseconds) {
-        confirmedUntil = max(confirmedUntil, expiry(of: length, from: askedAt))
+        confirmedUntil = max(confirmedUntil, basis.expiry(of: length, from: askedAt))
     }
 
     /// Takes the answer to a query that began at `askedAt`.
@@ -53,7 +73,7 @@ struct Lease: Sendable {
         // Replayed and restored memberships of earlier starts name another process.
         guard membership.process == process, membership.epoch > lastEnded, !isSurrendered else { return }
         guard membership.phase != .suspended else { return end(through: membership.epoch) }
-        let until = expiry(of: membership.leaseNanoseconds, from: askedAt)
+        let until = basis.expiry(of: membership.leaseNanoseconds, from: askedAt)
         guard until > now else { return }
         if current != membership.epoch { end(through: membership.epoch - 1) }
         held = (membership.epoch, max(until, held?.until ?? 0))
@@ -69,9 +89,5 @@ struct Lease: Sendable {
         isSurrendered = true
         surrenderedUntil = held?.until ?? 0
         end(through: .max)
-    }
-
-    private func expiry(of length: Nanoseconds, from start: Nanoseconds) -> Nanoseconds {
-        runsAlone ? .max : start + length
     }
 }

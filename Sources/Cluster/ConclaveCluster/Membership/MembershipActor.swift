@@ -37,6 +37,7 @@ struct MembershipActor: Behavior {
 
     private let parts: ClusterParts
     private let names: ActorRef<NameKeeper.Message>
+    private let basis: Lease.Basis
     private var singletons: Singletons
     private var watch: LeaderWatch
     private var voters: VoterPlan
@@ -69,6 +70,7 @@ struct MembershipActor: Behavior {
         self.parts = parts
         ticker = Ticker(parts, sending: .tick)
         self.names = names
+        basis = parts.shared.withLock { $0.lease.basis }
         singletons = Singletons(parts)
         watch = LeaderWatch(id: parts.id, times: parts.times)
         voters = VoterPlan(leader: parts.id, times: parts.times)
@@ -81,7 +83,7 @@ struct MembershipActor: Behavior {
         parts.remoteEvents.subscribe(context.myself) { .remote($0) }
         context.monitor(parts.server.node) { .raftEnded($0) }
         // A lease without a time limit must end with the lock.
-        if parts.runsAlone { parts.server.monitorActors(from: context) { .raftEnded($0) } }
+        if !basis.needsRenewals { parts.server.monitorActors(from: context) { .raftEnded($0) } }
     }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
@@ -172,18 +174,17 @@ struct MembershipActor: Behavior {
 
     private mutating func tick(at now: Nanoseconds, _ context: borrowing Context<Message>) {
         let myself = context.myself
-        if parts.runsAlone { ticker.ticked() } else { parts.wakeSleepers() }
+        if basis.needsRenewals { parts.wakeSleepers() } else { ticker.ticked() }
         followRaft(context)
         if !proposed.isEmpty { proposed = proposed.filter { $0.value > now } }
-        if lease.epoch == nil || now >= renewsAt && !parts.runsAlone { renew(at: now, context) }
+        if lease.epoch == nil || now >= renewsAt { renew(at: now, context) }
         log.tick(raft, at: now)
         // Each renewal proves that the replica is current. Without them, a watch would be silent and out of date.
-        if !parts.hasMajority, !parts.runsAlone, now >= parts.times.lease {
+        if !parts.hasMajority, now >= basis.expiry(of: parts.times.lease, from: 0) {
             parts.replicaView.watches.fail(openedBy: now - parts.times.lease, with: .noMajority)
             parts.replicaView.changeWaits.fail(begunBy: now - parts.times.lease, with: .noMajority)
         }
-        // A server that runs alone may still find the memberships of servers that were removed.
-        let hasOthers = !parts.runsAlone || parts.replicaView.ownership.memberships.count > 1
+        let hasOthers = basis.mayHaveRivals(in: parts.replicaView.ownership)
         if raft.role == .leader, hasOthers { parts.server.reportSilence { myself.send(.silence($0)) } }
     }
 
@@ -234,7 +235,7 @@ struct MembershipActor: Behavior {
     private mutating func renew(at now: Nanoseconds, _ context: borrowing Context<Message>) {
         let myself = context.myself
         // Half a tick early, so that a tick that comes early does not skip the renewal.
-        renewsAt = now + parts.times.renewal - parts.times.tick / 2
+        renewsAt = basis.expiry(of: parts.times.renewal - parts.times.tick / 2, from: now)
         let askedAt = parts.leaseTime
         parts.server.read(
             QueryCompletion<ClusterMachine>(.membership(parts.id)) {

@@ -37,6 +37,8 @@ package struct StateImport: Sendable {
     }
 
     /// Call this before each part, if other servers may take other parts. `line` is the part's first line.
+    ///
+    /// It reads the table before the part is decoded, so that an unreadable line can free the earlier parts.
     package mutating func resume(at line: Int) async throws {
         isShared = true
         let requests = repairs.isDryRun ? [notes] : [request, notes]
@@ -104,7 +106,8 @@ package struct StateImport: Sendable {
             if keys.contains(where: { $0.bytes.revision == earlier.file }) { progress.hasEarlierKey = true }
             guard isLast else { return try await pass(nil, checksPlans: found.checksPlans) }
             // Only the whole file tells a repetition from another import.
-            guard repeats(earlier.request, file: earlier.file) else { throw RepairAnswer.idTaken }
+            let isSame = earlier.request == request && earlier.file == progress.content
+            guard isSame || progress.repeatsUnguarded(earlier.request, as: request) else { throw RepairAnswer.idTaken }
             await abandon()
             return DurableRepairs.Receipt(wasRepeated: true)
         }
@@ -142,19 +145,6 @@ package struct StateImport: Sendable {
         progress.basis.add(row.entry, replacing: state)
     }
 
-    /// Adds the keys of the lines before `ImportProgress.firstLine`.
-    private mutating func planUnknownLines() async throws {
-        let table = try await repairs.read(timeout) { $0 }
-        let firstLine = progress.firstLine
-        let entries = table.repairs.unfinished(request)?.entries.values.filter { $0.line < firstLine } ?? []
-        for entry in entries.sorted(by: { $0.line < $1.line }) {
-            let isNew = table.state(of: ActorKey(kind: kind, key: entry.key)) == nil
-            progress.plan.add(isNew ? .addKey : .changeKey, entry.key)
-        }
-        progress.keyCount += entries.count
-        progress.plan.warn("other inspectors have taken the lines before \(firstLine), so the plan lacks their fields")
-    }
-
     /// Of the keys that the plan lists.
     private func oldValues() async throws -> OldValues {
         let steps = progress.plan.steps.filter { $0.action == DurableRepairs.Plan.Action.changeKey.rawValue }
@@ -183,7 +173,10 @@ package struct StateImport: Sendable {
     }
 
     private mutating func commit(_ part: ImportPart, checksPlans: Bool) async throws -> DurableRepairs.Receipt {
-        if progress.firstLine > 1 { try await planUnknownLines() }
+        if progress.firstLine > 1 {
+            let table = try await repairs.read(timeout) { $0 }
+            progress.planUnknownLines(of: request, kind: kind, in: table)
+        }
         if progress.keyCount == 0, !progress.plan.warnings.contains(Self.skipsRemovals) {
             progress.plan.warn("the file has no keys. Check that its export has succeeded")
         }
@@ -200,22 +193,11 @@ package struct StateImport: Sendable {
         } else if plan.counts.isEmpty {
             await abandon()
             let empty = ImportPart(kind: kind, lines: 1..<1, isLast: true)
-            repair = Repair(request: requestWithoutChanges, change: .importPart(empty))
+            repair = Repair(request: progress.requestWithoutChanges(for: request), change: .importPart(empty))
         }
         let action = "imports \(nextLine - 1) lines into \(kind), and replaces \(plan.count(.changeKey)) states"
         repairs.log(request, action, plan, kind: kind, old: try await oldValues().json)
         return try await repairs.commit(repair, as: receipt, timeout)
-    }
-
-    /// Without a guard, the table knows an import by the first key that it has stored. If it stores none, this digest
-    /// names the file.
-    private var requestWithoutChanges: Repair.Request {
-        Repair.Request(id: request.id, digest: request.digest.mixed &+ progress.content)
-    }
-
-    private func repeats(_ earlier: Repair.Request, file: UInt64) -> Bool {
-        guard earlier == request else { return earlier == requestWithoutChanges }
-        return file == progress.content || progress.hasEarlierKey || progress.firstLine > 1
     }
 
     // MARK: Checks

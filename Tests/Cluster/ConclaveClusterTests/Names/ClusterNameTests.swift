@@ -45,6 +45,30 @@ import Testing
         #expect(clusterFailure { try world.simulation.run { try await cluster.register(proxy, as: "b") } } == .invalid)
     }
 
+    @Test("registering an actor that has ended may have taken effect only if it ended late", arguments: [false, true])
+    func endedActor(endsDuringCall: Bool) throws {
+        let world = try CounterCluster()
+        let cluster = try world.cluster(n1)
+        let actor = try world.register("first", on: n1).actor
+        var faults = NetworkFaults()
+        faults.delay = .milliseconds(20) ... .milliseconds(20)
+        world.servers.setNetworkFaults(faults)
+        let failure = #expect(throws: ClusterError.self) {
+            try world.simulation.run {
+                try await withThrowingTaskGroup(of: Void.self) { group in
+                    group.addTask {
+                        try await cluster.system.clock.sleep(for: .milliseconds(5))
+                        actor.send(.end)
+                    }
+                    if !endsDuringCall { _ = try await actor.terminated() }
+                    try await cluster.register(actor, as: "a")
+                }
+            }
+        }
+        #expect(failure?.reason == .invalid)
+        #expect(failure?.mayHaveTakenEffect == endsDuringCall)
+    }
+
     @Test("a cut server kills its named actors before their names are free", .proves("unique-6"))
     func leaseEnds() throws {
         let world = try CounterCluster()
