@@ -9,6 +9,8 @@ SCRIPT = Path(__file__).resolve().parents[2] / "Scripts" / "imports"
 MAP = """
 ```
 +--------------+
+|   Cluster    |
++--------------+
 | Raft | Store |  two areas
 +--------------+
 |    Actors    |  the library
@@ -30,6 +32,7 @@ MANIFEST = """
 ),
 .target(name: "Helper", path: "Tests/Helper"),
 """
+CLUSTER = "Sources/Cluster/ConclaveCluster/"
 CLEAN = {
     "Package.swift": MANIFEST,
     "CONTRIBUTING.md": MAP,
@@ -40,6 +43,12 @@ CLEAN = {
     "Sources/Actors/Conclave/Support/Ring.swift": 'struct Ring {}  // Agent\nlet text = "Agent"',
     "Sources/Actors/Conclave/Runtime/Cell/Cell.swift": "internal import Glibc\nclass Cell { var ring: Ring }",
     "Sources/Actors/Conclave/Patterns/Agent.swift": "public struct Agent { let cell: Cell }",
+    "Sources/Cluster/README.md": HEADING + "| `ConclaveCluster` | servers | `Net` | |\n",
+    CLUSTER + "ActorCluster.swift": "class ActorCluster {}\nclass ClusterParts { let plan: Plan }",
+    CLUSTER + "Repair/Export/Plan.swift": "struct Plan { let report: Report }",
+    CLUSTER + "Inspection/Report.swift": "struct Report { let gate: Gate }",
+    CLUSTER + "Durable/Owner/Gate.swift": "struct Gate { let turn: Turn }",
+    CLUSTER + "Durable/Turn.swift": "struct Turn {\n    enum Plan {}\n    let cluster: ActorCluster\n}",
     "Sources/Internals/README.md": "# Internals",
     "Sources/Manual/Actors/Supervision.md": "# Supervision",
     "Sources/Actors/Net/Socket.swift": "import Conclave",
@@ -78,6 +87,12 @@ class ImportTests(unittest.TestCase):
             ("Sources/Actors/Conclave/Support/Lock.swift", "struct Lock { let cell: Cell }", "uses Cell"),
             ("Sources/Actors/Conclave/Runtime/Worker.swift", 'let text = "\\(Agent.self)"', "uses Agent"),
             ("Sources/Actors/Conclave/Other/Other.swift", "", "Other is not a floor"),
+            (CLUSTER + "Durable/Owner/A.swift", "let report: Report", "uses Report of Inspection"),
+            (CLUSTER + "Durable/Reading/Indexes/A.swift", "let plan: Plan", "uses Plan of Repair"),
+            (CLUSTER + "Durable/A.swift", "let gate: Gate", "uses Gate of Durable/Owner"),
+            (CLUSTER + "Repair/A.swift", "let parts: ClusterParts", "uses ClusterParts"),
+            (CLUSTER + "Server/A.swift", "let cluster: ActorCluster", "uses ActorCluster"),
+            (CLUSTER + "Other/A.swift", "", "ConclaveCluster/Other is not a floor"),
             ("Sources/Actors/README.md", ACTORS.replace("`libc`", "`libc`, `Net`"), "lets Net import itself"),
             ("Sources/Actors/README.md", ACTORS.replace("`libc`", "`libc`, `Core`"), "Raft is not below Actors"),
             ("Sources/Raft/README.md", RAFT.replace("values |", "values | `Keys`"), "Store is not below Raft"),

@@ -54,12 +54,12 @@ extension ActorCluster {
         {
             let text =
                 "only one of the two ports of \(server) has a route, so this server connects to the other directly"
-            parts.log(.warning, text + ". Set both `routes` and `actorRoutes`")
+            local.log(.warning, text + ". Set both `routes` and `actorRoutes`")
         }
         guard options.runsAlone, opened.node.server.beganEmpty else { return }
         // The disk may be lost or not mounted.
         let text = "\(options.storage.location) had no data, so a new cluster begins there"
-        parts.log(.warning, text + ". If this is not the first start, stop and check the directory", printed: true)
+        local.log(.warning, text + ". If this is not the first start, stop and check the directory", printed: true)
     }
 }
 

@@ -23,20 +23,32 @@ import Synchronization
 /// The server runs until `stop` or until its system shuts down. That system can have no other cluster or `RaftNode`.
 public final class ActorCluster: Sendable {
     /// This server's id.
-    public var id: NodeID { parts.id }
+    public var id: NodeID { local.id }
     /// The system whose actors this server connects.
-    public var system: ActorSystem { parts.system }
+    public var system: ActorSystem { local.system }
     /// Where the other servers reach this one, for `add`. Empty if the server runs alone.
     public let address: String
-    package var remote: RemoteNode { parts.remote }
+    package var remote: RemoteNode { links.remote }
 
-    let parts: ClusterParts
+    var local: LocalServer { parts.local }
+    var standing: ServerStanding { parts.standing }
+    var replica: LocalReplica { parts.replica }
+    var links: PeerLinks { parts.links }
+    var registry: KindRegistry { parts.registry }
+    var coders: IsolatedCoders { parts.coders }
+    var access: ReadAccess { parts.access }
+    var groups: GroupRegistry { parts.groups }
+    var jobs: JobRegistry { parts.jobs }
+    var mappedNames: MappedNames { parts.mappedNames }
+
+    private let parts: ClusterParts
     let actors: ClusterActors
     let client: RaftClient<ClusterMachine>
     let lastRequest = Atomic<NameClaims.Request>(0)
     let routers = Guarded<[ClusterName: any AnyRoute]>([:])
     let offered = Guarded<Set<ClusterName>>([])
     let repairResources = RepairResources()
+    let decodedStates = DecodedStates()
     let typeChecks = TypeChecks()
     private let removals = RunningCalls()
     let kinds = Mutex<[ClusterName: (type: Any.Type, front: ActorHandle, isHosted: Bool)]>([:])
@@ -110,11 +122,11 @@ public final class ActorCluster: Sendable {
     ///   time; `OutcomeUnknown`, after which it is safe to retry.
     public func add(_ server: NodeID, at address: String, timeout: Duration = .seconds(10)) async throws {
         let address = try HostAddress(ofServer: address)
-        guard !parts.isStopped else { throw ClusterError.stopped }
-        guard !parts.runsAlone else { throw ClusterError.runsAlone }
-        let startedAt = parts.now
-        var remaining: Duration { max(timeout - .nanoseconds(parts.now - startedAt), .milliseconds(1)) }
-        if let restored = parts.pendingRestore { _ = try await client.submit(restored.encoded, timeout: timeout) }
+        guard !standing.isStopped else { throw ClusterError.stopped }
+        guard !local.runsAlone else { throw ClusterError.runsAlone }
+        let startedAt = local.now
+        var remaining: Duration { max(timeout - .nanoseconds(local.now - startedAt), .milliseconds(1)) }
+        if let restored = replica.pendingRestore { _ = try await client.submit(restored.encoded, timeout: timeout) }
         do {
             try await client.add(server, at: address, as: .learner, timeout: remaining)
         } catch AdminRefusal.tooManyMembers {
@@ -122,18 +134,18 @@ public final class ActorCluster: Sendable {
         } catch let refusal as ChangeRefused where refusal.reason == .alreadyMember {
             // The query brings this server's list of members up to date. Without it, the list cannot prove a conflict.
             do { _ = try await client.query(.membership(server), timeout: remaining) } catch {
-                guard knows(server, at: address), !Task.isCancelled, !parts.isStopped else { throw error }
+                guard knows(server, at: address), !Task.isCancelled, !standing.isStopped else { throw error }
             }
             guard knows(server, at: address) else { throw refusal }
         } catch let error where error is NotDone || error is OutcomeUnknown {
             // A vote proves that the addition was committed.
-            let isVoter = parts.server.status.current.voters.contains(server)
-            guard isVoter, knows(server, at: address), !Task.isCancelled, !parts.isStopped else { throw error }
+            let isVoter = replica.raft.status.current.voters.contains(server)
+            guard isVoter, knows(server, at: address), !Task.isCancelled, !standing.isStopped else { throw error }
         }
     }
 
     private func knows(_ server: NodeID, at address: HostAddress) -> Bool {
-        parts.server.status.current.configuration.record(of: server)?.peerAddress == address.description
+        replica.raft.status.current.configuration.record(of: server)?.peerAddress == address.description
     }
 
     /// Removes a server for good. Its id can be used again with empty storage.
@@ -159,20 +171,20 @@ public final class ActorCluster: Sendable {
 
     /// Makes sure that this server is not the only voter. A learner tells whether it may vote only when it joins.
     private func promoteSuccessor(timeout: Duration) async throws {
-        let startedAt = parts.now
-        while case let raft = parts.server.status.current, raft.voters == [id] {
-            let ownership = parts.replicaView.content.ownership
+        let startedAt = local.now
+        while case let raft = replica.raft.status.current, raft.voters == [id] {
+            let ownership = replica.view.content.ownership
             if let successor = raft.learners.first(where: ownership.canTakeVote) {
                 return try await client.promote(successor, timeout: timeout)
             }
             guard raft.learners.contains(where: { ownership.membership(of: $0)?.phase != .active }) else {
                 throw ClusterError(.invalid, "the only server that may vote cannot be removed. Stop it instead")
             }
-            guard !parts.isStopped else { throw ClusterError.stopped }
-            guard .nanoseconds(parts.now - startedAt) < timeout else {
+            guard !standing.isStopped else { throw ClusterError.stopped }
+            guard .nanoseconds(local.now - startedAt) < timeout else {
                 throw ClusterError(.timeout, "no active server can take over this server's vote. Start one first")
             }
-            try await system.clock.sleep(for: .nanoseconds(parts.times.tick))
+            try await system.clock.sleep(for: .nanoseconds(local.times.tick))
         }
     }
 
@@ -207,8 +219,8 @@ public final class ActorCluster: Sendable {
     public func terminated() async throws(CancellationError) -> ExitReason {
         let reason = try await actors.supervisor.terminated()
         // Raft stops last.
-        _ = try await parts.server.node.terminated()
-        if let failure = parts.shared.withLock({ $0.failure }) { return failure }
+        _ = try await replica.raft.node.terminated()
+        if let failure = standing.shared.withLock({ $0.failure }) { return failure }
         return if case .noProcess = reason { .shutdown } else { reason }
     }
 
@@ -222,12 +234,12 @@ public final class ActorCluster: Sendable {
     private func stopServer() async {
         await remote.stopped()
         await client.stop()
-        parts.server.node.stop()
-        _ = await parts.server.terminated()
+        replica.raft.node.stop()
+        _ = await replica.raft.terminated()
     }
 
     func query(_ query: ClusterQuery, timeout: Duration) async throws -> ClusterAnswer {
-        guard !parts.isStopped else { throw ClusterError.stopped }
+        guard !standing.isStopped else { throw ClusterError.stopped }
         do {
             return try await client.query(query, timeout: timeout)
         } catch {
@@ -235,5 +247,5 @@ public final class ActorCluster: Sendable {
         }
     }
 
-    func callError(timedOut: Bool) -> any Error { parts.callError(timedOut: timedOut) }
+    func callError(timedOut: Bool) -> any Error { standing.callError(timedOut: timedOut) }
 }

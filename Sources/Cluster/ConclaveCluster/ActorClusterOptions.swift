@@ -144,7 +144,7 @@ public struct ActorClusterOptions: Sendable {
     package var durable = DurableOptions()
     /// See `RaftStorage.restoreTime`.
     var restoreTime: Microseconds?
-    /// See `ClusterParts.leaseTime`. Nil in a simulation, whose machines never sleep.
+    /// See `ServerStanding.leaseTime`. Nil in a simulation, whose machines never sleep.
     var leaseClock: (@Sendable () -> Nanoseconds)?
     /// Nil without sockets.
     var refusals: RefusalLog?
@@ -306,5 +306,17 @@ public struct ActorClusterOptions: Sendable {
 extension HostAddress {
     init(ofServer text: String) throws(ClusterError) {
         do { try self.init(text) } catch { throw ClusterError(.invalid, "\(error)") }
+    }
+}
+
+extension ClusterMachine {
+    package init(_ options: ActorClusterOptions, clock: AgreedClock = AgreedClock()) {
+        let durable = options.durable
+        let settings = DurableTable.Settings(
+            requests: options.requestRetention,
+            inboxLimit: durable.inboxLimit,
+            feedLimits: durable.feedLimits
+        )
+        self.init(settings, clock: clock, countedBytes: durable.countedBytes, onBrokenTable: durable.onBrokenTable)
     }
 }

@@ -12,16 +12,20 @@ struct ClusterActors: Sendable {
     let durable: DurableActors
 
     init(_ parts: ClusterParts) throws {
-        let (supervisor, children) = try parts.system.spawnSupervisor("cluster") { context in
+        let (supervisor, children) = try parts.local.system.spawnSupervisor("cluster") { context in
             // Otherwise the log would warn of their dropped messages at each shutdown.
             var options = SpawnOptions()
             options.stopsAfterMail = true
             // Not for their children, which run the program's singletons and durable actors.
             options.standby = .actor
-            let names = try context.spawn("names", options: options) { NameKeeper(parts) }
-            let groups = try context.spawn("groups", options: options) { GroupKeeper(parts) }
+            let names = try context.spawn("names", options: options) {
+                NameKeeper(parts.local, parts.standing, parts.replica, parts.mappedNames)
+            }
+            let groups = try context.spawn("groups", options: options) {
+                GroupKeeper(parts.local, parts.links, parts.groups)
+            }
             let membershipActor = try context.spawn("steward", options: options) {
-                MembershipActor(parts, names: names)
+                MembershipActor(parts.local, parts.standing, parts.replica, parts.links, names: names)
             }
             let inbox = try context.spawn("inbox", options: options) {
                 PeerInbox(parts: parts, groups: groups, membershipActor: membershipActor)
@@ -35,7 +39,7 @@ struct ClusterActors: Sendable {
             context.link(names)
             context.link(groups)
             context.link(membershipActor)
-            parts.remote.serve(inbox, as: PeerMessage.service)
+            parts.links.remote.serve(inbox, as: PeerMessage.service)
             membershipActor.send(.begin)
             return (names, groups, membershipActor, durable)
         }
@@ -44,26 +48,8 @@ struct ClusterActors: Sendable {
     }
 }
 
-/// What the servers tell each other outside the log.
-enum PeerMessage: Codable, RoutineMessage, Sendable {
-    static let service: UInt8 = 0
-
-    case groups(server: UInt64, [GroupUpdate])
-    /// The routers of `server` have sent their last message to the singletons of this retiring epoch.
-    case drained(server: UInt64, epoch: UInt64)
-    /// Asks about an actor of the receiving server.
-    case isAlive(RemoteAddress, Reply<Bool>)
-    /// Asks about a name whose address `isMapped`, so releases up to 0.3.0 never get this. See `MappedNames`.
-    case latestMapping(name: String, token: UInt64, Reply<AnyReference?>)
-}
-
-extension RemoteNode {
-    func inbox(at server: NodeID) -> ActorRef<PeerMessage> {
-        service(PeerMessage.service, at: server, of: PeerMessage.self)
-    }
-}
-
 private struct PeerInbox: Behavior {
+    /// All of them, so that they last as long as the server runs, even without the `ActorCluster`.
     let parts: ClusterParts
     let groups: ActorRef<GroupKeeper.Message>
     let membershipActor: ActorRef<MembershipActor.Message>
@@ -72,7 +58,7 @@ private struct PeerInbox: Behavior {
         switch consume message {
         case .groups(let server, let updates): groups.send(.announced(NodeID(server), updates))
         case .drained(let server, let epoch): membershipActor.send(.drained(NodeID(server), epoch: epoch))
-        case .isAlive(let address, let reply): reply(parts.remote.hasLivingActor(at: address))
+        case .isAlive(let address, let reply): reply(parts.links.remote.hasLivingActor(at: address))
         case .latestMapping(let name, let token, let reply):
             reply((try? ClusterName(name)).flatMap { parts.mappedNames.latest(of: $0, token: token) })
         }
@@ -88,15 +74,15 @@ private struct HandoverStep: AsyncBehavior {
 
     func stopping(_ reason: ExitReason, _ context: borrowing Context<Never>) async throws {
         // The asks fail at once if the membership actor has failed.
-        let patience = Duration.nanoseconds(parts.times.patience)
+        let patience = Duration.nanoseconds(parts.local.times.patience)
         try? await membershipActor.ask(timeout: patience) { .flush($0) }
         // `GracefulStop` has its own deadlines.
         try? await membershipActor.ask(timeout: .seconds(86_400)) { .handOver($0) }
         try? await membershipActor.ask(timeout: patience) { .flush($0) }
         // The end of an association drops what waits for it.
-        let deadline = parts.now + parts.times.patience
-        while parts.now < deadline, parts.remote.traffic.contains(where: { $0.queuedBytes > 0 }) {
-            do { try await parts.system.clock.sleep(for: patience / 100) } catch { return }
+        let deadline = parts.local.now + parts.local.times.patience
+        while parts.local.now < deadline, parts.links.remote.traffic.contains(where: { $0.queuedBytes > 0 }) {
+            do { try await parts.local.system.clock.sleep(for: patience / 100) } catch { return }
         }
     }
 }

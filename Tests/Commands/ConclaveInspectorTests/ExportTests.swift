@@ -70,7 +70,7 @@ struct ExportTests {
         let open = cluster.repairResources.exports
         let export = try StateExport(ExportRequest(kind: "till"), cluster.durableRepairs, timeout: .seconds(5))
         let cursors = try world.simulation.run {
-            (0...OpenExports.limit).map { _ in open.keep(export, on: cluster.parts) }
+            (0...OpenExports.limit).map { _ in open.keep(export, on: cluster.local) }
         }
         func answer(_ cursor: String, from viewer: Viewer, more: String = "") throws -> String {
             let response = try viewer.send(Self.plain + more + "&after=" + cursor)
@@ -86,7 +86,7 @@ struct ExportTests {
         try world.simulation.advance(by: OpenExports.idleTime)
         #expect(try open.count == 0 && answer(cursors[2], from: viewer).contains("has expired"))
         try world.simulation.run {
-            _ = open.keep(export, on: cluster.parts)
+            _ = open.keep(export, on: cluster.local)
             await cluster.system.shutdown()
         }
         try world.simulation.advance(by: .seconds(1))

@@ -102,7 +102,7 @@ struct RepairValueTests {
     func notANumber() throws {
         let state = try stored(Sample(price: .nan))
         let actor = try ActorKey(kind: "sample", key: "a")
-        _ = try JSONTree(parsing: Array((Sample.shownState(state)?.json ?? DurableDirectory.json(state.bytes)).utf8))
+        _ = try JSONTree(parsing: Array((Sample.shownState(state)?.json ?? untypedJSON(state.bytes)).utf8))
         let line = Array(StateLine.text(of: state, actor, type: Sample.self).utf8)
         #expect(try StateLine.entry(line, line: 1, of: actor.kind, type: Sample.self)?.entry?.state == state)
     }

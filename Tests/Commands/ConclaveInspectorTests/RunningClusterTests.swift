@@ -58,7 +58,7 @@ private func startShop(in system: ActorSystem) async throws -> ActorCluster {
 private func provokeFailures(in system: ActorSystem) async throws {
     let cluster = try await startShop(in: system)
     let lines = system.logLines.events()
-    cluster.parts.server.node.kill()
+    cluster.replica.raft.node.kill()
     _ = await lines.first { $0.text.contains("must be restarted") }
     while !FailureLog.shared.finish() {}
 }

@@ -13,7 +13,7 @@ import Testing
         let cluster = try #require(servers.cluster(on: NodeID(1)))
         for cause in [nil, "the disk is full"] {
             let failure = cause.map { SnapshotFailure(cause: $0) }
-            cluster.parts.server.status.update { $0.lastSnapshotFailure = failure }
+            cluster.replica.raft.status.update { $0.lastSnapshotFailure = failure }
             let report = StatusReport(cluster.system, cluster.status, allowsChanges: false)
             #expect(report.cluster?.snapshotFailure == cause)
             let metrics = InspectorMetrics(report, kinds: []).text

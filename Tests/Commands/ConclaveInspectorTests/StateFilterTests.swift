@@ -121,7 +121,7 @@ struct StateFilterTests {
             let bytes = damaged(state)
             _ = SearchCursor(text: text)
             _ = try? KeyFilter(kind: KindName("k", isJob: false), idle: text)
-            _ = DurableDirectory.json(bytes)
+            _ = untypedJSON(bytes)
             _ = StoredCheckpoint([0xFF] + bytes).json
             guard var filter = try? KeyFilter(kind: KindName("k", isJob: false), conditions: [text]) else { continue }
             filter.count(by: filter.conditions[0].path)
@@ -136,7 +136,7 @@ struct StateFilterTests {
     @Test("the stored form shows each Decimal as its number")
     func decimals() throws {
         for text in ["0", "-0.005", "1200", "19.99", "12345678901234567890123456789012.345678"] {
-            #expect(DurableDirectory.json(try encodeDurable([Decimal(string: text)])) == "[\(text)]")
+            #expect(untypedJSON(try encodeDurable([Decimal(string: text)])) == "[\(text)]")
         }
     }
 }

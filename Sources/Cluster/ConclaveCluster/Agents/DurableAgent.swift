@@ -19,7 +19,7 @@ public struct DurableAgent<State: DurableAgentState>: Sendable {
     private let agents: DurableRef<State>
 
     fileprivate init(key: String, in cluster: ActorCluster, hosts: Bool) throws {
-        guard !cluster.parts.isStopped else { throw ClusterError.stopped }
+        guard !cluster.standing.isStopped else { throw ClusterError.stopped }
         actor = try ActorKey(kind: State.kind, key: key)
         let kind = actor.kind
         self.key = key
@@ -72,13 +72,13 @@ public struct DurableAgent<State: DurableAgentState>: Sendable {
     public func cast(_ function: some AgentFunction<State>) {
         guard agents.offer(.to(key, DurableAgentCall(function))) != nil else { return }
         let error = refusal(of: DurableAgentCall(function))
-        cluster.parts.noteDeadLetter(for: actor.description, of: DurableAgentCall<State>.self, error)
-        cluster.parts.logCast(to: key, of: actor.kind, error)
+        cluster.local.noteDeadLetter(for: actor.description, of: DurableAgentCall<State>.self, error)
+        cluster.registry.logCast(to: key, of: actor.kind, error)
     }
 
     /// Why `offer` has returned the message.
     private func refusal(of message: DurableAgentCall<State>) -> ClusterError {
-        do { _ = try EncodedMessage(message, cluster.parts.durable) } catch { return error }
+        do { _ = try EncodedMessage(message, cluster.registry.options) } catch { return error }
         let text = "it is discarded, because too many messages wait or this server stops. For backpressure, use call"
         return ClusterError(.limit, text)
     }

@@ -48,28 +48,8 @@ extension DurableAgentCall: CustomReflectable {
     public var customMirror: Mirror { Mirror(reflecting: function) }
 }
 
-/// Marks the messages whose dead letters are logged, because a cast has no caller to take the error.
-protocol AnyDurableAgentCall {
-    var isCast: Bool { get }
-}
-
 extension DurableAgentCall: AnyDurableAgentCall {
     var isCast: Bool { !body.hasReply }
-}
-
-extension ClusterParts {
-    /// Logs a cast that has ended with an error.
-    func logCast(to key: String, of kind: ClusterName, _ error: any Error) {
-        let reason = (error as? ClusterError)?.reason
-        let level = castWarnings.withLock { [now] in
-            $0[kind, default: FailureWarnings()].level(isRefusal: reason != nil, at: now, every: times.warningInterval)
-        }
-        // A server that stops also fails the casts that are in flight.
-        let outcome = reason == .outcomeUnknown || reason == .stopped ? "may or may not have run" : "failed"
-        let cause = String(forLog: "\(error)".shortened)
-        let text = "a function for the agent \(kind) \"\(key.excerpt)\" \(outcome): \(cause)"
-        log(level, text, ["kind": kind.text, "key": key], printed: true)
-    }
 }
 
 private struct FunctionName: CodingKey {

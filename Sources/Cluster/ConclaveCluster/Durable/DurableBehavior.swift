@@ -1,3 +1,6 @@
+import ConclaveClusterState
+public import Conclave
+
 /// An actor for each key, whose value survives the loss of a server.
 ///
 ///     struct Counter: DurableBehavior {
@@ -109,3 +112,17 @@ extension DurableBehavior {
     /// Leaves all messages to ``receive(_:_:)``.
     public func receiveReadOnly(_ message: Message) throws -> Bool { false }
 }
+
+extension DurableBehavior {
+    /// Throws if the kind or the version is invalid.
+    static func checkedKind() throws(ClusterError) -> ClusterName {
+        let name = try ClusterName(kind, as: "a kind")
+        guard (0...Int(Int32.max)).contains(version) else {
+            throw ClusterError(.invalid, "the version of \(name) is 0 to \(Int32.max), not \(version)")
+        }
+        return name
+    }
+}
+
+/// The reference through which a server reaches all durable actors of one kind, such as `DurableRef<Order>`.
+public typealias DurableRef<Actor: DurableBehavior> = ActorRef<KeyedMessage<String, Actor.Message>>

@@ -1,15 +1,7 @@
 package import ConclaveClusterState
-import ConclaveCoding
 import ConclaveRaft
-import ConclaveText
 public import RaftCore
 import Synchronization
-
-#if canImport(FoundationEssentials)
-    public import FoundationEssentials
-#else
-    public import Foundation
-#endif
 
 /// Lists and inspects a cluster's durable actors, without their types and without running them.
 ///
@@ -30,38 +22,6 @@ public struct DurableDirectory: Sendable {
         public let shards: [NodeID: Int]
     }
 
-    /// One actor.
-    public struct Actor: Hashable, Sendable {
-        /// The server that runs it. Nil if no active server hosts the kind.
-        ///
-        /// For a job that does not run at the moment, it is any server that runs its kind.
-        public let owner: NodeID?
-        /// The stored state as JSON, in which a `Decimal` is a number. Nil if the key has none.
-        public let stateJSON: String?
-        /// Sends that are committed, and are neither handled nor set aside.
-        public let waitingMessages: Int
-        /// The names of its timers, the earliest first.
-        public let timers: [String]
-        /// When a turn last changed the state, handled a stored message, or sent, started or cancelled something.
-        ///
-        /// A migration counts too. Turns that only read or that fail do not. Nil if the key has no state, or has had no
-        /// such turn since the last server of release 0.3.0 was upgraded.
-        public let lastTurn: Date?
-        /// Why a turn last failed, even if later turns have succeeded.
-        ///
-        /// Each of a kind's 256 shards keeps the errors of the 64 keys that have failed last. A key without state and
-        /// without stored messages keeps none.
-        public let lastError: Failure?
-        /// The first 100 stored messages: those that were set aside, then timers, then sends.
-        public let inbox: [StoredMessage]
-        /// The oldest 100 jobs that the actor has started, and whose outcomes are not in its inbox yet.
-        public let jobs: [Job]
-        /// The number of all such jobs.
-        public let jobCount: Int
-        /// The job itself, with its starter, if the key is that of a job.
-        public let job: Job?
-    }
-
     /// A send or a timer that failed too often. It stays until `retry` or `discard`.
     ///
     /// The pauses between the attempts of a send normally count from its first failure. When a send is set aside, up to
@@ -80,14 +40,14 @@ public struct DurableDirectory: Sendable {
         public let reason: String
     }
 
-    let parts: ClusterParts
+    let access: ReadAccess
     let client: RaftClient<ClusterMachine>
 
     /// All kinds that a server has hosted or a turn has sent to, sorted by name.
     public func kinds(timeout: Duration = .seconds(10)) async throws -> [Kind] {
         // While a copy of the table is kept, each command would have to copy what it changes.
         try await read(timeout) { table in
-            let ownership = parts.replicaView.content.ownership
+            let ownership = access.replica.view.content.ownership
             let contents = Dictionary(grouping: table.shards, by: \.key.kind)
             return Set(contents.keys).union(table.map.kinds.keys).union(table.jobs.kinds.keys).sorted().map { name in
                 let shards = contents[name]?.map(\.value) ?? []
@@ -139,24 +99,6 @@ public struct DurableDirectory: Sendable {
         return page.sorted.map(\.text)
     }
 
-    /// The whole situation of one key: its owner, state, last turn, last error, inbox and jobs.
-    ///
-    /// Without the actor's type, the JSON has each `Date` as its seconds since 2001.
-    public func actor(_ key: String, of kind: String, timeout: Duration = .seconds(10)) async throws -> Actor {
-        let actor = try ActorKey(kind: kind, key: key)
-        return Actor(try await KeySituation(actor, jobLimit: Actor.listLimit, in: self, timeout: timeout), as: nil)
-    }
-
-    /// The whole situation of one key, with the JSON of your own types, and dates in ISO 8601.
-    ///
-    /// The call runs the `Codable` code of the state and of the stored messages in the caller's task.
-    public func actor(_ key: String, as type: (some DurableBehavior).Type, timeout: Duration = .seconds(10))
-        async throws -> Actor
-    {
-        let actor = try ActorKey(kind: type.kind, key: key)
-        return Actor(try await KeySituation(actor, jobLimit: Actor.listLimit, in: self, timeout: timeout), as: type)
-    }
-
     /// The oldest `limit` messages that were set aside, of all kinds.
     public func setAsideMessages(limit: Int = 1000, timeout: Duration = .seconds(10)) async throws -> [SetAsideMessage]
     {
@@ -183,7 +125,7 @@ public struct DurableDirectory: Sendable {
                 id: $0.item.id,
                 kind: $0.kind.text,
                 key: $0.key.text,
-                messageJSON: Self.json($0.item.message),
+                messageJSON: untypedJSON($0.item.message),
                 reason: String(decoding: $0.item.reason, as: UTF8.self)
             )
         }
@@ -232,10 +174,6 @@ public struct DurableDirectory: Sendable {
         throw ClusterError(.incompatible, "not all servers are upgraded. Until then, ask one of release 0.3.0")
     }
 
-    static func json(_ bytes: [UInt8], dates: [WireFormat.DatePlace: String] = [:]) -> String {
-        (try? WireFormat.readableJSON(bytes, dates: dates) { $0.jsonQuoted }) ?? "null"
-    }
-
     /// `body` runs on the applier, so it must not visit each key.
     func read<Value: Sendable>(
         _ timeout: Duration,
@@ -247,18 +185,27 @@ public struct DurableDirectory: Sendable {
             result.value.withLock { $0 = value }
         }
         _ = try? await client.query(.durable(query), timeout: timeout)
-        guard let value = result.value.withLock({ $0.take() }) else { throw parts.callError(timedOut: true) }
+        guard let value = result.value.withLock({ $0.take() }) else { throw access.standing.callError(timedOut: true) }
         return value
     }
 
     @discardableResult
     private func submit(_ command: DurableCommand, _ timeout: Duration) async throws -> ClusterAnswer {
         do { return try await client.submit(command.encoded, timeout: timeout) } catch {
-            throw parts.callError(timedOut: true)
+            throw access.standing.callError(timedOut: true)
         }
     }
 }
 
 private final class Found<Value: Sendable>: Sendable {
     let value = Mutex<Value?>(nil)
+}
+
+extension DurableTable {
+    /// The server of each shard. Jobs have no owners, so their runners count with equal parts.
+    func owners(of kind: ClusterName, _ ownership: Ownership) -> [NodeID] {
+        let runners = runners(of: kind, ownership)
+        guard runners.isEmpty else { return (0..<ShardID.count).map { runners[$0 % runners.count].server } }
+        return map.kinds[kind]?.shards.compactMap { ownership.membership(epoch: $0.owner)?.server } ?? []
+    }
 }

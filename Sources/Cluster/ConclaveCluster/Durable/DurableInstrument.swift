@@ -1,5 +1,4 @@
 import ConclaveClusterState
-import Synchronization
 
 /// Observes the turns of durable actors and the attempts of jobs, for metrics and traces.
 ///
@@ -85,20 +84,5 @@ extension DurableInstrument {
         }
         guard let result else { return try await body() }
         return try result.get()
-    }
-}
-
-/// Counts the turns or the attempts of one kind on this server. Relaxed: the counts guard no data.
-final class WorkCounter: Sendable {
-    private let total = Atomic(0)
-    private let failed = Atomic(0)
-
-    var count: ClusterStatus.Count {
-        ClusterStatus.Count(total: total.load(ordering: .relaxed), failed: failed.load(ordering: .relaxed))
-    }
-
-    func add(hasFailed: Bool) {
-        total.add(1, ordering: .relaxed)
-        if hasFailed { failed.add(1, ordering: .relaxed) }
     }
 }

@@ -1,6 +1,5 @@
 public import Conclave
 import ConclaveClusterState
-import ConclaveCoding
 import ConclaveRemote
 
 #if canImport(FoundationEssentials)
@@ -145,7 +144,7 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     }
 
     private mutating func noteTrace() throws {
-        guard let instrument = cluster?.parts.durable.instrument else { return }
+        guard let instrument = cluster?.registry.options.instrument else { return }
         let current = instrument.boundedTrace ?? ""
         guard !current.utf8.elementsEqual(trace) else { return }
         try add(.trace(Array(current.utf8)))
@@ -187,35 +186,4 @@ struct TurnLine: Sendable {
     let text: [UInt8]
 
     var sizeBytes: Int { 32 + text.count }
-}
-
-/// Encodes a message for an inbox. One that no build can read would wait there for ever.
-func encodeStored<Message: Codable>(
-    _ message: Message,
-    as role: String = "a durable actor's message",
-    limit: Int = DurableLimit.messageBytes
-) throws -> [UInt8] {
-    let bytes = try encodeDurable(message, as: role, limit: limit)
-    do { _ = try bytes.withUnsafeBytes { try WireFormat.decode(Message.self, from: $0, context: nil) } } catch {
-        throw ClusterError(.invalid, "\(role) cannot be decoded again: \(error)")
-    }
-    return bytes
-}
-
-/// Encodes a durable actor's message, answer or state. Only `context` can take a `Reply`.
-func encodeDurable(
-    _ value: some Encodable,
-    as role: String = "a durable actor's message",
-    limit: Int = DurableLimit.messageBytes,
-    context: AnyObject? = nil
-) throws(ClusterError) -> [UInt8] {
-    var bytes: [UInt8] = []
-    do {
-        try WireFormat.encode(value, into: &bytes, limit: limit, context: context)
-    } catch let failure as CodingFailure where failure.kind == .tooLarge {
-        throw ClusterError(.limit, "\(role) has at most \(limit) bytes. Split the data")
-    } catch {
-        throw ClusterError(.invalid, "\(role) cannot be encoded: \(error)")
-    }
-    return bytes
 }

@@ -3,14 +3,6 @@ import ConclaveClusterState
 import ConclaveRemote
 import RaftCore
 
-/// A change in the members that one server has in its groups.
-enum GroupUpdate: Codable, Sendable {
-    /// All earlier members are gone. The current ones follow.
-    case reset
-    case joined(group: [UInt8], RemoteAddress)
-    case left(group: [UInt8], RemoteAddress)
-}
-
 /// Announces this server's members of groups to each peer, and joins the members that peers announce.
 struct GroupKeeper: Behavior {
     enum Message: RoutineMessage, Sendable {
@@ -27,18 +19,24 @@ struct GroupKeeper: Behavior {
     /// Beyond this many waiting updates, a peer gets all members again instead.
     private static let backlogLimit = 10_000
 
-    private let parts: ClusterParts
+    private let local: LocalServer
+    private let links: PeerLinks
+    private let groups: GroupRegistry
     private var own: [ClusterName: [AnyHashable: RemoteAddress]] = [:]
     private var ownCount = 0
     /// The updates that each associated peer has yet to get.
     private var backlogs: [NodeID: ArraySlice<GroupUpdate>] = [:]
     private var isRetryDue = false
 
-    init(_ parts: ClusterParts) { self.parts = parts }
+    init(_ local: LocalServer, _ links: PeerLinks, _ groups: GroupRegistry) {
+        self.local = local
+        self.links = links
+        self.groups = groups
+    }
 
     func started(_ context: borrowing Context<Message>) {
-        parts.remoteEvents.subscribe(context.myself) { .remote($0) }
-        parts.groupChanges.subscribe(context.myself) { .changed($0.0, $0.1) }
+        links.events.subscribe(context.myself) { .remote($0) }
+        groups.changes.subscribe(context.myself) { .changed($0.0, $0.1) }
     }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
@@ -56,11 +54,11 @@ struct GroupKeeper: Behavior {
 
     mutating func batchEnded(_ context: borrowing Context<Message>) {
         for server in backlogs.keys.sorted() where backlogs[server]?.isEmpty == false {
-            let inbox = parts.remote.inbox(at: server)
+            let inbox = links.remote.inbox(at: server)
             while let next = backlogs[server].map({ Array($0.prefix(Self.updatesPerMessage)) }), !next.isEmpty {
-                guard inbox.offer(.groups(server: parts.id.rawValue, next)) == nil else {
+                guard inbox.offer(.groups(server: local.id.rawValue, next)) == nil else {
                     if !exchange(&isRetryDue, with: true) {
-                        context.after(.nanoseconds(parts.times.tick), send: .retry)
+                        context.after(.nanoseconds(local.times.tick), send: .retry)
                     }
                     break
                 }
@@ -69,7 +67,7 @@ struct GroupKeeper: Behavior {
         }
     }
 
-    private func group(_ name: ClusterName) -> (any AnyGroup)? { parts.groups.withLock { $0[name] } }
+    private func group(_ name: ClusterName) -> (any AnyGroup)? { groups.table.withLock { $0[name] } }
 
     // MARK: This server's members
 
@@ -82,7 +80,7 @@ struct GroupKeeper: Behavior {
 
     private mutating func look(at candidate: any AnyGroupCandidate, in name: ClusterName) {
         let update: GroupUpdate
-        if let group = group(name), let address = candidate.address(in: group, parts.remote) {
+        if let group = group(name), let address = candidate.address(in: group, links.remote) {
             guard own[name, default: [:]].updateValue(address, forKey: candidate.key) == nil else { return }
             update = .joined(group: name.bytes, address)
             ownCount += 1
@@ -101,16 +99,16 @@ struct GroupKeeper: Behavior {
     // MARK: The peers' members
 
     private func open(_ name: ClusterName, _ joined: [RemoteAddress]) {
-        let current = parts.foreignMembers.withLock { $0.members(of: name) }
+        let current = groups.foreignMembers.withLock { $0.members(of: name) }
         guard !joined.isEmpty || !current.isEmpty, let group = group(name) else { return }
         let after = Set(current)
-        for address in joined where !after.contains(address) { group.set(address, isMember: false, parts.remote) }
-        for address in current { group.set(address, isMember: true, parts.remote) }
+        for address in joined where !after.contains(address) { group.set(address, isMember: false, links.remote) }
+        for address in current { group.set(address, isMember: true, links.remote) }
     }
 
     private func apply(_ update: GroupUpdate, of server: NodeID) {
-        for change in parts.foreignMembers.withLock({ $0.apply(update, of: server) }) {
-            group(change.group)?.set(change.address, isMember: change.isMember, parts.remote)
+        for change in groups.foreignMembers.withLock({ $0.apply(update, of: server) }) {
+            group(change.group)?.set(change.address, isMember: change.isMember, links.remote)
         }
     }
 }

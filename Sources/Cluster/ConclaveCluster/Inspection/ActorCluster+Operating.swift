@@ -40,5 +40,7 @@ extension ActorCluster {
     }
 
     /// Whether this server reaches a majority, and may own names and keys.
-    package var isServing: Bool { parts.hasMajority && parts.members.contains { $0.id == id && $0.isActive } }
+    package var isServing: Bool {
+        standing.hasMajority && replica.members(standing, links).contains { $0.id == id && $0.isActive }
+    }
 }

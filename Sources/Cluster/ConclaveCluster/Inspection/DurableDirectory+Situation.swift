@@ -7,6 +7,58 @@ public import RaftCore
     public import Foundation
 #endif
 
+extension DurableDirectory {
+    /// One actor.
+    public struct Actor: Hashable, Sendable {
+        /// The server that runs it. Nil if no active server hosts the kind.
+        ///
+        /// For a job that does not run at the moment, it is any server that runs its kind.
+        public let owner: NodeID?
+        /// The stored state as JSON, in which a `Decimal` is a number. Nil if the key has none.
+        public let stateJSON: String?
+        /// Sends that are committed, and are neither handled nor set aside.
+        public let waitingMessages: Int
+        /// The names of its timers, the earliest first.
+        public let timers: [String]
+        /// When a turn last changed the state, handled a stored message, or sent, started or cancelled something.
+        ///
+        /// A migration counts too. Turns that only read or that fail do not. Nil if the key has no state, or has had no
+        /// such turn since the last server of release 0.3.0 was upgraded.
+        public let lastTurn: Date?
+        /// Why a turn last failed, even if later turns have succeeded.
+        ///
+        /// Each of a kind's 256 shards keeps the errors of the 64 keys that have failed last. A key without state and
+        /// without stored messages keeps none.
+        public let lastError: Failure?
+        /// The first 100 stored messages: those that were set aside, then timers, then sends.
+        public let inbox: [StoredMessage]
+        /// The oldest 100 jobs that the actor has started, and whose outcomes are not in its inbox yet.
+        public let jobs: [Job]
+        /// The number of all such jobs.
+        public let jobCount: Int
+        /// The job itself, with its starter, if the key is that of a job.
+        public let job: Job?
+    }
+
+    /// The whole situation of one key: its owner, state, last turn, last error, inbox and jobs.
+    ///
+    /// Without the actor's type, the JSON has each `Date` as its seconds since 2001.
+    public func actor(_ key: String, of kind: String, timeout: Duration = .seconds(10)) async throws -> Actor {
+        let actor = try ActorKey(kind: kind, key: key)
+        return Actor(try await KeySituation(actor, jobLimit: Actor.listLimit, in: self, timeout: timeout), as: nil)
+    }
+
+    /// The whole situation of one key, with the JSON of your own types, and dates in ISO 8601.
+    ///
+    /// The call runs the `Codable` code of the state and of the stored messages in the caller's task.
+    public func actor(_ key: String, as type: (some DurableBehavior).Type, timeout: Duration = .seconds(10))
+        async throws -> Actor
+    {
+        let actor = try ActorKey(kind: type.kind, key: key)
+        return Actor(try await KeySituation(actor, jobLimit: Actor.listLimit, in: self, timeout: timeout), as: type)
+    }
+}
+
 // The parts of `DurableDirectory.Actor`.
 extension DurableDirectory {
     /// Why a turn has failed.
@@ -33,7 +85,7 @@ extension DurableDirectory {
         fileprivate let typedJSON: String?
 
         /// The message as JSON.
-        public var messageJSON: String { typedJSON ?? DurableDirectory.json(bytes) }
+        public var messageJSON: String { typedJSON ?? untypedJSON(bytes) }
     }
 
     /// A job whose outcome is not in its starter's inbox yet.
@@ -94,7 +146,7 @@ extension DurableDirectory.Actor {
         owner = found.owner ?? found.runners.first?.server
         stateJSON =
             found.job?.json(among: found.runners, time: found.time)
-            ?? found.state.map { type?.shownState($0)?.json ?? DurableDirectory.json($0.bytes) }
+            ?? found.state.map { type?.shownState($0)?.json ?? untypedJSON($0.bytes) }
         waitingMessages = found.inbox.mail.count
         timers = found.inbox.timers.compactMap { $0.timer?.text }
         lastTurn = found.lastTurn.map(date)

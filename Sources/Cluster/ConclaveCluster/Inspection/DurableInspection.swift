@@ -35,8 +35,9 @@ package struct DurableInspection: Sendable {
     package init(of cluster: ActorCluster, timeout: Duration) async throws {
         self.cluster = cluster
         readAt = cluster.system.clock.now
-        let (shards, jobs, servers) = try await cluster.durableActors.read(timeout) { [parts = cluster.parts] table in
-            let ownership = parts.replicaView.content.ownership
+        let (shards, jobs, servers) = try await cluster.durableActors.read(timeout) {
+            [replica = cluster.replica] table in
+            let ownership = replica.view.content.ownership
             let shards = table.shards.map { id, content in
                 Shard(
                     id: id,
@@ -61,7 +62,7 @@ package struct DurableInspection: Sendable {
             scan(records, among: servers[id.kind]?.runners ?? [], into: &reports[id.kind, default: KindReport(id.kind)])
         }
         for name in reports.keys {
-            let indexes = cluster.parts.replicaView.reads.reports(of: name)
+            let indexes = cluster.replica.view.reads.reports(of: name)
             if !indexes.isEmpty { reports[name]?.indexes = indexes }
         }
         for (name, findings) in try await cluster.currentTypeFindings(timeout: timeout) {
@@ -142,7 +143,7 @@ package struct DurableInspection: Sendable {
 
     package func failingJobs(after key: String, limit: Int) -> ReportPage<JobFailureReport> {
         let rest = failingJobs.drop { !key.utf8.lexicographicallyPrecedes($0.record.job.id.key.bytes) }
-        let now = cluster.parts.replicaView.logTime
+        let now = cluster.replica.view.logTime
         let rows = rest.prefix(limit).map { record, state in
             let job = record.job
             let due: Microseconds? =
@@ -217,7 +218,7 @@ package struct DurableInspection: Sendable {
     ) async
         -> [MessageReport]
     {
-        let now = cluster.parts.replicaView.logTime
+        let now = cluster.replica.view.logTime
         var rows = [MessageReport]()
         var shownBytes = 0
         for (actor, item) in items where shownBytes < pageBytes {

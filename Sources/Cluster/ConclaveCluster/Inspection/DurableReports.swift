@@ -58,21 +58,6 @@ package struct TypeFindingReport: Codable, Equatable, Sendable {
     }
 }
 
-package struct IndexReport: Codable, Equatable, Sendable {
-    package let fields: [String]
-    package let entries: Int
-    package let bytes: Int
-    /// Why its queries wait or fail.
-    package let problem: String?
-
-    init(_ index: StateIndex) {
-        fields = index.definition.paths.map(\.text)
-        entries = index.entries.count
-        bytes = index.memoryBytes
-        problem = index.failure?.description ?? (index.isReady ? nil : "it is being built")
-    }
-}
-
 /// A send or a timer in an inbox.
 package struct MessageReport: Codable, Equatable, Sendable {
     package enum Place: String, Codable, Sendable { case waiting, timer, setAside }

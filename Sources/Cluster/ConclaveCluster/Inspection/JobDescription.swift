@@ -22,7 +22,7 @@ extension JobRecord {
         let startedAt = time.date(of: job.startedAt)
         let dueAt: Microseconds? = if case .delayed(let due) = state { time.date(of: due) } else { nil }
         let order = object([
-            "job": jobJSON ?? DurableDirectory.json(job.stored.bytes), "starterKind": text(job.starter.kind.bytes),
+            "job": jobJSON ?? untypedJSON(job.stored.bytes), "starterKind": text(job.starter.kind.bytes),
             "starterKey": text(job.starter.key.bytes), "trace": text(job.stored.trace),
         ])
         let status = object([
@@ -51,13 +51,6 @@ extension JobRecord {
 }
 
 extension DurableTable {
-    /// The server of each shard. Jobs have no owners, so their runners count with equal parts.
-    func owners(of kind: ClusterName, _ ownership: Ownership) -> [NodeID] {
-        let runners = runners(of: kind, ownership)
-        guard runners.isEmpty else { return (0..<ShardID.count).map { runners[$0 % runners.count].server } }
-        return map.kinds[kind]?.shards.compactMap { ownership.membership(epoch: $0.owner)?.server } ?? []
-    }
-
     /// The server that owns the actor or runs the job.
     func server(of actor: ActorKey, _ ownership: Ownership) -> NodeID? {
         jobs[actor]?.claim?.holder.server ?? ownership.membership(epoch: map[actor.shard].owner)?.server

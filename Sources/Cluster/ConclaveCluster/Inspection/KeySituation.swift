@@ -29,7 +29,7 @@ struct KeySituation: Sendable {
         in directory: DurableDirectory,
         timeout: Duration
     ) async throws {
-        let view = directory.parts.replicaView
+        let view = directory.access.replica.view
         let (found, oldShards) = try await directory.read(timeout) { table in
             (Self(actor, jobsAfter: number ?? 0, jobLimit: jobLimit, in: table, view), table.shardsOfOldJobs)
         }

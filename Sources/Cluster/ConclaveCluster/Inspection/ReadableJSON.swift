@@ -79,7 +79,7 @@ package struct ReadableJSON: Behavior {
             return false
         }
         if guardedSystem == nil, Platform.hasTrapIsolation {
-            guardedSystem = try? isolation.system(cluster.parts, context)
+            guardedSystem = try? isolation.system(cluster.local, context)
         }
         let output = Output()
         let behavior = Worker(read: read, output: output)
@@ -94,7 +94,7 @@ package struct ReadableJSON: Behavior {
 
     /// Nil if this server has no type for the value.
     private func reader(of value: Value) -> (@Sendable () -> ShownValue?)? {
-        if let type = cluster.parts.jobKinds.withLock({ $0.first { $0.name == value.kind }?.input }) {
+        if let type = cluster.jobs.kinds.withLock({ $0.first { $0.name == value.kind }?.input }) {
             return { ShownValue(value.bytes, as: type) }
         }
         guard let type = cluster.kinds.withLock({ $0[value.kind]?.type as? any DurableBehavior.Type }) else {
@@ -123,7 +123,7 @@ struct ValueReader {
 
     mutating func state(_ stored: StoredState, of kind: ClusterName) async -> (json: String, isTyped: Bool) {
         let shown = await typed(.init(kind: kind, stateVersion: stored.version, bytes: stored.bytes))
-        return (shown?.json ?? DurableDirectory.json(stored.bytes), shown?.isTyped == true)
+        return (shown?.json ?? untypedJSON(stored.bytes), shown?.isTyped == true)
     }
 
     mutating func job(_ record: JobRecord, among runners: [ServerProcess], time: LogTime) async -> (
@@ -136,7 +136,7 @@ struct ValueReader {
 
     mutating func message(_ item: InboxItem, to kind: ClusterName) async -> String {
         let shown = item.mayTrap ? nil : await typed(.init(kind: kind, stateVersion: nil, bytes: item.message))
-        return shown?.json ?? DurableDirectory.json(item.message)
+        return shown?.json ?? untypedJSON(item.message)
     }
 
     private mutating func typed(_ value: ReadableJSON.Value) async -> ShownValue? {

@@ -8,7 +8,10 @@ import RaftCore
 struct ClusterLog {
     private static let trafficIntervalNanoseconds: Nanoseconds = 60_000_000_000
 
-    private let parts: ClusterParts
+    private let local: LocalServer
+    private let standing: ServerStanding
+    private let replica: LocalReplica
+    private let links: PeerLinks
     private let startedAt: Nanoseconds
     private var ownership = Ownership()
     private var members: [NodeID] = []
@@ -23,62 +26,65 @@ struct ClusterLog {
     private var missing = MissingConnections()
     private var joinWarnings = WarningLimit()
 
-    init(_ parts: ClusterParts) {
-        self.parts = parts
-        startedAt = parts.now
+    init(_ local: LocalServer, _ standing: ServerStanding, _ replica: LocalReplica, _ links: PeerLinks) {
+        self.local = local
+        self.standing = standing
+        self.replica = replica
+        self.links = links
+        startedAt = local.now
         trafficDueAt = startedAt + Self.trafficIntervalNanoseconds
     }
 
     /// The nanoseconds until `tick` has something to report on a server that runs alone.
     var idleTime: Nanoseconds {
-        let content = parts.replicaView.content
+        let content = replica.view.content
         guard content.revision == reviewedRevision else { return 0 }
-        let hasLine = reportedNames != content.nameCount || parts.replicaView.sizes.hasDue
-        return hasLine ? parts.idleTime(until: trafficDueAt) : .max
+        let hasLine = reportedNames != content.nameCount || replica.view.sizes.hasDue
+        return hasLine ? local.idleTime(until: trafficDueAt) : .max
     }
 
     mutating func tick(_ raft: RaftStatus, at now: Nanoseconds) {
         let current = raft.configuration.members
         if exchange(&members, with: current) != current {
-            parts.log(.info, "the members are \(current.map(\.description).joined(separator: ", "))")
-            if parts.unconfirmedFounders?.isSuperset(of: current) == false {
+            local.log(.info, "the members are \(current.map(\.description).joined(separator: ", "))")
+            if local.unconfirmedFounders?.isSuperset(of: current) == false {
                 let risk = "If this server lost its storage, it could found a second cluster"
-                parts.log(.warning, "isNewCluster is set, but the cluster has grown. \(risk). Start it without")
+                local.log(.warning, "isNewCluster is set, but the cluster has grown. \(risk). Start it without")
             }
         }
         if exchange(&voters, with: raft.voters) != raft.voters {
-            parts.log(.info, "the voters are \(voters.map(\.description).joined(separator: ", "))")
+            local.log(.info, "the voters are \(voters.map(\.description).joined(separator: ", "))")
         }
-        if hasMajority != false, now >= startedAt + parts.times.lease, !parts.hasMajority {
+        if hasMajority != false, now >= startedAt + local.times.lease, !standing.hasMajority {
             hasMajority = false
-            parts.log(.warning, "no majority answers. References and groups still work; names and singletons do not")
+            local.log(.warning, "no majority answers. References and groups still work; names and singletons do not")
         }
         warnOfMissingConnections(raft, at: now)
         reviewSizes()
         guard now >= trafficDueAt else { return }
         trafficDueAt = now + Self.trafficIntervalNanoseconds
-        for member in parts.members {
+        for member in replica.members(standing, links) {
             let count = member.messagesSent + member.messagesReceived
             guard reportedMessages.updateValue(count, forKey: member.id) ?? 0 != count else { continue }
-            parts.log(.info, "traffic with \(member.id): \(member.traffic)", ["peer": "\(member.id)"])
+            local.log(.info, "traffic with \(member.id): \(member.traffic)", ["peer": "\(member.id)"])
         }
-        let names = parts.replicaView.content.nameCount
+        let names = replica.view.content.nameCount
         if exchange(&reportedNames, with: names) != names {
-            parts.log(.info, "registered names in the cluster: \(names)", ["count": "\(names)"])
+            local.log(.info, "registered names in the cluster: \(names)", ["count": "\(names)"])
         }
     }
 
     /// Stays silent while the replica may be replaying old entries.
     private mutating func reviewSizes() {
-        let revision = parts.replicaView.sizes.revision
-        guard revision != reviewedRevision || parts.replicaView.sizes.hasDue, parts.hasMajority else { return }
+        let revision = replica.view.sizes.revision
+        guard revision != reviewedRevision || replica.view.sizes.hasDue, standing.hasMajority else { return }
         reviewedRevision = revision
-        parts.reviewSizes()
+        replica.reviewSizes()
     }
 
     private mutating func warnOfMissingConnections(_ raft: RaftStatus, at now: Nanoseconds) {
-        let active = parts.hasMajority ? ownership.memberships.filter { $0.phase == .active } : []
-        let unreached = active.filter { $0.server != parts.id && !parts.reaches($0.server, process: $0.process) }
+        let active = standing.hasMajority ? ownership.memberships.filter { $0.phase == .active } : []
+        let unreached = active.filter { $0.server != local.id && !standing.reaches($0.server, process: $0.process) }
         for server in missing.overdue(among: unreached.map(\.server), at: now) {
             guard let address = raft.configuration.records.first(where: { $0.id == server })?.clientAddress else {
                 continue
@@ -86,19 +92,19 @@ struct ClusterLog {
             let text =
                 "\(server) is active, but its actors are not connected at \(address). Open the actors' ports in both "
                 + "directions. If they are mapped to other numbers, set publishedActorPort"
-            parts.log(.warning, text, ["peer": "\(server)"])
+            local.log(.warning, text, ["peer": "\(server)"])
         }
     }
 
     /// Logs what has changed. Stays silent while the replica may be replaying old entries.
     mutating func follow(_ new: Ownership, at now: Nanoseconds) {
-        guard parts.hasMajority else { return }
-        if exchange(&hasMajority, with: true) != true { parts.log(.info, "a majority answers") }
+        guard standing.hasMajority else { return }
+        if exchange(&hasMajority, with: true) != true { local.log(.info, "a majority answers") }
         guard new != ownership else { return }
         let old = exchange(&ownership, with: new)
         for membership in old.memberships where new.membership(epoch: membership.epoch) == nil {
             let text = "\(membership.server) has left or was evicted. Its names are free, and its singletons move"
-            parts.log(.info, text, ["peer": "\(membership.server)"])
+            local.log(.info, text, ["peer": "\(membership.server)"])
         }
         for membership in new.memberships where old.membership(epoch: membership.epoch)?.phase != membership.phase {
             let (level, text): (LogLine.Level, String) =
@@ -107,7 +113,7 @@ struct ClusterLog {
                 case .retiring: (.info, "is stopping")
                 case .suspended: (.warning, "is suspended, because it was silent or has restarted")
                 }
-            parts.log(level, "\(membership.server) \(text)", ["peer": "\(membership.server)"])
+            local.log(level, "\(membership.server) \(text)", ["peer": "\(membership.server)"])
         }
         guard old.singletons != new.singletons else { return }
         for (name, placement) in new.singletons.sorted(by: { $0.key < $1.key }) {
@@ -116,37 +122,38 @@ struct ClusterLog {
                 continue
             }
             let fields = ["name": name.text, "peer": "\(owner.server)", "token": "\(placement.token)"]
-            parts.log(.info, "the singleton \(name) is on \(owner.server), with token \(placement.token)", fields)
+            local.log(.info, "the singleton \(name) is on \(owner.server), with token \(placement.token)", fields)
         }
     }
 
     func leaseEnded() {
-        parts.log(.warning, "the lease has ended, so this server's singletons and named actors are killed")
+        local.log(.warning, "the lease has ended, so this server's singletons and named actors are killed")
     }
 
     func limitReached(_ command: ClusterCommand) {
         if case .offer(let name, _) = command {
-            parts.log(.error, "\(name) does not run: a cluster has at most 1,000 singletons", ["name": name.text])
+            local.log(.error, "\(name) does not run: a cluster has at most 1,000 singletons", ["name": name.text])
         } else {
-            parts.log(.error, "this server cannot join: a cluster has at most nine servers. Remove one")
+            local.log(.error, "this server cannot join: a cluster has at most nine servers. Remove one")
         }
     }
 
     /// Stays silent for a lease, because the members may not have reported their versions yet.
     mutating func joinNotAdmitted(_ gap: VersionGap, at now: Nanoseconds) {
-        guard joinWarnings.allows(at: now, every: parts.times.upgradeRetry, grace: parts.times.lease) else { return }
-        parts.log(.warning, "this server has no vote, and cannot become active yet: \(gap)")
+        guard joinWarnings.allows(at: now, every: local.times.upgradeRetry, grace: local.times.lease) else { return }
+        local.log(.warning, "this server has no vote, and cannot become active yet: \(gap)")
     }
 
     func note(_ event: RemoteEvent) {
         switch event {
-        case .associated(let server, _): parts.log(.info, "actors reach \(server)", ["peer": "\(server)"])
+        case .associated(let server, _): local.log(.info, "actors reach \(server)", ["peer": "\(server)"])
         case .lost(let server, let reason):
             let isExpected =
-                reason == .stopped || parts.replicaView.content.ownership.membership(of: server)?.phase != .active
-            let traffic = parts.members.first { $0.id == server }.map { ". Traffic: \($0.traffic)" } ?? ""
+                reason == .stopped || replica.view.content.ownership.membership(of: server)?.phase != .active
+            let traffic =
+                replica.members(standing, links).first { $0.id == server }.map { ". Traffic: \($0.traffic)" } ?? ""
             let text = "actors no longer reach \(server): \(reason)\(traffic)"
-            parts.log(isExpected ? .info : .warning, text, ["peer": "\(server)"])
+            local.log(isExpected ? .info : .warning, text, ["peer": "\(server)"])
         }
     }
 }

@@ -35,7 +35,10 @@ struct MembershipActor: Behavior {
         case drained(NodeID, epoch: UInt64)
     }
 
-    private let parts: ClusterParts
+    private let local: LocalServer
+    private let standing: ServerStanding
+    private let replica: LocalReplica
+    private let links: PeerLinks
     private let names: ActorRef<NameKeeper.Message>
     private let basis: Lease.Basis
     private var singletons: Singletons
@@ -66,24 +69,33 @@ struct MembershipActor: Behavior {
     /// The last retiring epoch of each server that this one has drained.
     private var drainedFor: [NodeID: UInt64] = [:]
 
-    init(_ parts: ClusterParts, names: ActorRef<NameKeeper.Message>) {
-        self.parts = parts
-        ticker = Ticker(parts, sending: .tick)
+    init(
+        _ local: LocalServer,
+        _ standing: ServerStanding,
+        _ replica: LocalReplica,
+        _ links: PeerLinks,
+        names: ActorRef<NameKeeper.Message>
+    ) {
+        self.local = local
+        self.standing = standing
+        self.replica = replica
+        self.links = links
+        ticker = Ticker(local, standing, replica, sending: .tick)
         self.names = names
-        basis = parts.shared.withLock { $0.lease.basis }
-        singletons = Singletons(parts)
-        watch = LeaderWatch(id: parts.id, times: parts.times)
-        voters = VoterPlan(leader: parts.id, times: parts.times)
-        log = ClusterLog(parts)
-        raft = parts.server.status.current
+        basis = standing.shared.withLock { $0.lease.basis }
+        singletons = Singletons(local, standing, links)
+        watch = LeaderWatch(id: local.id, times: local.times)
+        voters = VoterPlan(leader: local.id, times: local.times)
+        log = ClusterLog(local, standing, replica, links)
+        raft = replica.raft.status.current
     }
 
     func started(_ context: borrowing Context<Message>) {
-        parts.replicaView.changes.subscribe(context.myself) { .check }
-        parts.remoteEvents.subscribe(context.myself) { .remote($0) }
-        context.monitor(parts.server.node) { .raftEnded($0) }
+        replica.view.changes.subscribe(context.myself) { .check }
+        links.events.subscribe(context.myself) { .remote($0) }
+        context.monitor(replica.raft.node) { .raftEnded($0) }
         // A lease without a time limit must end with the lock.
-        if !basis.needsRenewals { parts.server.monitorActors(from: context) { .raftEnded($0) } }
+        if !basis.needsRenewals { replica.raft.monitorActors(from: context) { .raftEnded($0) } }
     }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
@@ -98,13 +110,13 @@ struct MembershipActor: Behavior {
         case .silence(let silence):
             voters.silence = silence.unanswered.mapValues { Nanoseconds(count: $0) }
             let suspects = watch.suspects(
-                in: parts.replicaView.ownership.memberships,
+                in: replica.view.ownership.memberships,
                 silence: silence.outOfDate.mapValues { Nanoseconds(count: $0) },
                 at: now
             )
             for epoch in suspects { propose(.suspend(epoch: epoch), at: now, context) }
         case .refused(let command):
-            proposed[command] = now + parts.times.upgradeRetry
+            proposed[command] = now + local.times.upgradeRetry
             log.limitReached(command)
         case .notAdmitted(.join, let gap): log.joinNotAdmitted(gap, at: now)
         case .notAdmitted(.passOn(let name, let token), _): propose(.resign(name, token: token), at: now, context)
@@ -113,23 +125,23 @@ struct MembershipActor: Behavior {
         case .remote(let event): follow(event, context)
         case .namesEnded(let epoch):
             guard epoch > namesEnded.through else { break }
-            namesEnded = (epoch, now + (epoch == .max ? 0 : parts.times.margin))
+            namesEnded = (epoch, now + (epoch == .max ? 0 : local.times.margin))
         case .raftEnded(let reason): try fail(reason)
         case .singleton(let name, let route, let offer): singletons.add(name, route, offer: offer)
         case .instanceStarted(let name, let address): singletons.started(name, at: address)
         case .hostEnded(let name): singletons.hostEnded(name, at: now)
         case .targetEnded(let name): singletons.targetEnded(name)
         case .flush(let reply): flush(reply)
-        case .handOver(let reply): stop = (GracefulStop(times: parts.times, at: now), reply)
+        case .handOver(let reply): stop = (GracefulStop(times: local.times, at: now), reply)
         case .drained(let server, let epoch):
             if raft.configuration.members.contains(server) { drainedBy[server] = epoch }
         }
     }
 
     mutating func batchEnded(_ context: borrowing Context<Message>) throws {
-        let ownership = parts.replicaView.ownership
+        let ownership = replica.view.ownership
         let now = Nanoseconds(context.now)
-        let own = ownership.membership(of: parts.id)
+        let own = ownership.membership(of: local.id)
         followLease(own, at: now, context)
         if own == nil { hurryJoin(at: now, context) }
         // A server that has left still passes its waiting messages to the new owners.
@@ -154,19 +166,19 @@ struct MembershipActor: Behavior {
 
     func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
         ticker.stop(context)
-        parts.shared.withLock {
+        standing.shared.withLock {
             $0.isStopped = true
             $0.lease.end(through: .max)
         }
         singletons.closeRoutes()
-        parts.remote.stop()
+        links.remote.stop()
     }
 
     private func fail(_ reason: ExitReason) throws {
         let error = ClusterError(.stopped, "Raft has stopped (\(reason)). Restart the program")
-        parts.shared.withLock { $0.failure = .failed(error) }
+        standing.shared.withLock { $0.failure = .failed(error) }
         singletons.killInstances()
-        parts.system.serverFailed(error)
+        local.system.serverFailed(error)
         throw error
     }
 
@@ -174,18 +186,18 @@ struct MembershipActor: Behavior {
 
     private mutating func tick(at now: Nanoseconds, _ context: borrowing Context<Message>) {
         let myself = context.myself
-        if basis.needsRenewals { parts.wakeSleepers() } else { ticker.ticked() }
+        if basis.needsRenewals { ticker.wakeSleepers() } else { ticker.ticked() }
         followRaft(context)
         if !proposed.isEmpty { proposed = proposed.filter { $0.value > now } }
         if lease.epoch == nil || now >= renewsAt { renew(at: now, context) }
         log.tick(raft, at: now)
         // Each renewal proves that the replica is current. Without them, a watch would be silent and out of date.
-        if !parts.hasMajority, now >= basis.expiry(of: parts.times.lease, from: 0) {
-            parts.replicaView.watches.fail(openedBy: now - parts.times.lease, with: .noMajority)
-            parts.replicaView.changeWaits.fail(begunBy: now - parts.times.lease, with: .noMajority)
+        if !standing.hasMajority, now >= basis.expiry(of: local.times.lease, from: 0) {
+            replica.view.watches.fail(openedBy: now - local.times.lease, with: .noMajority)
+            replica.view.changeWaits.fail(begunBy: now - local.times.lease, with: .noMajority)
         }
-        let hasOthers = basis.mayHaveRivals(in: parts.replicaView.ownership)
-        if raft.role == .leader, hasOthers { parts.server.reportSilence { myself.send(.silence($0)) } }
+        let hasOthers = basis.mayHaveRivals(in: replica.view.ownership)
+        if raft.role == .leader, hasOthers { replica.raft.reportSilence { myself.send(.silence($0)) } }
     }
 
     /// See `Ticker`. Nil in a cluster, where this actor must renew the lease.
@@ -198,29 +210,29 @@ struct MembershipActor: Behavior {
 
     private mutating func followRaft(_ context: borrowing Context<Message>) {
         let myself = context.myself
-        raft = parts.server.status.current
+        raft = replica.raft.status.current
         followPeers()
         if raft.role != .leader { voters.silence = [:] }
         guard raft.role == .leader, !isChangingVoters, stop == nil,
-            let step = voters.nextStep(from: raft.configuration, parts.replicaView.ownership)
+            let step = voters.nextStep(from: raft.configuration, replica.view.ownership)
         else { return }
         isChangingVoters = true
-        parts.server.change(step, from: raft.configuration, AdminCompletion { _ in myself.send(.votersChanged) })
+        replica.raft.change(step, from: raft.configuration, AdminCompletion { _ in myself.send(.votersChanged) })
     }
 
     /// Sets a timer for a deadline that would pass before the next tick.
     private mutating func check(at time: Nanoseconds, now: Nanoseconds, _ context: borrowing Context<Message>) {
-        guard time > now, time - now < parts.times.tick, checksAt <= now || time < checksAt else { return }
+        guard time > now, time - now < local.times.tick, checksAt <= now || time < checksAt else { return }
         checksAt = time
         context.after(.nanoseconds(time - now), send: .check)
     }
 
     private mutating func propose(_ command: ClusterCommand, at now: Nanoseconds, _ context: borrowing Context<Message>)
     {
-        guard proposed[command] == nil, parts.server.status.current.leader != nil else { return }
-        proposed[command] = now + parts.times.proposalRetry
+        guard proposed[command] == nil, replica.raft.status.current.leader != nil else { return }
+        proposed[command] = now + local.times.proposalRetry
         let myself = context.myself
-        parts.server.propose(
+        replica.raft.propose(
             command.encoded,
             EntryCompletion { result in
                 if result == .success(.full) { myself.send(.refused(command)) }
@@ -235,10 +247,10 @@ struct MembershipActor: Behavior {
     private mutating func renew(at now: Nanoseconds, _ context: borrowing Context<Message>) {
         let myself = context.myself
         // Half a tick early, so that a tick that comes early does not skip the renewal.
-        renewsAt = basis.expiry(of: parts.times.renewal - parts.times.tick / 2, from: now)
-        let askedAt = parts.leaseTime
-        parts.server.read(
-            QueryCompletion<ClusterMachine>(.membership(parts.id)) {
+        renewsAt = basis.expiry(of: local.times.renewal - local.times.tick / 2, from: now)
+        let askedAt = standing.leaseTime
+        replica.raft.read(
+            QueryCompletion<ClusterMachine>(.membership(local.id)) {
                 if case .success(let answer) = $0 { myself.send(.renewed(answer, askedAt: askedAt)) }
             }
         )
@@ -246,9 +258,9 @@ struct MembershipActor: Behavior {
 
     private mutating func renewed(_ answer: ClusterAnswer, askedAt: Nanoseconds, now: Nanoseconds) {
         if let leader = raft.leader { watch.heard(from: leader, at: now) }
-        let time = parts.leaseTime
-        parts.shared.withLock {
-            $0.lease.confirm(askedAt: askedAt, for: parts.times.lease)
+        let time = standing.leaseTime
+        standing.shared.withLock {
+            $0.lease.confirm(askedAt: askedAt, for: local.times.lease)
             if case .membership(let membership) = answer { $0.lease.renew(membership, askedAt: askedAt, now: time) }
         }
     }
@@ -258,9 +270,9 @@ struct MembershipActor: Behavior {
         at now: Nanoseconds,
         _ context: borrowing Context<Message>
     ) {
-        let own = own?.process == parts.process ? own : nil
-        let time = parts.leaseTime
-        let (epoch, current) = parts.shared.withLock { shared in
+        let own = own?.process == local.process ? own : nil
+        let time = standing.leaseTime
+        let (epoch, current) = standing.shared.withLock { shared in
             if let own, own.phase == .suspended { shared.lease.end(through: own.epoch) }
             return (shared.lease.epoch(at: time), shared.lease)
         }
@@ -275,36 +287,37 @@ struct MembershipActor: Behavior {
             if !current.isSurrendered { log.leaseEnded() }
         }
         lease = (epoch, current.lastEnded)
-        names.send(.leaseChanged(lastEnded: current.lastEnded, context.myself))
+        let myself = context.myself
+        names.send(.leaseChanged(lastEnded: current.lastEnded) { myself.send(.namesEnded(through: $0)) })
     }
 
     /// The suspended epochs whose eviction need not wait.
     private func supersededEpochs(in ownership: Ownership) -> [UInt64] {
-        let lease = parts.shared.withLock { $0.lease }
-        return ownership.memberships.filter { $0.phase == .suspended && lease.supersedes($0, on: parts.id) }.map(
+        let lease = standing.shared.withLock { $0.lease }
+        return ownership.memberships.filter { $0.phase == .suspended && lease.supersedes($0, on: local.id) }.map(
             \.epoch
         )
     }
 
     /// A join needs an answered query. This sends one as soon as there is a leader.
     private mutating func hurryJoin(at now: Nanoseconds, _ context: borrowing Context<Message>) {
-        guard raft.leader != nil, raft.term > hurriedTerm, !parts.hasMajority else { return }
+        guard raft.leader != nil, raft.term > hurriedTerm, !standing.hasMajority else { return }
         hurriedTerm = raft.term
         renew(at: now, context)
     }
 
     /// The command that moves this server's membership toward the wanted phase.
     private func membershipCommand(_ own: MembershipEntry?, at now: Nanoseconds) -> ClusterCommand? {
-        if let restored = parts.pendingRestore { return restored }
+        if let restored = replica.pendingRestore { return restored }
         guard let own else {
             guard stop == nil, raft.standing == .voter || raft.standing == .learner else { return nil }
             // An answered query proves that the replica has caught up. Until then, this server could not run its keys.
-            guard parts.hasMajority else { return nil }
+            guard standing.hasMajority else { return nil }
             // `mayVote` has no fallback: a leader of release 0.2.0 promotes every learner that has a membership.
-            return .join(parts.id, process: parts.process, leaseNanoseconds: parts.times.lease, mayVote: parts.mayVote)
+            return .join(local.id, process: local.process, leaseNanoseconds: local.times.lease, mayVote: local.mayVote)
         }
         // An earlier process may still run, for example on a machine whose id was given to this one.
-        guard own.process == parts.process else { return own.phase == .suspended ? nil : .suspend(epoch: own.epoch) }
+        guard own.process == local.process else { return own.phase == .suspended ? nil : .suspend(epoch: own.epoch) }
         if own.epoch <= namesEnded.through, now >= namesEnded.at, !singletons.isRunningAny {
             return .leave(epoch: own.epoch)
         }
@@ -320,7 +333,7 @@ struct MembershipActor: Behavior {
         for record in raft.configuration.records {
             peers[record.id] = try? HostAddress(record.clientAddress)
         }
-        parts.remote.setPeers(peers)
+        links.remote.setPeers(peers)
     }
 
     private mutating func follow(_ event: RemoteEvent, _ context: borrowing Context<Message>) {
@@ -329,7 +342,7 @@ struct MembershipActor: Behavior {
             case .associated(let server, let process): (server, process)
             case .lost(let server, _): (server, nil)
             }
-        parts.shared.withLock { $0.peers[server] = process }
+        standing.shared.withLock { $0.peers[server] = process }
         singletons.associationChanged(with: server, context)
         drainedFor[server] = nil
         log.note(event)
@@ -339,8 +352,8 @@ struct MembershipActor: Behavior {
 
     /// Does not wait for singletons that will get no owner.
     private func flush(_ reply: Reply<Void>) {
-        let placed = parts.replicaView.content.ownership.singletons
-        let hasMajority = parts.hasMajority
+        let placed = replica.view.content.ownership.singletons
+        let hasMajority = standing.hasMajority
         singletons.keepBehindMail(MailMarker { reply() }) { hasMajority && (stop == nil || placed[$0]?.owner != nil) }
     }
 
@@ -348,16 +361,16 @@ struct MembershipActor: Behavior {
     private mutating func reportDrained(_ ownership: Ownership) {
         for membership in ownership.memberships
         where membership.phase == .retiring && drainedFor[membership.server] != membership.epoch {
-            guard !singletons.isDraining, parts.reaches(membership.server, process: membership.process) else {
+            guard !singletons.isDraining, standing.reaches(membership.server, process: membership.process) else {
                 continue
             }
             // It could overtake a message that travels in pieces. Such a message alone would exceed this size.
-            let queuedBytes = parts.remote.traffic.first { $0.server == membership.server }?.queuedBytes ?? 0
+            let queuedBytes = links.remote.traffic.first { $0.server == membership.server }?.queuedBytes ?? 0
             guard queuedBytes < 32 << 10 else { continue }
-            let report = PeerMessage.drained(server: parts.id.rawValue, epoch: membership.epoch)
-            if membership.server == parts.id {
-                drainedBy[parts.id] = membership.epoch
-            } else if parts.remote.inbox(at: membership.server).offer(report) != nil {
+            let report = PeerMessage.drained(server: local.id.rawValue, epoch: membership.epoch)
+            if membership.server == local.id {
+                drainedBy[local.id] = membership.epoch
+            } else if links.remote.inbox(at: membership.server).offer(report) != nil {
                 continue
             }
             drainedFor[membership.server] = membership.epoch
@@ -369,12 +382,12 @@ struct MembershipActor: Behavior {
         at now: Nanoseconds,
         _ context: borrowing Context<Message>
     ) {
-        let own = ownership.memberships.first { $0.server == parts.id && $0.process == parts.process }
+        let own = ownership.memberships.first { $0.server == local.id && $0.process == local.process }
         let senders = ownership.memberships.filter {
-            $0.phase != .suspended && parts.reaches($0.server, process: $0.process)
+            $0.phase != .suspended && standing.reaches($0.server, process: $0.process)
         }
         let hasSuccessor = ownership.memberships.contains {
-            $0.server != parts.id && $0.phase == .active && raft.voters.contains($0.server)
+            $0.server != local.id && $0.phase == .active && raft.voters.contains($0.server)
         }
         let facts = GracefulStop.Facts(
             hasLease: lease.epoch != nil,
@@ -382,18 +395,18 @@ struct MembershipActor: Behavior {
             isDrained: senders.allSatisfy { drainedBy[$0.server] == own?.epoch },
             runsSingletons: singletons.isRunningAny,
             runsNamedActors: namesEnded.through != .max,
-            shouldPassLeadership: hasSuccessor && parts.server.status.current.role == .leader
+            shouldPassLeadership: hasSuccessor && replica.raft.status.current.role == .leader
         )
         while let step = stop?.steps.advance(facts, at: now) {
             switch step {
             case .draining: break
             case .stoppingSingletons: singletons.stopInstances()
             case .leaving:
-                parts.shared.withLock { $0.lease.surrender() }
+                standing.shared.withLock { $0.lease.surrender() }
                 followLease(own, at: now, context)
             case .passingLeadership:
                 let myself = context.myself
-                parts.server.administrate(.transferLeadership(to: nil), AdminCompletion { _ in myself.send(.check) })
+                replica.raft.administrate(.transferLeadership(to: nil), AdminCompletion { _ in myself.send(.check) })
             case .done: stop?.reply()
             }
         }

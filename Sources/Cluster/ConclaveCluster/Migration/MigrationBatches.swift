@@ -30,11 +30,11 @@ struct MigrationBatches: Sendable {
     let type: any DurableBehavior.Type
     let timeout: Duration
 
-    private var parts: ClusterParts { repairs.cluster.parts }
+    private var access: ReadAccess { repairs.cluster.access }
 
     /// Of the old states, and of the new ones. It is large, because each commit displaces the id of an earlier repair.
     private var limitBytes: Int {
-        max(1, min(DurableLimit.turnBytes, (parts.server.memoryLimit?.stateBytes ?? .max) / 32))
+        max(1, min(DurableLimit.turnBytes, (access.replica.raft.memoryLimit?.stateBytes ?? .max) / 32))
     }
 
     /// Migrates the next states. While the cluster commits turns, it then rests as long as it has converted.
@@ -53,11 +53,11 @@ struct MigrationBatches: Sendable {
         var changes: [Change] = []
         var count = 0
         var bytes = 0
-        let began = parts.now
-        var work: Duration { .nanoseconds(parts.now.since(began)) }
+        let began = access.local.now
+        var work: Duration { .nanoseconds(access.local.now.since(began)) }
         repeat {
             let slice = try await states.peek(
-                count: min(Self.sliceCount, parts.durable.migrationBatchCount - count),
+                count: min(Self.sliceCount, access.registry.options.migrationBatchCount - count),
                 bytes: min(Self.sliceBytes, limitBytes - bytes)
             )
             for (old, outcome) in zip(slice, try await convert(slice, recorded: conditions.record.digests)) {
@@ -73,13 +73,14 @@ struct MigrationBatches: Sendable {
             }
             // Only a full batch leaves a part of a slice.
             if bytes < limitBytes { states.removeFirst(slice.count) }
-        } while !states.isEmpty && count < parts.durable.migrationBatchCount && bytes < limitBytes && work < .seconds(1)
+        } while !states.isEmpty && count < access.registry.options.migrationBatchCount && bytes < limitBytes
+            && work < .seconds(1)
         if states.isEmpty { batch.last = nil }
         let rest = work
         let time = try await repairs.read(timeout) { $0.time.now }
         batch.storedCount = try await store(changes, willStore)
         if time != conditions.time, batch.last != nil {
-            try await parts.system.clock.sleep(for: min(rest, .seconds(1)))
+            try await access.local.system.clock.sleep(for: min(rest, .seconds(1)))
         }
         return batch
     }
@@ -90,13 +91,13 @@ struct MigrationBatches: Sendable {
     func convert(_ states: [OlderStates.Found], recorded: Set<UInt64>) async throws -> [Outcome] {
         let done = Outcomes()
         while case let rest = states.dropFirst(done.all.count), !rest.isEmpty {
-            let trapped = parts.trappedStates.withLock { $0[kind] ?? [] }
+            let trapped = access.coders.trappedStates.withLock { $0[kind] ?? [] }
             guard trapped.count < StateConverter.trapLimit else {
                 let problem = "decoding has trapped for \(trapped.count) states of \(kind)"
                 throw ClusterError(.limit, "\(problem). Correct init(from:) or the states, and restart the server")
             }
             do {
-                try await parts.isolated(for: .migrations, timeout: timeout) { [type] in
+                try await access.coders.run(for: .migrations, timeout: timeout) { [type] in
                     for (actor, state) in rest {
                         let outcome: Outcome =
                             trapped.contains(state)
@@ -107,7 +108,7 @@ struct MigrationBatches: Sendable {
                 }
             } catch is CoderTrap {
                 guard let culprit = states.dropFirst(done.all.count).first?.state else { break }
-                parts.trappedStates.withLock {
+                access.coders.trappedStates.withLock {
                     if $0[kind]?.contains(culprit) != true { $0[kind, default: []].append(culprit) }
                 }
             }

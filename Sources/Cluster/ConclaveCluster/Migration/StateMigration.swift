@@ -17,12 +17,13 @@ package struct StateMigration: Sendable {
     private let planID: String
     private let timeout: Duration
 
-    private var parts: ClusterParts { repairs.cluster.parts }
+    private var local: LocalServer { repairs.cluster.local }
+    private var replica: LocalReplica { repairs.cluster.replica }
 
     /// - Parameter requestID: names the migration in the log.
     package init(_ repairs: DurableRepairs, of kind: String, requestID: String, _ timeout: Duration) throws {
         self.repairs = repairs
-        self.kind = try DurableRepairs.kindOfActors(kind)
+        self.kind = try ClusterName(ofActors: kind)
         self.timeout = timeout
         let type = try repairs.requiredType(of: self.kind)
         version = UInt64(clamping: type.version)
@@ -72,7 +73,7 @@ package struct StateMigration: Sendable {
         } else if repairs.isForced || !conditions.record.hasRoomForHosts, let doubt = conditions.doubt {
             warnings.append(doubt)
         }
-        if parts.memberStatus(parts.replicaView.content.ownership).isAnyAbsent {
+        if replica.memberStatus(replica.view.content.ownership).isAnyAbsent {
             warnings.append("a server is not active. It must not return with a lower version")
         }
         var states = OlderStates(of: kind, below: version, in: repairs.cluster.durableActors, timeout: timeout)
@@ -109,7 +110,7 @@ package struct StateMigration: Sendable {
             case .planned:
                 guard try await readiness() != nil else { break }
                 let text = "the repair \(request.id) migrates \(kind). " + progress.planLines.joined(separator: "; ")
-                parts.system.publishAndPrintWhole(parts.logLine(.warning, text, logFields))
+                local.system.publishAndPrintWhole(local.logLine(.warning, text, logFields))
                 progress.phase = .converting
             case .converting: if let conditions = try await readiness() { try await convert(&progress, conditions) }
             case .checking, .done: try await check(&progress)
@@ -122,23 +123,23 @@ package struct StateMigration: Sendable {
     }
 
     private func conditions() async throws -> MigrationConditions {
-        try await repairs.read(timeout) { [kind, version, parts] in
-            MigrationConditions(of: kind, version: version, in: $0, parts.replicaView.content.ownership)
+        try await repairs.read(timeout) { [kind, version, replica] in
+            MigrationConditions(of: kind, version: version, in: $0, replica.view.content.ownership)
         }
     }
 
     /// Waits, because a program may migrate right after `host`. Nil if only a survey is still in the way.
     private func readiness() async throws -> MigrationConditions? {
-        let began = parts.now
+        let began = local.now
         while true {
             let conditions = try await conditions()
             let obstacle = conditions.obstacle(isForced: repairs.isForced)
             if obstacle == nil, !conditions.isSurveyRunning { return conditions }
-            if Duration.nanoseconds(parts.now.since(began)) >= timeout {
+            if Duration.nanoseconds(local.now.since(began)) >= timeout {
                 if let obstacle { throw obstacle }
                 return nil
             }
-            try await parts.system.clock.sleep(for: .nanoseconds(parts.times.tick))
+            try await local.system.clock.sleep(for: .nanoseconds(local.times.tick))
         }
     }
 
@@ -181,7 +182,7 @@ package struct StateMigration: Sendable {
     private var logFields: [String: String] { ["kind": kind.text, "request": request.id.text] }
 
     private func log(_ level: LogLine.Level, _ text: String) {
-        parts.log(level, "the repair \(request.id) \(text)", logFields, printed: level == .warning)
+        local.log(level, "the repair \(request.id) \(text)", logFields, printed: level == .warning)
     }
 }
 

@@ -36,8 +36,8 @@ struct NameKeeper: Behavior {
         case answered(ticket: UInt64, Result<ClusterAnswer, RaftError>)
         case actorEnded(ClusterName, token: UInt64)
         case retry
-        /// Answered with `namesEnded` when all actors of the epochs up to this one were killed or have stopped.
-        case leaseChanged(lastEnded: UInt64, ActorRef<MembershipActor.Message>)
+        /// Calls `report` when all actors of the epochs up to this one were killed or have stopped.
+        case leaseChanged(lastEnded: UInt64, report: @Sendable (UInt64) -> Void)
         case stopped(ClusterName)
         case stopTimedOut
         case killedHaveEnded
@@ -45,17 +45,25 @@ struct NameKeeper: Behavior {
 
     private typealias Applicant = (address: StoredAddress, reference: AnyReference)
 
-    private let parts: ClusterParts
+    private let local: LocalServer
+    private let standing: ServerStanding
+    private let replica: LocalReplica
+    private let mappedNames: MappedNames
     private var claims = NameClaims()
     private var requests: [NameClaims.Request: (name: ClusterName, applicant: Applicant?, reply: Reply<UInt64>)] = [:]
     private var holders: [ClusterName: (actor: any NamedActor, unwatch: @Sendable () -> Void)] = [:]
     /// The former holders that a graceful stop waits for.
     private var leaving: [ClusterName: any NamedActor] = [:]
     /// What the membership actor has yet to learn.
-    private var report: (lastEnded: UInt64, membershipActor: ActorRef<MembershipActor.Message>)?
+    private var report: (lastEnded: UInt64, send: @Sendable (UInt64) -> Void)?
     private var isRetryDue = false
 
-    init(_ parts: ClusterParts) { self.parts = parts }
+    init(_ local: LocalServer, _ standing: ServerStanding, _ replica: LocalReplica, _ mappedNames: MappedNames) {
+        self.local = local
+        self.standing = standing
+        self.replica = replica
+        self.mappedNames = mappedNames
+    }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         // Checked for each message, so that a long mailbox does not delay the kills.
@@ -77,18 +85,16 @@ struct NameKeeper: Behavior {
         case .retry:
             isRetryDue = false
             perform(claims.retry(), context)
-        case .leaseChanged(let lastEnded, let membershipActor): report = (lastEnded, membershipActor)
+        case .leaseChanged(let lastEnded, let send): report = (lastEnded, send)
         case .stopped(let name): leaving[name] = nil
         case .stopTimedOut:
             killLeaving()
-            context.after(.nanoseconds(parts.times.margin), send: .killedHaveEnded)
+            context.after(.nanoseconds(local.times.margin), send: .killedHaveEnded)
         case .killedHaveEnded: leaving = [:]
         }
-        if leaving.isEmpty, let (lastEnded, membershipActor) = report.take() {
-            membershipActor.send(.namesEnded(through: lastEnded))
-        }
+        if leaving.isEmpty, let (lastEnded, send) = report.take() { send(lastEnded) }
         if claims.needsRetry, !exchange(&isRetryDue, with: true) {
-            context.after(.nanoseconds(parts.times.tick), send: .retry)
+            context.after(.nanoseconds(local.times.tick), send: .retry)
         }
     }
 
@@ -98,7 +104,7 @@ struct NameKeeper: Behavior {
     }
 
     private mutating func followLease(_ context: borrowing Context<Message>) {
-        let epoch = parts.epoch
+        let epoch = standing.epoch
         guard epoch != claims.epoch else { return }
         endHolders(context)
         perform(claims.setEpoch(epoch), context)
@@ -106,14 +112,14 @@ struct NameKeeper: Behavior {
 
     /// After a surrender, the actors may stop by themselves for as long as their names are safe.
     private mutating func endHolders(_ context: borrowing Context<Message>) {
-        let until = parts.shared.withLock { $0.lease.surrenderedUntil }
-        let now = parts.leaseTime
+        let until = standing.shared.withLock { $0.lease.surrenderedUntil }
+        let now = standing.leaseTime
         let myself = context.myself
         guard until > now else {
             for (_, actor) in takeHolders() { actor.kill() }
             return
         }
-        context.after(.nanoseconds(min(until - now, parts.times.patience)), send: .stopTimedOut)
+        context.after(.nanoseconds(min(until - now, local.times.patience)), send: .stopTimedOut)
         for (name, actor) in takeHolders() {
             leaving[name] = actor
             actor.stop { myself.send(.stopped(name)) }
@@ -123,7 +129,7 @@ struct NameKeeper: Behavior {
     private mutating func takeHolders() -> [(ClusterName, any NamedActor)] {
         exchange(&holders, with: [:]).sorted { $0.key < $1.key }.map { name, holder in
             holder.unwatch()
-            parts.mappedNames.remove(name)
+            mappedNames.remove(name)
             return (name, holder.actor)
         }
     }
@@ -135,17 +141,17 @@ struct NameKeeper: Behavior {
         for step in steps {
             switch step {
             case .propose(let ticket, let command):
-                let completion = CommandCompletion<ClusterMachine> { [parts] in
-                    if !parts.isStopped { myself.send(.answered(ticket: ticket, $0)) }
+                let completion = CommandCompletion<ClusterMachine> { [standing] in
+                    if !standing.isStopped { myself.send(.answered(ticket: ticket, $0)) }
                 }
-                parts.server.propose(command.encoded, completion)
+                replica.raft.propose(command.encoded, completion)
             case .grant(let request, let name, let token):
                 guard let (_, applicant, reply) = requests.removeValue(forKey: request), let applicant else { continue }
                 if holders[name] == nil {
                     let actor = applicant.reference.handle.untyped
-                    parts.mappedNames.add(name, token: token, applicant.address, applicant.reference)
+                    mappedNames.add(name, token: token, applicant.address, applicant.reference)
                     holders[name] = (actor, actor.watch { myself.send(.actorEnded(name, token: token)) })
-                    parts.log(.debug, "registered \(name)", ["name": name.text, "token": "\(token)"])
+                    local.log(.debug, "registered \(name)", ["name": name.text, "token": "\(token)"])
                 }
                 reply(token)
             case .finish(let request, let answer):
@@ -153,8 +159,8 @@ struct NameKeeper: Behavior {
                 if let error = Self.error(answer, name) { reply(throwing: error) } else { reply(0) }
             case .forget(let name):
                 holders.removeValue(forKey: name)?.unwatch()
-                parts.mappedNames.remove(name)
-                parts.log(.debug, "freed \(name)", ["name": name.text])
+                mappedNames.remove(name)
+                local.log(.debug, "freed \(name)", ["name": name.text])
             }
         }
     }

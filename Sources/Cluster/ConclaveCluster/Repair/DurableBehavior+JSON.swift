@@ -3,13 +3,6 @@ import ConclaveClusterState
 import ConclaveCoding
 import ConclaveText
 
-/// An operator's message, ready for the router.
-struct PreparedMessage: Sendable {
-    let bytes: [UInt8]
-    let digest: MessageDigest
-    let readers: [JSONReplies.Reader]
-}
-
 // Between stored bytes and an operator's JSON. All of this runs the program's code: see `ActorCluster.isolated`.
 extension DurableBehavior {
     /// The JSON of the value that a turn would see. Nil if the type cannot read the state.
@@ -83,7 +76,7 @@ extension DurableBehavior {
             // The inspector shows the stored form if the type has other fields than the state. A default must not take
             // the place of a value that the operator has seen.
             guard !audit.mayReplaceDropped || Set(audit.dropped).isSubset(of: removedFields),
-                let shown = try? JSONTree(parsing: Array(DurableDirectory.json(old.bytes).utf8)),
+                let shown = try? JSONTree(parsing: Array(untypedJSON(old.bytes).utf8)),
                 let typed = try? JSONTree(parsing: Array(TypedJSON.text(of: opened.value).utf8))
             else { throw error }
             edited = try TypedJSON.decode(Self.self, from: tree.carried(from: shown, to: typed), dates: dates)
@@ -123,69 +116,19 @@ extension DurableBehavior {
     }
 }
 
-/// The same for a kind of job.
-struct JobJSON: Sendable {
-    typealias Stored = (bytes: [UInt8], cancellation: [UInt8], hints: TypeHints)
-
-    /// Nil if the type cannot read the job.
-    let text: @Sendable ([UInt8]) -> String?
-    /// `mayOpen` says whether the type reads `old`.
-    let stored: @Sendable (JSONTree, _ old: [UInt8], _ mayOpen: Bool) throws -> Stored
-
-    init<Input, Value, Message>(_ kind: JobKind<Input, Value, Message>, limitBytes: Int) {
-        @Sendable func open(_ bytes: [UInt8], _ audit: FieldAudit) throws -> Input {
-            try WireFormat.decodeWhole(Input.self, from: bytes, context: nil, encodingContext: nil, audit: audit)
-        }
-        text = { bytes in
-            let audit = FieldAudit()
-            guard let input = try? open(bytes, audit) else { return nil }
-            return audit.hasCaughtErrors ? TypeHints(of: input).json(bytes) : try? TypedJSON.text(of: input)
-        }
-        stored = { tree, old, mayOpen in
-            let input: Input
-            if mayOpen {
-                let audit = FieldAudit()
-                let original = try open(old, audit)
-                let edited = try TypedJSON.decode(Input.self, from: tree, dates: NumericDates(of: original))
-                if audit.hasCaughtErrors { try TypedJSON.requireValues(of: tree, in: edited) }
-                input = try TypedJSON.keepingUnedited(of: original, in: edited)
-            } else {
-                input = try TypedJSON.decode(Input.self, from: tree, dates: NumericDates(inUnreadable: old))
+extension DurableBehavior {
+    /// Of those states that this type can read.
+    static func hints(of states: [StoredState]) -> TypeHints {
+        var hints = TypeHints()
+        for stored in states where stored.version <= UInt64(clamping: version) {
+            var form = StoredForm<Self>()
+            let value = try? form.open(stored.bytes) {
+                try encodeDurable(Self(), limit: .max)
+            } mayDrop: { _ in
+                true
             }
-            let bytes = try encodeStored(input, as: "a job", limit: limitBytes)
-            let cancellation = kind.preparesCancellation ? try? encodeStored(kind.message(input, .cancelled)) : nil
-            return (bytes, cancellation ?? [], TypeHints(of: input))
+            if let value { hints.add(value) }
         }
-    }
-}
-
-extension TypedJSON {
-    /// Refuses JSON with a value for which the type has taken another one, as `try?` with a default does.
-    fileprivate static func requireValues(of tree: JSONTree, in value: some Encodable) throws {
-        for field in JSONDifference.all(from: tree.text, to: try text(of: value)) {
-            guard let old = field.old, let new = field.new else { continue }
-            let problem =
-                "this server's type would store \(new.excerpt) in '\(field.path.excerpt)', and not \(old.excerpt)"
-            throw ClusterError(.invalid, "\(problem). Write the value in the form of this build")
-        }
-    }
-
-    /// Gives the fields that were not edited their exact values again. JSON does not show all of some values, such as
-    /// the base of a URL.
-    fileprivate static func keepingUnedited<Value: Codable>(of original: Value, in edited: Value) throws -> Value {
-        let shown = try text(of: original)
-        // A type that changes its own JSON when it is decoded does so in each turn too. The plan lists those fields.
-        guard let copy = try? read(Value.self, from: shown), try text(of: copy) == shown,
-            try WireFormat.contentDigest(of: copy) != WireFormat.contentDigest(of: original)
-        else { return edited }
-        let forms = try [original, copy, edited].map { try encodeDurable($0, limit: .max) }
-        let bytes = try WireFormat.restoring(forms[0], copiedAs: forms[1], in: forms[2])
-        guard let merged = try? bytes.withUnsafeBytes({ try WireFormat.decode(Value.self, from: $0, context: nil) }),
-            try text(of: merged) == text(of: edited)
-        else {
-            let problem = "JSON does not show all of this value, so the edit would change other fields too"
-            throw ClusterError(.invalid, "\(problem). Send a message instead")
-        }
-        return merged
+        return hints
     }
 }

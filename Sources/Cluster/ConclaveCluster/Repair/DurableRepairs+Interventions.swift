@@ -50,7 +50,7 @@ extension DurableRepairs {
         }
         plan.identify(request, record?.job.stored.bytes.revision ?? 0, UInt64(plan.steps.count))
         guard try mayCommit(plan), !plan.steps.isEmpty else { return plan }
-        let old = record.map { DurableDirectory.json($0.job.stored.bytes) } ?? "null"
+        let old = record.map { untypedJSON($0.job.stored.bytes) } ?? "null"
         log(request, "\(cancels ? "cancels" : "retries") the job \(id)", plan, of: id, old: old)
         return try await commit(plan, request) {
             try await cluster.durableActors.intervene(intervention, inJob: key, of: kind, timeout: timeout)

@@ -20,7 +20,7 @@ extension DurableRepairs {
         requestID: String,
         timeout: Duration = .seconds(10)
     ) async throws -> Receipt {
-        let actor = try ActorKey(kind: Self.kindOfActors(kind), key: ClusterName(key, as: "a key"))
+        let actor = try ActorKey(kind: ClusterName(ofActors: kind), key: ClusterName(key, as: "a key"))
         let request = try Repair.Request(requestID, for: ["delete", kind, key])
         for _ in 1..<Self.deletionAttempts where revision == nil && requiredPlanID == nil {
             do { return try await delete(actor, revision: nil, request, timeout) } catch let error as ClusterError {
@@ -37,7 +37,7 @@ extension DurableRepairs {
     @discardableResult
     public func removeKind(_ kind: String, requestID: String, timeout: Duration = .seconds(10)) async throws -> Receipt
     {
-        try await remove(Self.kindOfActors(kind), requestID: requestID, timeout)
+        try await remove(ClusterName(ofActors: kind), requestID: requestID, timeout)
     }
 
     /// Ends all jobs of a kind. It is refused while a server runs the kind. The log has the first 100 jobs.
@@ -82,8 +82,8 @@ extension DurableRepairs {
 
     private func remove(_ kind: ClusterName, requestID: String, _ timeout: Duration) async throws -> Receipt {
         let request = try Repair.Request(requestID, for: ["remove", kind.text])
-        let found = try await read(unlessDone: request, timeout) { [parts = cluster.parts] table in
-            (table.obstacle(toRemoving: kind, parts.replicaView.content.ownership), table)
+        let found = try await read(unlessDone: request, timeout) { [replica = cluster.replica] table in
+            (table.obstacle(toRemoving: kind, replica.view.content.ownership), table)
         }
         guard let (obstacle, table) = found else { return Receipt(wasRepeated: true) }
         if let obstacle { return try obstacle.receipt(for: .removeKind(kind)) }

@@ -10,10 +10,6 @@ extension DurableRepairs {
 
     static func noState(_ actor: ActorKey) -> ClusterError { ClusterError(.notFound, "\(actor) has no stored state") }
 
-    static func kindOfActors(_ kind: String) throws -> ClusterName {
-        try ClusterName(KindName(kind, isJob: false).stored(), as: "a kind")
-    }
-
     // MARK: Reading
 
     func read<Found: Sendable>(_ timeout: Duration, _ body: @escaping @Sendable (DurableTable) -> Found) async throws
@@ -47,7 +43,7 @@ extension DurableRepairs {
     }
 
     func jobCoder(of kind: ClusterName) -> JobJSON? {
-        cluster.parts.jobKinds.withLock { $0.first { $0.name == kind }?.json }
+        cluster.jobs.kinds.withLock { $0.first { $0.name == kind }?.json }
     }
 
     /// Decodes what the operator has written.
@@ -86,13 +82,13 @@ extension DurableRepairs {
     func loggedJSON(of state: StoredState?, _ kind: ClusterName, _ timeout: Duration) async -> String {
         guard let state else { return "null" }
         let typed = try? await typedJSON(of: state, kind: kind, mustBeExact: true, timeout)
-        return typed ?? DurableDirectory.json(state.bytes)
+        return typed ?? untypedJSON(state.bytes)
     }
 
     func json(ofJob bytes: [UInt8], _ kind: ClusterName, _ timeout: Duration) async -> (text: String, isTyped: Bool) {
         let coder = jobCoder(of: kind)
         let typed = try? await cluster.isolated((kind.bytes + bytes).revision, timeout: timeout) { coder?.text(bytes) }
-        return (typed ?? DurableDirectory.json(bytes), typed != nil)
+        return (typed ?? untypedJSON(bytes), typed != nil)
     }
 
     func answer(_ result: Result<[UInt8], any Error>, _ reader: @escaping JSONReplies.Reader, _ timeout: Duration) async
@@ -101,7 +97,7 @@ extension DurableRepairs {
         switch result {
         case .success(let bytes):
             let typed = try? await cluster.isolated(bytes.revision, timeout: timeout) { try reader(bytes) }
-            return Answer(json: typed ?? DurableDirectory.json(bytes), error: nil)
+            return Answer(json: typed ?? untypedJSON(bytes), error: nil)
         case .failure(let error): return Answer(json: nil, error: "\(error)")
         }
     }
@@ -125,7 +121,7 @@ extension DurableRepairs {
     }
 
     static func fields(of old: [UInt8], lostIn new: [UInt8]) -> [String] {
-        let trees = [old, new].map { (try? JSONTree(parsing: Array(DurableDirectory.json($0).utf8))) ?? .null }
+        let trees = [old, new].map { (try? JSONTree(parsing: Array(untypedJSON($0).utf8))) ?? .null }
         return trees[0].paths(lostIn: trees[1])
     }
 
@@ -178,14 +174,14 @@ extension DurableRepairs {
         let fields = more.merging(["kind": kind.text, "request": request.id.text]) { $1 }
         let steps = plan.lines.joined(separator: "; ")
         let text = "the repair \(request.id) \(action). The steps: \(steps). The old value: \(Self.safe(old))"
-        cluster.parts.system.publishAndPrintWhole(cluster.parts.logLine(.warning, text, fields))
+        cluster.system.publishAndPrintWhole(cluster.local.logLine(.warning, text, fields))
     }
 
     /// Takes back the line that has announced the repair.
     func logged(_ error: any Error, _ request: Repair.Request) -> any Error {
         let isUnknown = (error as? ClusterError)?.reason == .outcomeUnknown || error is CancellationError
         let text = "the repair \(request.id) \(isUnknown ? "has an unknown outcome" : "has changed nothing")"
-        cluster.parts.log(.warning, "\(text): \("\(error)".printable)", ["request": request.id.text], printed: true)
+        cluster.local.log(.warning, "\(text): \("\(error)".printable)", ["request": request.id.text], printed: true)
         return error
     }
 
@@ -196,7 +192,7 @@ extension DurableRepairs {
         do {
             let answer = try await submit(repair, timeout)
             if case .delete(let actor, _, _) = repair.change, !answer.oldState.isEmpty {
-                let old = DurableDirectory.json(answer.oldState)
+                let old = untypedJSON(answer.oldState)
                 log(repair.request, "has deleted a later state of \(actor)", receipt.plan, of: actor, old: old)
             }
             return try answer.receipt(for: repair.change).wasRepeated ? Receipt(wasRepeated: true) : receipt
@@ -256,7 +252,7 @@ struct OldValues: Sendable {
             defer { size += value.bytes.count }
             return size < Self.limitBytes
         }
-        return "{" + shown.map { "\($0.key):\(DurableDirectory.json($0.bytes))" }.joined(separator: ",") + "}"
+        return "{" + shown.map { "\($0.key):\(untypedJSON($0.bytes))" }.joined(separator: ",") + "}"
     }
 }
 

@@ -14,18 +14,19 @@ extension DurableRepairs {
     ) async throws -> Set<UInt64> {
         let version = UInt64(clamping: type.version)
         guard state.version < version, VersionRecord.isSurveyOpen(recorded) else { return recorded }
-        let parts = cluster.parts
-        let began = parts.now
+        let local = cluster.local
+        let replica = cluster.replica
+        let began = local.now
         while true {
             let record = try await read(timeout) {
-                VersionRecord(of: kind, version: version, in: $0.map, parts.replicaView.content.ownership)
+                VersionRecord(of: kind, version: version, in: $0.map, replica.view.content.ownership)
             }
             let surveyors = record.isSurveyOpen ? record.activeHosts.map(\.holder) : []
-            if surveyors.isEmpty || surveyors.contains(parts.own) { return record.digests }
-            guard Duration.nanoseconds(parts.now.since(began)) < timeout else {
+            if surveyors.isEmpty || surveyors.contains(local.own) { return record.digests }
+            guard Duration.nanoseconds(local.now.since(began)) < timeout else {
                 throw ClusterError(.conflict, "another server is still surveying the fields of \(kind). Try again")
             }
-            try await parts.system.clock.sleep(for: .nanoseconds(parts.times.tick))
+            try await local.system.clock.sleep(for: .nanoseconds(local.times.tick))
         }
     }
 }

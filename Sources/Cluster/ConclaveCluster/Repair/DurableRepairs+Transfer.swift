@@ -78,14 +78,14 @@ extension DurableRepairs {
     {
         let open = cluster.repairResources.exports
         var export =
-            try cursor.map { try open.export(at: $0, on: cluster.parts) }
+            try cursor.map { try open.export(at: $0, on: cluster.local) }
             ?? StateExport(request, self, timeout: timeout)
         guard export.request == request else {
             throw ClusterError(.invalid, "each page of an export needs the same parameters as its first")
         }
         var page = try await export.nextPage()
         if let cursor { open.remove(cursor) }
-        if !export.isDone { page.next = open.keep(export, on: cluster.parts) }
+        if !export.isDone { page.next = open.keep(export, on: cluster.local) }
         return page
     }
 
@@ -101,7 +101,7 @@ extension DurableRepairs {
 
     /// Takes a snapshot with every turn that was committed before the call, and opens it for `backupPart`.
     package func beginBackup(_ finish: @escaping @Sendable (Result<(id: Int, bytes: Int), ClusterError>) -> Void) {
-        cluster.parts.server.exportSnapshot { result in
+        cluster.replica.raft.exportSnapshot { result in
             finish(
                 result.map { (id: $0.id, bytes: $0.sizeBytes) }.mapError { error in
                     guard case .refused(let refusal) = error else { return .noMajority }
@@ -114,7 +114,7 @@ extension DurableRepairs {
     /// At most 1 MiB. Nil if the backup is no longer open, or has no such offset.
     package func backupPart(_ id: Int, at offset: Int) async -> [UInt8]? {
         let result: Result<[UInt8]?, RaftError> = await withCheckedContinuation { continuation in
-            cluster.parts.server.readExport(id, at: offset, EntryCompletion { continuation.resume(returning: $0) })
+            cluster.replica.raft.readExport(id, at: offset, EntryCompletion { continuation.resume(returning: $0) })
         }
         return try? result.get()
     }

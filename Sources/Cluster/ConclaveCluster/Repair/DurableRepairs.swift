@@ -86,10 +86,10 @@ public struct DurableRepairs: Sendable {
     ///
     /// If this server's type would refuse the state or lose one of its fields, the result is the stored form.
     public func state(_ key: String, of kind: String, timeout: Duration = .seconds(10)) async throws -> Value {
-        let actor = try ActorKey(kind: Self.kindOfActors(kind), key: ClusterName(key, as: "a key"))
+        let actor = try ActorKey(kind: ClusterName(ofActors: kind), key: ClusterName(key, as: "a key"))
         guard let stored = try await read(timeout, { $0.state(of: actor) }) else { throw Self.noState(actor) }
         let json = try await json(of: stored, kind: actor.kind, timeout) { $0.editableJSON(of: stored, actor) }
-        return Value(json: Self.safe(json ?? DurableDirectory.json(stored.bytes)), revision: stored.bytes.revisionText)
+        return Value(json: Self.safe(json ?? untypedJSON(stored.bytes)), revision: stored.bytes.revisionText)
     }
 
     /// Sends a message, and waits until its turn is committed.
@@ -109,12 +109,13 @@ public struct DurableRepairs: Sendable {
         requestID: String,
         timeout: Duration = .seconds(10)
     ) async throws -> Receipt {
-        let actor = try ActorKey(kind: Self.kindOfActors(kind), key: ClusterName(key, as: "a key"))
+        let actor = try ActorKey(kind: ClusterName(ofActors: kind), key: ClusterName(key, as: "a key"))
         let request = try Repair.Request(requestID, for: [kind, key, json])
         let type = try requiredType(of: actor.kind)
         let tree = try JSONTree(parsing: Array(json.utf8))
-        let message = try await decode(request.digest, timeout) { [parts = cluster.parts] in
-            try type.message(from: tree, limit: parts.durable.messageLimitBytes, root: parts.root)
+        let message = try await decode(request.digest, timeout) {
+            [local = cluster.local, registry = cluster.registry] in
+            try type.message(from: tree, limit: registry.options.messageLimitBytes, root: local.root)
         }
         // The program's own request ids must not answer for an operator's.
         let id = try ClusterName("operator/" + requestID)
@@ -162,7 +163,7 @@ public struct DurableRepairs: Sendable {
         requestID: String,
         timeout: Duration = .seconds(10)
     ) async throws -> Receipt {
-        let actor = try ActorKey(kind: Self.kindOfActors(kind), key: ClusterName(key, as: "a key"))
+        let actor = try ActorKey(kind: ClusterName(ofActors: kind), key: ClusterName(key, as: "a key"))
         let request = try Repair.Request(requestID, for: ["replace", kind, key, revision, json])
         let type = try requiredType(of: actor.kind)
         let tree = try JSONTree(parsing: Array(json.utf8))
@@ -183,7 +184,7 @@ public struct DurableRepairs: Sendable {
         receipt.plan.add(Self.differences(from: (old.bytes, typed), to: (new.bytes, newTyped), hints), of: actor.key)
         receipt.plan.identify(request)
         guard try mayCommit(receipt.plan) else { return receipt }
-        let oldJSON = typed ?? DurableDirectory.json(old.bytes)
+        let oldJSON = typed ?? untypedJSON(old.bytes)
         log(request, "replaces the state of \(actor)", receipt.plan, of: actor, old: oldJSON, new: tree)
         let change = Repair.Change.replace(actor, new, revision: old.bytes.revision)
         let repair = Repair(request: request, change: change, mayGrow: new.bytes.count > old.bytes.count)
@@ -217,8 +218,8 @@ public struct DurableRepairs: Sendable {
             throw ClusterError(.notFound, "this server does not run jobs of this kind. Ask one that does")
         }
         let tree = try JSONTree(parsing: Array(json.utf8))
-        let found = try await read(unlessDone: request, timeout) { [parts = cluster.parts] table in
-            let runners = table.runners(of: id.kind, parts.replicaView.content.ownership)
+        let found = try await read(unlessDone: request, timeout) { [replica = cluster.replica] table in
+            let runners = table.runners(of: id.kind, replica.view.content.ownership)
             return (record: Result { try table.job(id) }, runners: runners, time: table.time)
         }
         guard let found else { return Receipt(wasRepeated: true) }

@@ -125,7 +125,7 @@ extension DurableRepairs {
         }
 
         mutating func add(_ action: Action, _ item: InboxItem, of key: ClusterName) {
-            add(action, key, name: item.timer?.text, old: DurableDirectory.json(item.message))
+            add(action, key, name: item.timer?.text, old: untypedJSON(item.message))
         }
 
         mutating func add(_ action: Action, _ job: StartedJob) {
@@ -134,7 +134,7 @@ extension DurableRepairs {
                 action,
                 job.starter.key,
                 name: "\(kind) \(job.id.key.text)",
-                old: DurableDirectory.json(job.stored.bytes)
+                old: untypedJSON(job.stored.bytes)
             )
         }
 

@@ -12,7 +12,7 @@ final class RepairResources: Sendable {
 }
 
 extension ActorCluster {
-    /// Runs the program's coders for a repair. See `ClusterParts.isolated`.
+    /// Runs the program's coders for a repair. See `IsolatedCoders.run`.
     ///
     /// - Parameter input: a digest of what `body` decodes. If that has trapped before, `body` does not run again.
     /// - Parameter limit: an export passes a lower one, so that its traps leave threads for corrections.
@@ -24,9 +24,30 @@ extension ActorCluster {
         _ body: @escaping @Sendable () throws -> Value
     ) async throws -> Value {
         guard !repairResources.trappedInputs.withLock({ $0.contains(input) }) else { throw CoderTrap() }
-        do { return try await parts.isolated(for: .repairs, limit: limit, timeout: timeout, body) } catch is CoderTrap {
+        do { return try await coders.run(for: .repairs, limit: limit, timeout: timeout, body) } catch is CoderTrap {
             repairResources.trappedInputs.withLock { _ = $0.insert(input) }
             throw CoderTrap()
+        }
+    }
+}
+
+extension ActorCluster {
+    var operatorFront: ActorRef<OperatorFront.Message> {
+        get throws {
+            try repairResources.front.withLock { front in
+                if let front { return front }
+                let durable = actors.durable
+                var options = SpawnOptions(restart: .transient, mailbox: .bounded(64, overflow: .rejectNewest))
+                options.stopsAfterMail = true
+                let new = try ActorOrigin.library.marking {
+                    try system.spawn(options: options) { [local, share = durable.admission.addShare()] in
+                        OperatorFront(local: local, router: durable.router, admission: durable.admission, share: share)
+                    }
+                }
+                durable.router.send(.adopt(ActorHandle(new)))
+                front = new
+                return new
+            }
         }
     }
 }

@@ -28,7 +28,7 @@ package struct StateImport: Sendable {
         throws
     {
         self.repairs = repairs
-        self.kind = try DurableRepairs.kindOfActors(kind)
+        self.kind = try ClusterName(ofActors: kind)
         self.timeout = timeout
         replaces = replacing
         request = try Repair.Request(requestID, for: ["import", kind, "\(replacing)"])

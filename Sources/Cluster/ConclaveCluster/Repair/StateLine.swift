@@ -137,6 +137,6 @@ struct StateLine: Sendable {
     }
 
     private static func storedForm(_ bytes: [UInt8]) -> String? {
-        (try? WireFormat.json(bytes) { $0 }) == nil ? nil : DurableDirectory.json(bytes)
+        (try? WireFormat.json(bytes) { $0 }) == nil ? nil : untypedJSON(bytes)
     }
 }

@@ -41,13 +41,13 @@ final class Route<Message: Codable & Sendable>: AnyRoute {
     let router: ActorRef<Message>
     private let destination = RouteDestination<Message>()
 
-    init(_ parts: ClusterParts, membershipActor: ActorRef<MembershipActor.Message>) throws {
+    init(_ local: LocalServer, membershipActor: ActorRef<MembershipActor.Message>) throws {
         var options = SpawnOptions(mailbox: .bounded(RouterLimit.waiting, overflow: .suspendSender))
         // A shutdown stops the router before the cluster, which can then still carry its mail.
         options.stopsAfterMail = true
-        options.shutdown = .timeout(.nanoseconds(parts.times.patience))
+        options.shutdown = .timeout(.nanoseconds(local.times.patience))
         router = try ActorOrigin.library.marking { [destination] in
-            try parts.system.spawn(options: options) {
+            try local.system.spawn(options: options) {
                 SingletonRouter(destination: destination, membershipActor: membershipActor)
             }
         }

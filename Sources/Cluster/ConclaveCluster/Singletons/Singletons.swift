@@ -26,11 +26,17 @@ struct Singletons {
         var instance: Instance?
     }
 
-    private let parts: ClusterParts
+    private let local: LocalServer
+    private let standing: ServerStanding
+    private let links: PeerLinks
     /// In the order of their first use.
     private var slots: [Slot] = []
 
-    init(_ parts: ClusterParts) { self.parts = parts }
+    init(_ local: LocalServer, _ standing: ServerStanding, _ links: PeerLinks) {
+        self.local = local
+        self.standing = standing
+        self.links = links
+    }
 
     var isRunningAny: Bool { slots.contains { $0.instance?.host != nil } }
 
@@ -53,7 +59,7 @@ struct Singletons {
     mutating func hostEnded(_ name: ClusterName, at now: Nanoseconds) {
         guard let index = index(of: name) else { return }
         slots[index].instance?.host = nil
-        slots[index].instance?.resignsAt = now + parts.times.patience
+        slots[index].instance?.resignsAt = now + local.times.patience
     }
 
     func targetEnded(_ name: ClusterName) { if let index = index(of: name) { slots[index].route.pause() } }
@@ -82,7 +88,7 @@ struct Singletons {
             let name = slots[index].name
             guard isCurrent, let placement = ownership.singletons[name], !placement.address.isEmpty,
                 let owner = ownership.membership(epoch: placement.owner), owner.phase == .active,
-                parts.reaches(owner.server, process: owner.process)
+                standing.reaches(owner.server, process: owner.process)
             else {
                 pauseRoute(index, context)
                 continue
@@ -91,7 +97,7 @@ struct Singletons {
             else { continue }
             pauseRoute(index, context)
             slots[index].target = (placement.token, owner.server)
-            slots[index].monitor = slots[index].route.open(to: address, parts.remote, name, context)
+            slots[index].monitor = slots[index].route.open(to: address, links.remote, name, context)
         }
     }
 

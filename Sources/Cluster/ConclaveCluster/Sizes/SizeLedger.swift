@@ -162,22 +162,3 @@ struct SizeLedger: Sendable {
         watches[limit] = watch
     }
 }
-
-/// How near one index is to its limits.
-struct IndexSize: Sendable {
-    let definition: IndexDefinition
-    let phase: StateIndex.Phase
-    let bytes: Int
-    /// See `StateIndex.entryCounts`.
-    let entryCounts: [ClusterName: Int]
-    /// The error of its queries, if a limit is the reason.
-    let refusal: String?
-
-    init(_ index: StateIndex) {
-        definition = index.definition
-        phase = index.phase
-        bytes = index.memoryBytes
-        entryCounts = index.entryCounts
-        refusal = index.failure.flatMap { $0.reason == .limit ? $0.description : nil }
-    }
-}

@@ -28,15 +28,16 @@ package struct ClusterMachine: StateMachine, CommandStamper {
 
     package init(clock: AgreedClock = AgreedClock()) { replicaView = ReplicaView(clock: clock) }
 
-    package init(_ options: ActorClusterOptions, clock: AgreedClock = AgreedClock()) {
+    init(
+        _ settings: DurableTable.Settings,
+        clock: AgreedClock,
+        countedBytes: (@Sendable (Int) -> Int)?,
+        onBrokenTable: (@Sendable (String) -> Void)?
+    ) {
         self.init(clock: clock)
-        countedBytes = options.durable.countedBytes
-        onBrokenTable = options.durable.onBrokenTable
-        durable.settings = DurableTable.Settings(
-            requests: options.requestRetention,
-            inboxLimit: options.durable.inboxLimit,
-            feedLimits: options.durable.feedLimits
-        )
+        self.countedBytes = countedBytes
+        self.onBrokenTable = onBrokenTable
+        durable.settings = settings
     }
 
     package var clock: AgreedClock? { replicaView.clock }

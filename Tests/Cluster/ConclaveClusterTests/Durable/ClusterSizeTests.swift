@@ -99,7 +99,7 @@ private struct Sack: DurableBehavior {
         let world = try World()
         _ = try world.fill("ann", 200_000)
         var bytes: [UInt8] = []
-        let replica = try #require(world.servers.cluster(on: NodeID(1))?.parts.server.simulatedReplica)
+        let replica = try #require(world.servers.cluster(on: NodeID(1))?.replica.raft.simulatedReplica)
         try replica.machine.writeSnapshot { bytes += $0 }
         var restored = ClusterMachine()
         try restored.restoreSnapshot { take in try bytes.withUnsafeBytes(take) }

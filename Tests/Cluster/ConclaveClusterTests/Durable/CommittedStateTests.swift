@@ -74,7 +74,7 @@ private final class ObjectJournal: DurableBehavior, @unchecked Sendable {
         let shown = Mutex(0 as UInt64)
         world.simulation.always("the state is the replica's") { [weak servers = world.servers] in
             guard let servers else { return true }
-            let replicas = servers.servers.compactMap { servers.cluster(on: $0)?.parts.server.simulatedReplica }
+            let replicas = servers.servers.compactMap { servers.cluster(on: $0)?.replica.raft.simulatedReplica }
             var expected: [Int]?
             if let latest = replicas.max(by: { $0.index < $1.index }), latest.index.rawValue >= shown.withLock({ $0 }) {
                 shown.withLock { $0 = latest.index.rawValue }

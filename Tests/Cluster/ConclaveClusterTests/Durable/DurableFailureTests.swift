@@ -91,7 +91,7 @@ import Testing
         let key = try world.key(on: victim)
         let witness = try world.cluster(world.others(than: victim)[0])
         try world.ask(key, .append(1))
-        let before = witness.parts.replicaView.content
+        let before = witness.replica.view.content
         let start = world.simulation.time
         world.servers.cutPower(victim)
         try world.simulation.advance(by: .milliseconds(100))
@@ -101,7 +101,7 @@ import Testing
         #expect(answer == [1])
         #expect(world.simulation.time - start <= Duration.seconds(2))
         let dead = before.ownership.membership(of: victim)?.epoch
-        let after = witness.parts.replicaView.content.shards.kinds.values.flatMap(\.shards)
+        let after = witness.replica.view.content.shards.kinds.values.flatMap(\.shards)
         let pairs = zip(before.shards.kinds.values.flatMap(\.shards), after)
         #expect(pairs.allSatisfy { ($0.owner == dead) == ($0.epoch != $1.epoch) })
     }
@@ -117,7 +117,7 @@ import Testing
         let victim = ofLeader ? leader : world.others(than: leader)[0]
         let key = try world.key(on: victim)
         let witness = world.others(than: victim)[0]
-        let disk = try world.cluster(victim).parts.server.disk
+        let disk = try world.cluster(victim).replica.raft.disk
         func fill(until space: DiskGauge.Space) throws {
             let filler = try world.key(on: witness)
             try world.wait(.seconds(10)) {

@@ -45,7 +45,7 @@ private struct Countdown: DurableBehavior {
     @Test("a commit that is lost with a connection is repeated soon, and applied once", arguments: [false, true])
     func brokenConnection(hasArrived: Bool) throws {
         let world = try DurableWorld()
-        let leader = try #require(world.cluster(NodeID(1)).parts.server.status.current.leader)
+        let leader = try #require(world.cluster(NodeID(1)).replica.raft.status.current.leader)
         let owner = world.others(than: leader)[0]
         let key = try world.key(on: owner)
         try world.ask(key, .append(1), through: owner)

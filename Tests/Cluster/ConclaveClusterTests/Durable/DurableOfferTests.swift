@@ -52,7 +52,7 @@ import Testing
     )
     func overload(fault: Fault, seed: UInt64) throws {
         let world = try DurableWorld(seed: seed) { $0.durable.routerLimit = 20 }
-        let leader = try #require(world.cluster(Self.first).parts.server.status.current.leader)
+        let leader = try #require(world.cluster(Self.first).replica.raft.status.current.leader)
         let caller = seed == 1 || fault == .stop ? world.others(than: leader)[0] : leader
         let keys = try world.running.map { try world.key(on: $0) }
         let journals = try world.journals(caller)
@@ -75,7 +75,7 @@ import Testing
     @Test("only the key of an accepted message waits for an owner that has lost it", .proves("durable-12"))
     func formerOwner() throws {
         let world = try DurableWorld()
-        let leader = try #require(world.cluster(Self.first).parts.server.status.current.leader)
+        let leader = try #require(world.cluster(Self.first).replica.raft.status.current.leader)
         let owner = world.others(than: leader)[0]
         let key = try world.key(on: owner)
         let shard = try ActorKey(kind: Journal.kind, key: key).shard

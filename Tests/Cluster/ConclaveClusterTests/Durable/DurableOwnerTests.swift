@@ -74,7 +74,7 @@ private struct Deck: DurableBehavior {
         let world = try DurableWorld()
         let cluster = try world.cluster(NodeID(1))
         let start = world.simulation.time
-        let releasedAt = cluster.parts.now
+        let releasedAt = cluster.local.now
         try world.simulation.advance(by: .milliseconds(1))
         world.servers.partition([NodeID(1)])
         try world.simulation.run {
@@ -158,8 +158,8 @@ private struct Deck: DurableBehavior {
                 while try await directory.actor("\(key)", of: DurableSum.kind, timeout: long).owner != victim.id {
                     key += 1
                 }
-                let epoch = servers[0].parts.replicaView.content.ownership.membership(of: victim.id)?.epoch ?? 0
-                victim.parts.server.node.kill()
+                let epoch = servers[0].replica.view.content.ownership.membership(of: victim.id)?.epoch ?? 0
+                victim.replica.raft.node.kill()
                 // The leader would do the same after a lease.
                 _ = try await servers[0].client.submit(ClusterCommand.suspend(epoch: epoch).encoded, timeout: long)
                 let owner = try await directory.actor("\(key)", of: DurableSum.kind, timeout: long).owner

@@ -81,9 +81,9 @@ struct DurableWorld: Sendable {
     /// Runs until the running servers agree that they are the hosts.
     func settle(at location: SourceLocation = #_sourceLocation) throws {
         try wait(.seconds(30), at: location) {
-            let processes = try Set(running.map { try cluster($0).parts.process })
+            let processes = try Set(running.map { try cluster($0).local.process })
             return try running.allSatisfy { server in
-                let content = try cluster(server).parts.replicaView.content
+                let content = try cluster(server).replica.view.content
                 let owners = Set(content.shards.kinds.values.flatMap(\.shards).map(\.owner))
                 return Set(owners.map { content.ownership.membership(epoch: $0)?.process ?? 0 }) == processes
             }
@@ -100,7 +100,7 @@ struct DurableWorld: Sendable {
 
     /// According to the replica of the first running server.
     func owner(of key: String, seenBy server: NodeID? = nil) throws -> NodeID? {
-        let content = try cluster(server ?? running[0]).parts.replicaView.content
+        let content = try cluster(server ?? running[0]).replica.view.content
         let shard = content.shards[try ActorKey(kind: Journal.kind, key: key).shard]
         return content.ownership.membership(epoch: shard.owner)?.server
     }

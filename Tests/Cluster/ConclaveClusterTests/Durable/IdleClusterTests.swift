@@ -61,7 +61,7 @@ import Testing
         let world = try idleWorld()
         for server in world.running { world.servers.setClockShift(of: server, seconds: 3600) }
         try world.simulation.advance(by: .seconds(3))
-        let machine = try #require(world.cluster(NodeID(1)).parts.server.simulatedReplica).machine
+        let machine = try #require(world.cluster(NodeID(1)).replica.raft.simulatedReplica).machine
         #expect(machine.durable.time.shift.magnitude > 3_500_000_000)
     }
 

@@ -27,10 +27,10 @@ private struct WrongCredentials: Error {}
     @Test("a job on an idle cluster takes three commits")
     func commits() throws {
         let world = try JobWorld()
-        let before = try world.cluster().parts.server.status.current.commitIndex
+        let before = try world.cluster().replica.raft.status.current.commitIndex
         try world.start(["a"])
         #expect(try world.outcomes() == ["a": [.done("a")]])
-        #expect(try world.cluster().parts.server.status.current.commitIndex.rawValue - before.rawValue == 3)
+        #expect(try world.cluster().replica.raft.status.current.commitIndex.rawValue - before.rawValue == 3)
     }
 
     @Test("starters take turns, so one starter's backlog holds up no other", .proves("job-6"))

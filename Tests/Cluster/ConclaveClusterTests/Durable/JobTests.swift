@@ -137,9 +137,9 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
             return job.name
         }
         for name in 0..<6 { try world.start(["\(name)"]) }
-        let commits = try world.cluster().parts.server.status.current.commitIndex
+        let commits = try world.cluster().replica.raft.status.current.commitIndex
         try world.simulation.advance(by: .seconds(3))
-        #expect(try world.cluster().parts.server.status.current.commitIndex == commits, "waiting jobs write nothing")
+        #expect(try world.cluster().replica.raft.status.current.commitIndex == commits, "waiting jobs write nothing")
         #expect(world.attempts.count == 2)
         #expect(try world.outcomes(after: .seconds(13)).count == 6)
         #expect(world.attempts.map(\.name) == (0..<6).map { "\($0)" })

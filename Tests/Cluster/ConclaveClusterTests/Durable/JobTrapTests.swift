@@ -21,8 +21,8 @@ import Testing
                 // Each query takes a round of Raft.
                 while try await servers[0].durableActors.kinds(timeout: long).first?.shards.count != 3 {}
                 let victim = servers[servers[0].status.leader == servers[1].id ? 2 : 1]
-                let epoch = servers[0].parts.replicaView.content.ownership.membership(of: victim.id)?.epoch ?? 0
-                victim.parts.server.node.kill()
+                let epoch = servers[0].replica.view.content.ownership.membership(of: victim.id)?.epoch ?? 0
+                victim.replica.raft.node.kill()
                 // The leader would do the same after a lease.
                 _ = try await servers[0].client.submit(ClusterCommand.suspend(epoch: epoch).encoded, timeout: long)
                 try await survivesTrap(in: servers[0])

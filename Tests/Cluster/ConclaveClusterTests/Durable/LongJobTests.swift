@@ -59,10 +59,10 @@ private struct Outage: Error, CustomStringConvertible { let description = "no an
             return job.name
         }
         try world.start(["a"])
-        let before = try world.cluster().parts.server.status.current.commitIndex
+        let before = try world.cluster().replica.raft.status.current.commitIndex
         try world.simulation.advance(by: .seconds(5))
         #expect(
-            (4...5).contains(try world.cluster().parts.server.status.current.commitIndex.rawValue - before.rawValue)
+            (4...5).contains(try world.cluster().replica.raft.status.current.commitIndex.rawValue - before.rawValue)
         )
     }
 

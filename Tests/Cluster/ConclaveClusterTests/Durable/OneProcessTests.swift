@@ -157,7 +157,7 @@ import Testing
         _ = try await cluster.register(named, as: "a", timeout: patience)
         let snapshot = DispatchSemaphore(value: 0)
         await withCheckedContinuation { began in
-            cluster.parts.server.snapshots.send(
+            cluster.replica.raft.snapshots.send(
                 .run {
                     began.resume()
                     snapshot.wait()
@@ -167,7 +167,7 @@ import Testing
         try FileManager.default.removeItem(atPath: directory)
         while (try? await add(1, on: cluster)) != nil {}
         _ = try? await named.terminated()
-        #expect(cluster.parts.epoch == nil)
+        #expect(cluster.standing.epoch == nil)
         #expect(system.serverFailure is ClusterError)
         snapshot.signal()
         await system.shutdown()

@@ -52,8 +52,8 @@ private struct Till: DurableBehavior {
         var shards: Int
 
         init(of cluster: ActorCluster) throws {
-            let machine = try #require(cluster.parts.server.simulatedReplica).machine
-            countedBytes = cluster.parts.server.status.stateBytes
+            let machine = try #require(cluster.replica.raft.simulatedReplica).machine
+            countedBytes = cluster.replica.raft.status.stateBytes
             shards = machine.durable.shards.count + machine.durable.jobs.records.count
             try machine.writeSnapshot { snapshotBytes += $0.count }
         }

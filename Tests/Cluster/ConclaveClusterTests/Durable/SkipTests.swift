@@ -68,8 +68,8 @@ private struct Office: Sendable {
     /// What an election, a lost lease or a lost connection would change.
     var standing: [String] {
         servers.servers.compactMap(servers.cluster).map {
-            "\($0.parts.server.status.current.term) \($0.parts.epoch ?? 0) \($0.status.singletons)"
-                + "\($0.status.members.map(\.isConnected)) \($0.parts.replicaView.clock.problem ?? "")"
+            "\($0.replica.raft.status.current.term) \($0.standing.epoch ?? 0) \($0.status.singletons)"
+                + "\($0.status.members.map(\.isConnected)) \($0.replica.view.clock.problem ?? "")"
         }
     }
 }
@@ -95,7 +95,7 @@ private struct Office: Sendable {
             let server = try #require(office.servers.cluster(on: NodeID(2)))
             let connections = SharedValue(0)
             let listener = try desk.spawn { Chime(interval: day * 99) { _ in connections.value += 1 } }
-            server.parts.remoteEvents.subscribe(listener) { _ in true }
+            server.links.events.subscribe(listener) { _ in true }
             Task(executorPreference: server.system.taskExecutor) {
                 try? await server.system.clock.sleep(for: day * 15)
                 events.value.append("clock")

@@ -134,7 +134,7 @@ private struct MarkedJournal: DurableBehavior {
         try world.ask(key, .append(1), through: leader)
         for number in 0..<300 { try world.ask(filler, .append(number), through: leader) }
         world.servers.heal()
-        try world.wait(.seconds(15)) { try world.cluster(lagging).parts.replicaView.content.restores > 0 }
+        try world.wait(.seconds(15)) { try world.cluster(lagging).replica.view.content.restores > 0 }
         try world.simulation.advance(by: .milliseconds(100))
         #expect(watcher.states == [[], [1]] && watcher.error == nil)
     }
@@ -196,11 +196,11 @@ private struct MarkedJournal: DurableBehavior {
             try world.simulation.run { for try await _ in cluster.states(of: RetypedJournal.self, key: "a") {} }
         }
         #expect(error?.reason == .incompatible)
-        #expect(cluster.parts.replicaView.watches.count == 1)
+        #expect(cluster.replica.view.watches.count == 1)
         try world.simulation.run { watcher.cancel() }
         try world.simulation.settle()
         #expect(watcher.error is CancellationError)
-        #expect(cluster.parts.replicaView.watches.count == 0)
+        #expect(cluster.replica.view.watches.count == 0)
         #expect(try Watcher("", on: NodeID(1), in: world).reason == .invalid)
     }
 
@@ -241,6 +241,6 @@ private struct MarkedJournal: DurableBehavior {
         #expect(entries == [7])
         world.servers.partition([cut])
         #expect(#expect(throws: ClusterError.self) { try wait(seconds: 5, for: 1) }?.reason == .noMajority)
-        #expect(cluster.parts.replicaView.watches.count == 0)
+        #expect(cluster.replica.view.watches.count == 0)
     }
 }

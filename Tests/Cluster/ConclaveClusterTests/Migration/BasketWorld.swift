@@ -180,12 +180,12 @@ struct BasketWorld {
 
     func hasNote() throws -> Bool {
         let actor = try ActorKey(kind: "basket", key: rare)
-        return DurableDirectory.json(try #require(try read { $0.state(of: actor) }).bytes).contains("fragile")
+        return untypedJSON(try #require(try read { $0.state(of: actor) }).bytes).contains("fragile")
     }
 
     func record() throws -> VersionRecord {
         let kind = try ClusterName("basket")
-        let view = try cluster().parts.replicaView
+        let view = try cluster().replica.view
         return try read { VersionRecord(of: kind, version: 1, in: $0.map, view.content.ownership) }
     }
 

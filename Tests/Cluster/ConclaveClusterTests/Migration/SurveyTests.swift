@@ -70,10 +70,10 @@ extension BasketSuites {
             try world.visit("today", as: Remarked.self)
             try #require(try world.record().isSurveyOpen)
             // Prolongs the moment of a stop in which Raft still accepts commands.
-            let parts = try world.cluster().parts
-            parts.shared.withLock { $0.isStopped = true }
+            let server = try world.cluster()
+            server.standing.shared.withLock { $0.isStopped = true }
             try world.simulation.advance(by: .seconds(1))
-            parts.shared.withLock { $0.isStopped = false }
+            server.standing.shared.withLock { $0.isStopped = false }
             #expect(try world.record().isSurveyOpen)
             try world.deploy(Remarked.self)
             try world.visit("today", as: Remarked.self)

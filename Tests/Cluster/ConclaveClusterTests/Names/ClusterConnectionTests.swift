@@ -51,8 +51,8 @@ import Testing
         options.storage = .memory()
         options.publishedActorPort = 7102
         let cluster = try await ActorCluster(options, in: system)
-        var changes = cluster.parts.replicaView.changes.events().makeAsyncIterator()
-        var addresses: [String] { cluster.parts.server.status.current.configuration.records.map(\.clientAddress) }
+        var changes = cluster.replica.view.changes.events().makeAsyncIterator()
+        var addresses: [String] { cluster.replica.raft.status.current.configuration.records.map(\.clientAddress) }
         while addresses.allSatisfy(\.isEmpty) { await changes.next() }
         #expect(addresses == ["127.0.0.1:7102"])
         await system.shutdown()

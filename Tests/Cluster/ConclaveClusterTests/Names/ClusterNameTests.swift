@@ -149,7 +149,7 @@ import Testing
         let start = world.simulation.time
         try world.simulation.run {
             var lookups = NameLookups()
-            for _ in 0..<10 { _ = try? await lookups.find("a", of: Int.self, since: cluster.parts.now, in: cluster) }
+            for _ in 0..<10 { _ = try? await lookups.find("a", of: Int.self, since: cluster.local.now, in: cluster) }
         }
         let waited = world.simulation.time - start
         #expect(waited > .seconds(1) && waited < .seconds(4))

@@ -10,7 +10,7 @@ import Testing
     /// A pair whose first server has room for four groups.
     private func smallPair() throws -> ServerPair {
         let pair = try ServerPair()
-        pair.home.parts.groups.withLock { $0 = GroupTable(limit: 4) }
+        pair.home.groups.table.withLock { $0 = GroupTable(limit: 4) }
         return pair
     }
 
@@ -24,7 +24,7 @@ import Testing
             room.join(member)
             room.leave(member)
         }
-        #expect(pair.home.parts.groups.withLock { $0.count } <= 2)
+        #expect(pair.home.groups.table.withLock { $0.count } <= 2)
         try pair.home.group("0", of: Message.self).join(member)
         try pair.simulation.advance(by: .milliseconds(50))
         #expect(try pair.away.group("0", of: Message.self).count == 1)

@@ -172,9 +172,9 @@ import Testing
         let actor = try world.spawn(on: NodeID(1))
         let name = try ClusterName("a")
         let token = try world.simulation.run { try await home.register(actor.mapping(Int.self) { .add($0) }, as: "a") }
-        #expect(home.parts.mappedNames.latest(of: name, token: token) != nil)
+        #expect(home.mappedNames.latest(of: name, token: token) != nil)
         try world.simulation.run { try await home.unregister("a") }
-        #expect(home.parts.mappedNames.latest(of: name, token: token) == nil)
+        #expect(home.mappedNames.latest(of: name, token: token) == nil)
         #expect(clusterFailure { try find("a", from: world.cluster(NodeID(2)), world) } == .notFound)
     }
 

@@ -108,7 +108,7 @@ import Testing
     func outdatedStep() throws {
         let world = try CounterCluster(servers: 4)
         let leader = try world.cluster(#require(world.cluster(NodeID(1)).status.leader))
-        let server = leader.parts.server
+        let server = leader.replica.raft
         let others = world.others(than: leader.id)
         let earlier = server.status.current.configuration
         try world.simulation.run { try await leader.remove(others[0]) }

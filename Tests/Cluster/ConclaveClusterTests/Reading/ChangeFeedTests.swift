@@ -94,7 +94,7 @@ private func reason(_ call: () async throws -> Any?) async -> ClusterError.Reaso
             #expect(pages.map(\.isCurrent) == [false, false, true, false, false, true])
             let writer = Task(executorPreference: cluster.system.taskExecutor) {
                 try await cluster.system.clock.sleep(for: .seconds(20))
-                #expect(cluster.parts.replicaView.changeWaits.count == 1)
+                #expect(cluster.replica.view.changeWaits.count == 1)
                 _ = try await journals.ask("b") { .init(steps: [.delete], reply: $0) }
             }
             let last = try await reader.next()
@@ -131,7 +131,7 @@ private func reason(_ call: () async throws -> Any?) async -> ClusterError.Reaso
         readers[0].cancel()
         world.servers.partition([NodeID(2)])
         try world.simulation.advance(by: .seconds(5))
-        #expect(try world.running.map { try world.cluster($0).parts.replicaView.changeWaits.count } == [0, 0, 1])
+        #expect(try world.running.map { try world.cluster($0).replica.view.changeWaits.count } == [0, 0, 1])
         let ends = try world.simulation.run {
             await world.servers.stop(NodeID(3))
             return await [readers[0].value, readers[1].value, readers[2].value]
@@ -188,7 +188,7 @@ private func reason(_ call: () async throws -> Any?) async -> ClusterError.Reaso
         try world.directory { directory in
             #expect(await reason { try await directory.changes(of: "typo").first { _ in true } } == .notFound)
             #expect(try await !directory.isFollowed(Journal.kind))
-            #expect(directory.parts.replicaView.content.shards.version == .v3)
+            #expect(directory.access.replica.view.content.shards.version == .v3)
             _ = try await directory.changes(of: Journal.kind).first { _ in true }
             #expect(try await directory.isFollowed(Journal.kind))
         }
@@ -207,7 +207,7 @@ private func reason(_ call: () async throws -> Any?) async -> ClusterError.Reaso
         }
         let text = error?.description ?? ""
         #expect(error?.reason == .incompatible && text.contains("\(NodeID(3))"))
-        #expect(cluster.parts.replicaView.content.shards.version == .v3)
+        #expect(cluster.replica.view.content.shards.version == .v3)
     }
 
     @Test("a position of another kind, cluster, restore or recovery is refused", .proves("feed-2"))

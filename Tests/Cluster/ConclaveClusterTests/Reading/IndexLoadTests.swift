@@ -186,7 +186,7 @@ extension PackedSet {
         #expect(try await [single.count(timeout: patience), single.count(4, timeout: patience)] == [keys, keys])
         #expect(try await multiple.count(name, below: 4, timeout: patience) == 0)
         #expect(try await multiple.count(name, from: 4, timeout: patience) == keys)
-        let reports = cluster.parts.replicaView.reads.reports(of: try ClusterName(Crate.kind))
+        let reports = cluster.replica.view.reads.reports(of: try ClusterName(Crate.kind))
         #expect(reports.map(\.entries) == [keys, 10 * keys])
         await system.shutdown()
     }

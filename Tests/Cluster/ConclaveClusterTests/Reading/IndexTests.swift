@@ -175,7 +175,7 @@ private func refusal(_ call: () async throws -> Any) async -> ClusterError? {
         #expect(throws: ClusterError.self) { try world.simulation.run { try await index.count(timeout: .seconds(1)) } }
         world.servers.heal()
         #expect(try world.simulation.run { try await (index.find(1).keys, index.count()) } == ([new], 1))
-        #expect(lagging.parts.replicaView.content.restores > 0)
+        #expect(lagging.replica.view.content.restores > 0)
     }
 
     @Test("an index follows corrections, imports and deletions", .proves("read-2"), arguments: [1, 3])
@@ -251,7 +251,7 @@ private func refusal(_ call: () async throws -> Any) async -> ClusterError? {
         let loud = try world.cluster(NodeID(3))
         let kind = try ClusterName("bill")
         let trapped = (0..<StateConverter.trapLimit).map { StoredState(version: 0, bytes: [UInt8($0)]) }
-        loud.parts.trappedStates.withLock { $0[kind] = trapped }
+        loud.coders.trappedStates.withLock { $0[kind] = trapped }
         try world.simulation.run {
             _ = try await bills.ask("1") { .set(OldBill(name: "ann"), $0) }
             let varying = await refusal { try await tagged.index(TaggedBill.self, by: "id").count() }

@@ -135,7 +135,7 @@ private struct RenamedOrder: DurableBehavior {
         narrow.bind(to: try StateConverter(Order.self, paths: narrow.fields.map(\.path)))
         let readStates = try world.directory { [narrow] directory in
             var reader = ShardReader(try ClusterName("order"), onlyStates: true, in: directory, timeout: .seconds(9))
-            reader.filter = narrow
+            reader.narrowing = narrow.candidates
             var count = 0
             while let shard = try await reader.next() { count += shard.count }
             return count

@@ -292,7 +292,7 @@ private final class Shop: Sendable {
             try shop.simulation.run { try await cluster.requireCompatibleTypes([Changed<Renamed>.self]) }
         }
         #expect(error?.reason == .incompatible && error?.description.contains("'cents'") == true)
-        #expect(cluster.parts.replicaView.content.shards.kinds.values.allSatisfy { $0.fields.isEmpty })
+        #expect(cluster.replica.view.content.shards.kinds.values.allSatisfy { $0.fields.isEmpty })
         try shop.simulation.run { try await cluster.requireCompatibleTypes([Stored.self, Changed<Older>.self]) }
     }
 

@@ -17,14 +17,14 @@ struct JobLog {
     private enum Trouble { case retry, unreadable, missingServer, hungAttempts }
 
     private let kind: ClusterName
-    private let parts: ClusterParts
+    private let local: LocalServer
     private let counter = WorkCounter()
     private var warnings: [Trouble: WarningLimit] = [:]
 
-    init(_ kind: ClusterName, _ parts: ClusterParts) {
+    init(_ kind: ClusterName, _ local: LocalServer, _ registry: KindRegistry) {
         self.kind = kind
-        self.parts = parts
-        parts.counters.withLock { [counter] in $0.attempts[KindName(kind).name] = counter }
+        self.local = local
+        registry.counters.withLock { [counter] in $0.attempts[KindName(kind).name] = counter }
     }
 
     mutating func note(_ event: JobEvent) {
@@ -81,21 +81,21 @@ struct JobLog {
             "kind": job.id.kind.text, "key": job.id.key.text, "starterKind": job.starter.kind.text,
             "starterKey": job.starter.key.text,
         ]
-        parts.log(level, "the job \(job.id) of \(job.starter) \(text)", fields, printed: true)
+        local.log(level, "the job \(job.id) of \(job.starter) \(text)", fields, printed: true)
     }
 
     private func warn(_ text: String) {
-        parts.log(.warning, "the jobs \(kind) \(text)", ["kind": kind.text], printed: true)
+        local.log(.warning, "the jobs \(kind) \(text)", ["kind": kind.text], printed: true)
     }
 
     private func countFailure() {
         counter.add(hasFailed: true)
-        parts.system.recorder.addFailure()
+        local.system.recorder.addFailure()
     }
 
     private mutating func level(_ trouble: Trouble) -> LogLine.Level {
-        let interval = parts.times.warningInterval
-        return warnings[trouble, default: WarningLimit()].allows(at: parts.now, every: interval) ? .warning : .debug
+        let interval = local.times.warningInterval
+        return warnings[trouble, default: WarningLimit()].allows(at: local.now, every: interval) ? .warning : .debug
     }
 }
 

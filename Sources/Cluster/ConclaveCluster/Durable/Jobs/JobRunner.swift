@@ -31,7 +31,11 @@ struct JobRunner: Behavior {
         var endedBy: Surprise.Kind?
     }
 
-    let parts: ClusterParts
+    let local: LocalServer
+    let standing: ServerStanding
+    let replica: LocalReplica
+    let registry: KindRegistry
+    let jobs: JobRegistry
     var core: JobRunnerCore
     /// By the claim's token.
     var workers: [UInt64: Worker] = [:]
@@ -44,48 +48,60 @@ struct JobRunner: Behavior {
     private var effects: [JobRunnerCore.Effect] = []
     private var drained: Reply<Void>?
 
-    init(_ kind: ClusterName, _ options: JobOptions, _ code: JobCode, _ parts: ClusterParts) {
+    init(
+        _ kind: ClusterName,
+        _ options: JobOptions,
+        _ code: JobCode,
+        _ local: LocalServer,
+        _ standing: ServerStanding,
+        _ replica: LocalReplica,
+        _ registry: KindRegistry,
+        _ jobs: JobRegistry
+    ) {
         self.kind = kind
         self.code = code
-        self.parts = parts
-        core = JobRunnerCore(kind, options, parts.own, parts.times)
+        self.local = local
+        self.standing = standing
+        self.replica = replica
+        self.registry = registry
+        self.jobs = jobs
+        core = JobRunnerCore(kind, options, local.own, local.times)
         core.losesCheckpoints = PlantedBug.lostCheckpoint.fires
-        ticker = Ticker(parts, sending: .tick)
-        log = JobLog(kind, parts)
+        ticker = Ticker(local, standing, replica, sending: .tick)
+        log = JobLog(kind, local, registry)
     }
 
     mutating func started(_ context: borrowing Context<Message>) {
         let myself = context.myself
         context.runAfterReadyActors()
         ticker.start(context)
-        parts.jobStops.subscribe(myself) { .stop }
-        parts.replicaView.jobs.subscribe(to: kind, as: parts.own) { myself.send(.updated($0)) }
-        parts.readReplica(
-            DurableQuery { [kind, parts] table in
-                myself.send(.updated(JobUpdate(kind, parts.own, keys: nil, table, parts.replicaView.content.ownership)))
+        jobs.stops.subscribe(myself) { .stop }
+        replica.view.jobs.subscribe(to: kind, as: local.own) { myself.send(.updated($0)) }
+        replica.read(
+            DurableQuery { [kind, local, replica] table in
+                myself.send(.updated(JobUpdate(kind, local.own, keys: nil, table, replica.view.content.ownership)))
             }
         )
     }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-        let parts = parts
         switch consume message {
         case .updated(var update):
             if !update.claims.isEmpty { readLease() }
             delayCancellations(in: &update, context)
             let isAnyBlamed = update.claims.contains { $0.record?.isBlamed == true }
-            let members = isAnyBlamed ? parts.memberStatus(parts.replicaView.content.ownership) : MemberStatus()
+            let members = isAnyBlamed ? replica.memberStatus(replica.view.content.ownership) : MemberStatus()
             core.follow(update, members: members)
-        case .proposed(let sequence, let result): core.proposed(sequence, result, at: parts.now)
+        case .proposed(let sequence, let result): core.proposed(sequence, result, at: local.now)
         case .tick:
             ticker.ticked()
             readLease()
             for worker in workers.values where worker.endedBy != .lostAttempt { readCheckpoint(of: worker.claim) }
-            core.tick(at: parts.now)
+            core.tick(at: local.now)
         case .wake: break
         case .timedOut(let token):
             readCheckpoint(of: workers[token]?.claim)
-            core.timedOut(token, at: parts.now)
+            core.timedOut(token, at: local.now)
         case .overdue(let token):
             readCheckpoint(of: workers[token]?.claim)
             core.overdue(token)
@@ -104,20 +120,19 @@ struct JobRunner: Behavior {
     }
 
     mutating func batchEnded(_ context: borrowing Context<Message>) {
-        let parts = parts
-        let now = parts.now
+        let now = local.now
         readLease()
-        let reserveBytes = core.outbox.needsReserve(at: now) ? parts.valueReserveBytes : 0
-        core.flush(at: now, logTime: parts.replicaView.logTime, reserveBytes: reserveBytes)
+        let reserveBytes = core.outbox.needsReserve(at: now) ? replica.valueReserveBytes : 0
+        core.flush(at: now, logTime: replica.view.logTime, reserveBytes: reserveBytes)
         performEffects(context)
         let sleeps = ticker.maySleep && core.isIdle
         ticker.batchEnded(rest: sleeps ? Rest(logTime: core.outbox.claimsAt) : nil, context)
-        if drained != nil, core.isDrained(at: now, hasMajority: parts.hasMajority) { drained.take()?() }
+        if drained != nil, core.isDrained(at: now, hasMajority: standing.hasMajority) { drained.take()?() }
     }
 
     func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
         ticker.stop(context)
-        parts.replicaView.jobs.unsubscribe(from: kind)
+        replica.view.jobs.unsubscribe(from: kind)
         for token in workers.keys.sorted() { workers[token]?.actor.kill() }
     }
 
@@ -134,18 +149,18 @@ struct JobRunner: Behavior {
     }
 
     private mutating func readLease() {
-        let now = parts.leaseTime
-        let (isHeld, deadline) = parts.shared.withLock { ($0.lease.epoch(at: now) != nil, $0.lease.latestDeadline) }
+        let now = standing.leaseTime
+        let (isHeld, deadline) = standing.shared.withLock { ($0.lease.epoch(at: now) != nil, $0.lease.latestDeadline) }
         // The grace of a stall counts from the last renewal, which this actor may have missed in its sleep.
         if ticker.isAsleep { core.followLease(until: deadline, at: now) }
         core.followLease(until: isHeld ? deadline : nil, at: now)
     }
 
     private mutating func beginGrace() {
-        let now = parts.now
-        let half = parts.system.shutdownPlan?.deadline.map { Nanoseconds(count: $0).since(now) / 2 } ?? .max
+        let now = local.now
+        let half = local.system.shutdownPlan?.deadline.map { Nanoseconds(count: $0).since(now) / 2 } ?? .max
         // A server that has failed can commit no result.
-        core.stop(within: parts.isStopped ? 0 : half, at: now)
+        core.stop(within: standing.isStopped ? 0 : half, at: now)
     }
 
     // MARK: Effects
@@ -163,7 +178,7 @@ struct JobRunner: Behavior {
     private mutating func perform(_ effect: JobRunnerCore.Effect, _ context: borrowing Context<Message>) {
         switch effect {
         case .begin(let token, let record):
-            begin(RunningClaim(record, token: token, clock: parts.system.clock), context)
+            begin(RunningClaim(record, token: token, clock: local.system.clock), context)
         case .extend(let token, let time): replaceTimer(of: token, after: time, send: .timedOut(token), context)
         case .cancel(let token): cancel(token, context)
         case .kill(let token): workers[token]?.actor.kill()
@@ -171,7 +186,7 @@ struct JobRunner: Behavior {
             let completion = CommandCompletion<ClusterMachine> { [myself = context.myself, sequence = batch.sequence] in
                 myself.send(.proposed(sequence, $0))
             }
-            parts.server.propose(DurableCommand.jobs(batch).encoded, completion)
+            replica.raft.propose(DurableCommand.jobs(batch).encoded, completion)
         case .wake(let time): context.after(.nanoseconds(time), send: .wake)
         case .log(let event): log.note(event)
         }
@@ -183,7 +198,7 @@ struct JobRunner: Behavior {
         let behavior = JobWorker(
             claim: claim,
             code: code,
-            instrument: parts.durable.instrument,
+            instrument: registry.options.instrument,
             delay: delay,
             observer: observer(of: claim, context)
         )
@@ -199,13 +214,13 @@ struct JobRunner: Behavior {
         -> ActorRef<JobWorker.Begin>
     {
         guard context.system.forgoesTrapIsolation,
-            worker.claim.record.needsIsolation || parts.memberStatus(parts.replicaView.content.ownership).isAnyAbsent
+            worker.claim.record.needsIsolation || replica.memberStatus(replica.view.content.ownership).isAnyAbsent
         else { return try context.spawn { worker } }
-        return try isolation.system(parts, context).spawn { worker }
+        return try isolation.system(local, context).spawn { worker }
     }
 
     private mutating func cancel(_ token: UInt64, _ context: borrowing Context<Message>) {
-        replaceTimer(of: token, after: .nanoseconds(parts.times.patience), send: .overdue(token), context)
+        replaceTimer(of: token, after: .nanoseconds(local.times.patience), send: .overdue(token), context)
         workers[token]?.actor.stop()
     }
 
@@ -221,10 +236,10 @@ struct JobRunner: Behavior {
     }
 }
 
-extension ClusterParts {
+extension LocalReplica {
     /// Values may exceed the memory limit by a sixteenth. Their delivery frees them, and ends their jobs.
     fileprivate var valueReserveBytes: Int {
-        guard let limit = server.memoryLimit?.stateBytes else { return 0 }
-        return min(0, limit - server.status.stateBytes) + max(limit / 16, JobLimit.bytes)
+        guard let limit = raft.memoryLimit?.stateBytes else { return 0 }
+        return min(0, limit - raft.status.stateBytes) + max(limit / 16, JobLimit.bytes)
     }
 }

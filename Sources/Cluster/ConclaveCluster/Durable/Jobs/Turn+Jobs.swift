@@ -19,14 +19,13 @@ extension Turn {
     public mutating func start<Input, Value>(_ kind: JobKind<Input, Value, Actor.Message>, with input: Input) throws
         -> JobID
     {
-        let parts = cluster?.parts
-        let id = JobID(key: parts?.nextJobKey() ?? TestTurnResources.nextJobKey(), kind: kind.name)
-        let limit = parts?.jobLimitBytes ?? JobLimit.bytes
+        let id = JobID(key: cluster?.jobs.nextKey() ?? TestTurnResources.nextJobKey(), kind: kind.name)
+        let limit = cluster?.registry.options.jobLimitBytes ?? JobLimit.bytes
         let bytes = try encodeStored(input, as: "a job", limit: limit)
         // If this fails, it fails again at a cancellation, and the log then says why.
         let cancellation =
             kind.preparesCancellation ? try? encodeStored(kind.message(input, .cancelled)) : nil
-        let trace = parts?.durable.instrument?.boundedTrace ?? ""
+        let trace = cluster?.registry.options.instrument?.boundedTrace ?? ""
         let job = StoredJob(try id.stored, bytes: bytes, trace: Array(trace.utf8), cancellation: cancellation ?? [])
         try add(.startJob(job))
         if PlantedBug.earlyJob.fires { cluster?.startBeforeCommit(job) }
@@ -48,15 +47,5 @@ extension JobID {
 extension ActorKey {
     init(job key: String, of kind: String) throws(ClusterError) {
         try self.init(kind: ClusterName(ofJob: kind), key: ClusterName(key, as: "a job's key"))
-    }
-}
-
-extension ClusterParts {
-    /// Of an encoded job, and of the message for its outcome. A server of release 0.3.0 needs the rest of a call.
-    var jobLimitBytes: Int { min(JobLimit.bytes, durable.messageLimitBytes - 4096) }
-
-    /// The process is a random number. So a cluster that is restored from a backup repeats no key.
-    fileprivate func nextJobKey() -> String {
-        String(process, radix: 16) + "-" + String(lastJob.add(1, ordering: .relaxed).newValue, radix: 16)
     }
 }

@@ -11,7 +11,9 @@ struct Backlogs {
         let hasRunner: Bool
     }
 
-    private let parts: ClusterParts
+    private let local: LocalServer
+    private let standing: ServerStanding
+    private let replica: LocalReplica
     private var countsAt: Nanoseconds = 0
     private var countedRevision = 0
     private var upgradeWarnings = WarningLimit()
@@ -19,22 +21,24 @@ struct Backlogs {
     private var warnings: [ClusterName: WarningLimit] = [:]
     private var unhosted: UnhostedKinds
 
-    init(_ parts: ClusterParts) {
-        self.parts = parts
-        unhosted = UnhostedKinds(parts)
+    init(_ local: LocalServer, _ standing: ServerStanding, _ replica: LocalReplica) {
+        self.local = local
+        self.standing = standing
+        self.replica = replica
+        unhosted = UnhostedKinds(local)
     }
 
     mutating func follow(_ content: ReplicaView.Content, _ owner: ActorRef<DurableOwner.Message>) {
-        guard content.ownership.membership(of: parts.own)?.phase == .active else { return }
-        let now = parts.now
-        guard now >= countsAt, parts.hasMajority else { return }
-        countsAt = now + parts.times.backlogCount
+        guard content.ownership.membership(of: local.own)?.phase == .active else { return }
+        let now = local.now
+        guard now >= countsAt, standing.hasMajority else { return }
+        countsAt = now + local.times.backlogCount
         countedRevision = content.revision
-        parts.readReplica(
-            DurableQuery { [parts] table in
+        replica.read(
+            DurableQuery { [replica] table in
                 let hasOldJobs =
                     !table.map.version.storesJobsAsRecords && table.shards.keys.contains(where: \.kind.isKindOfJob)
-                let backlogs = table.jobs.backlogs(parts.replicaView.content.ownership)
+                let backlogs = table.jobs.backlogs(replica.view.content.ownership)
                 owner.send(.counted(backlogs, hasOldJobs: hasOldJobs, unhosted: table.unhostedKinds))
             }
         )
@@ -43,31 +47,31 @@ struct Backlogs {
     /// The nanoseconds until a count can lead to a warning, unless the replica changes.
     func idleTime(_ content: ReplicaView.Content) -> Nanoseconds {
         countedRevision == content.revision && warnings.isEmpty && unhosted.isEmpty
-            ? .max : parts.idleTime(until: countsAt)
+            ? .max : local.idleTime(until: countsAt)
     }
 
     /// - Parameter gap: why the table is not upgraded.
     mutating func counted(_ backlogs: [Backlog], hasOldJobs: Bool, unhosted kinds: Set<ClusterName>, gap: VersionGap?) {
         unhosted.follow(kinds)
-        let now = parts.now
-        if let gap, hasOldJobs, upgradeWarnings.allows(at: now, every: parts.times.reminder) {
+        let now = local.now
+        if let gap, hasOldJobs, upgradeWarnings.allows(at: now, every: local.times.reminder) {
             let text = "this server runs no jobs until all members have its release. Older servers still do: \(gap)"
-            parts.log(.warning, text, printed: true)
+            local.log(.warning, text, printed: true)
         }
         warnings = warnings.filter { kind, _ in backlogs.contains { $0.kind == kind } }
         // A deployment may leave a kind without a server for a moment.
         for backlog in backlogs
         where warnings[backlog.kind, default: WarningLimit()].allows(
             at: now,
-            every: parts.times.reminder,
-            grace: 2 * parts.times.backlogCount
+            every: local.times.reminder,
+            grace: 2 * local.times.backlogCount
         ) {
             let cause =
                 backlog.hasRunner
                 ? "no server's build can read them. Deploy one that can, or cancel them"
                 : "no server runs this kind. Call ActorCluster.run for it, or cancel them"
             let text = "jobs of the kind \(backlog.kind) wait, \(backlog.count) in all, because \(cause)"
-            parts.log(.warning, text, ["kind": backlog.kind.text], printed: true)
+            local.log(.warning, text, ["kind": backlog.kind.text], printed: true)
         }
     }
 }

@@ -17,30 +17,30 @@ extension DurableOwner {
             let owner = context.myself
             let query = DurableQuery { owner.send(.checked(check.number, check.results(in: $0))) }
             // The replica of a server that runs alone has each command that was ever answered.
-            if parts.runsAlone || PlantedBug.uncheckedRead.fires { return parts.readReplica(query) }
-            parts.server.read(QueryCompletion<ClusterMachine>(.durable(query)) { _ in })
+            if local.runsAlone || PlantedBug.uncheckedRead.fires { return replica.read(query) }
+            replica.raft.read(QueryCompletion<ClusterMachine>(.durable(query)) { _ in })
         case .offer(let kind, let memberEpoch, let fields):
             let owner = context.myself
             let completion = CommandCompletion<ClusterMachine> {
                 if fields != nil { owner.send(.offered(kind, memberEpoch: memberEpoch, $0)) }
             }
-            parts.server.propose(DurableCommand.host(kind, memberEpoch: memberEpoch, fields).encoded, completion)
+            replica.raft.propose(DurableCommand.host(kind, memberEpoch: memberEpoch, fields).encoded, completion)
         case .upkeep(let command):
             let owner = context.myself
-            parts.server.propose(command.encoded, CommandCompletion<ClusterMachine> { owner.send(.upkept($0)) })
+            replica.raft.propose(command.encoded, CommandCompletion<ClusterMachine> { owner.send(.upkept($0)) })
         case .release(let turns, let actor): releaser.release(turns, of: actor, to: &outboxes)
         case .finish(let call, let outcome): outboxes.add(outcome, of: call)
         case .passivate(let activations):
             let passivator = try? context.spawn(nil, options: SpawnOptions(restart: .temporary)) { Passivator() }
             passivator?.send(activations)
         case .setAlarm(let delay): context.after(.microseconds(delay), send: .alarm)
-        case .log(let level, let text, let actor?): parts.log(level, about: actor, text)
-        case .log(let level, let text, nil): parts.log(level, text)
+        case .log(let level, let text, let actor?): local.log(level, about: actor, text)
+        case .log(let level, let text, nil): local.log(level, text)
         }
     }
 
     private func read(_ context: borrowing Context<Message>, _ result: @escaping @Sendable (DurableTable) -> Message) {
-        parts.readReplica(DurableQuery { [owner = context.myself] in owner.send(result($0)) })
+        replica.read(DurableQuery { [owner = context.myself] in owner.send(result($0)) })
     }
 
     /// Sends one message for each shard, so that no array holds all inboxes. The due queue puts them in order.
@@ -51,59 +51,58 @@ extension DurableOwner {
                 if !wakes.isEmpty { owner.send(.wakes(wakes)) }
             }
         }
-        parts.readReplica(query)
+        replica.read(query)
     }
 
     private func commit(_ batch: CommitBatch, _ owner: ActorRef<Message>) {
         let lane = batch.lane
         let memberEpoch = batch.memberEpoch
         let sequence = batch.sequence
-        let completion = CommandCompletion<ClusterMachine> { [parts] result in
+        let completion = CommandCompletion<ClusterMachine> { [replica] result in
             guard case .success(.committed) = result else { return owner.send(.proposed(lane, result)) }
             // With a full disk, the leader answers before this replica has the batch. The next turns load from here.
-            parts.readReplica(
+            replica.read(
                 DurableQuery { table in
                     let isHere = table.lanes[memberEpoch].map { $0[lane].sequence >= sequence } ?? true
                     owner.send(.proposed(lane, isHere ? result : .failure(.timeout)))
                 }
             )
         }
-        parts.server.propose(DurableCommand.commit(batch).encoded, completion)
+        replica.raft.propose(DurableCommand.commit(batch).encoded, completion)
     }
 }
 
-extension ClusterParts {
-    /// Reads this server's replica as it is. What `query` sends is in order with the results of the commits.
-    func readReplica(_ query: DurableQuery) { server.readLocally(QueryCompletion(.durable(query)) { _ in }) }
-
-    var enforcedRetention: RequestRetention? { PlantedBug.lateCall.fires ? nil : requestRetention }
-
-    var ownerSettings: OwnerSettings {
-        OwnerSettings(
-            own: own,
-            times: times,
-            isOnlyReplica: runsAlone || PlantedBug.askFirst.fires,
-            retention: enforcedRetention,
-            gateLimit: durable.gateLimit,
-            inboxLimit: durable.inboxLimit,
-            idleTicks: durable.idleTicks
-        )
-    }
-
+extension LocalReplica {
     var ownerTime: OwnerTime {
-        let (logTime, timeOfDay) = replicaView.steadyClock.now
-        return OwnerTime(logTime: logTime, timeOfDay: timeOfDay, now: now)
+        let (logTime, timeOfDay) = view.steadyClock.now
+        return OwnerTime(logTime: logTime, timeOfDay: timeOfDay, now: local.now)
     }
 
     var ownerView: OwnerView {
-        let content = replicaView.content
+        let content = view.content
         return OwnerView(
             content: content,
             members: memberStatus(content.ownership),
-            hasAgreedTime: replicaView.agreedTime != nil,
-            isClockSettled: replicaView.steadyClock.isSettled,
-            stateBytes: server.status.stateBytes,
-            stateLimitBytes: server.memoryLimit?.stateBytes
+            hasAgreedTime: view.agreedTime != nil,
+            isClockSettled: view.steadyClock.isSettled,
+            stateBytes: raft.status.stateBytes,
+            stateLimitBytes: raft.memoryLimit?.stateBytes
+        )
+    }
+}
+
+extension KindRegistry {
+    var enforcedRetention: RequestRetention? { PlantedBug.lateCall.fires ? nil : requestRetention }
+
+    func ownerSettings(on local: LocalServer) -> OwnerSettings {
+        OwnerSettings(
+            own: local.own,
+            times: local.times,
+            isOnlyReplica: local.runsAlone || PlantedBug.askFirst.fires,
+            retention: enforcedRetention,
+            gateLimit: options.gateLimit,
+            inboxLimit: options.inboxLimit,
+            idleTicks: options.idleTicks
         )
     }
 }

@@ -38,7 +38,9 @@ struct DurableOwner: Behavior {
         case settled(ServerProcess)
     }
 
-    let parts: ClusterParts
+    let local: LocalServer
+    let standing: ServerStanding
+    let replica: LocalReplica
     var core: OwnerCore
     /// The last reading of the clocks. Messages that may come once for each call do not renew it.
     var time = OwnerTime()
@@ -53,14 +55,23 @@ struct DurableOwner: Behavior {
     private var isFollowing = false
     private var shutdownWait: (reply: Reply<Void>, routers: [ServerProcess])?
 
-    init(_ parts: ClusterParts, noticeSender: ActorRef<Notice>) {
-        self.parts = parts
-        core = OwnerCore(parts.ownerSettings)
-        runners = TurnRunners(parts)
-        releaser = TurnReleaser(parts, noticeSender: noticeSender)
-        outboxes = Outboxes(parts)
-        backlogs = Backlogs(parts)
-        ticker = Ticker(parts, sending: .tick)
+    init(
+        _ local: LocalServer,
+        _ standing: ServerStanding,
+        _ replica: LocalReplica,
+        _ links: PeerLinks,
+        _ registry: KindRegistry,
+        noticeSender: ActorRef<Notice>
+    ) {
+        self.local = local
+        self.standing = standing
+        self.replica = replica
+        core = OwnerCore(registry.ownerSettings(on: local))
+        runners = TurnRunners(local, registry.options)
+        releaser = TurnReleaser(local, registry.options, noticeSender: noticeSender)
+        outboxes = Outboxes(local, links)
+        backlogs = Backlogs(local, standing, replica)
+        ticker = Ticker(local, standing, replica, sending: .tick)
     }
 
     func started(_ context: borrowing Context<Message>) { context.runAfterReadyActors() }
@@ -69,7 +80,7 @@ struct DurableOwner: Behavior {
         // The clock may have stepped during the sleep. The log must learn that before it stores a timer with a date.
         if ticker.isAsleep {
             readClocks()
-            core.follow(parts.ownerView, at: time)
+            core.follow(replica.ownerView, at: time)
         }
         switch message {
         case .calls, .wakes, .ran: break
@@ -118,7 +129,7 @@ struct DurableOwner: Behavior {
             outboxes.pack()
         case .announceShutdown(let reply):
             let memberships = core.owned.content.ownership.memberships
-            let others = memberships.filter { $0.server != parts.id && $0.phase != .suspended }
+            let others = memberships.filter { $0.server != local.id && $0.phase != .suspended }
             shutdownWait = (reply, others.map(\.holder))
             for other in others { outboxes.addShutdownNotice(to: other.holder) }
         case .settled(let router): shutdownWait?.routers.removeAll { $0 == router }
@@ -133,7 +144,7 @@ struct DurableOwner: Behavior {
         releaser.record()
         outboxes.send()
         if outboxes.hasOutcomes || core.commits.canStart { pendingFlush.request(.flush, context) }
-        if shutdownWait?.routers.contains(where: { parts.reaches($0.server, process: $0.process) }) == false {
+        if shutdownWait?.routers.contains(where: { standing.reaches($0.server, process: $0.process) }) == false {
             shutdownWait.take()?.reply()
         }
         ticker.batchEnded(rest: rest, context)
@@ -149,34 +160,27 @@ struct DurableOwner: Behavior {
     private mutating func beginFollowing(_ context: borrowing Context<Message>) {
         let myself = context.myself
         if !exchange(&isFollowing, with: true) {
-            parts.replicaView.changes.subscribe(myself) { .check }
-            parts.replicaView.wakes.subscribe(myself) { .wakes($0) }
+            replica.view.changes.subscribe(myself) { .check }
+            replica.view.wakes.subscribe(myself) { .wakes($0) }
             ticker.start(context)
         }
         follow(myself)
     }
 
     private mutating func follow(_ myself: ActorRef<Message>) {
-        let view = parts.ownerView
+        let view = replica.ownerView
         core.follow(view, at: time)
         backlogs.follow(view.content, myself)
     }
 
     private mutating func readClocks() {
-        time = parts.ownerTime
-        if PlantedBug.ownClock.fires {
-            core.time = time
-            useOwnClock()
-            time = core.time
-        }
+        time = replica.ownerTime
+        if PlantedBug.ownClock.fires { useOwnClock() }
     }
 
     private mutating func ran(_ result: TurnBatch.Result) {
         if PlantedBug.earlyReply.fires { replyBeforeCommit(result.turns) }
-        if PlantedBug.sendOutsideCommit.fires {
-            core.time = time
-            return ranWithSeparateSends(result)
-        }
+        if PlantedBug.sendOutsideCommit.fires { return ranWithSeparateSends(result) }
         core.ran(result, at: time.now)
     }
 

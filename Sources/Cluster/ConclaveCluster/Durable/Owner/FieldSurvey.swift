@@ -2,13 +2,6 @@ import Conclave
 import ConclaveClusterState
 import ConclaveCoding
 
-/// Stable digests of the paths of a type's fields, sorted, at least one and at most 1,024.
-///
-/// These are the fields that the value of `init()` shows, including nil optionals.
-func declaredFields<Actor: DurableBehavior>(of: Actor.Type) -> [UInt64] {
-    Array(StoredForm.fields(of: Actor()).prefix(1024))
-}
-
 /// Finds the fields that a build knows at every depth, by decoding the stored states of lower versions.
 ///
 /// The value of `init()` does not show the fields inside an empty collection or a nil. Calling `init(from:)` with

@@ -10,10 +10,14 @@ struct Outboxes {
 
     /// This server's router.
     var router: ActorRef<DurableRouter.Message>?
-    private let parts: ClusterParts
+    private let local: LocalServer
+    private let links: PeerLinks
     private var outboxes: [Outbox] = []
 
-    init(_ parts: ClusterParts) { self.parts = parts }
+    init(_ local: LocalServer, _ links: PeerLinks) {
+        self.local = local
+        self.links = links
+    }
 
     /// False from the first outcome or packet for a router until `removeEmpty` finds that all have left.
     var isEmpty: Bool { outboxes.isEmpty }
@@ -27,13 +31,13 @@ struct Outboxes {
     }
 
     mutating func addShutdownNotice(to router: ServerProcess) {
-        outboxes[index(of: router)].queue.add(.shutdownNotice, parts)
+        outboxes[index(of: router)].queue.add(.shutdownNotice, from: local.own)
     }
 
     mutating func pack() {
         for index in outboxes.indices where !outboxes[index].outcomes.isEmpty {
-            guard outboxes[index].queue.receiver != parts.own else { continue }
-            outboxes[index].queue.add(.outcomes(exchange(&outboxes[index].outcomes, with: [])), parts)
+            guard outboxes[index].queue.receiver != local.own else { continue }
+            outboxes[index].queue.add(.outcomes(exchange(&outboxes[index].outcomes, with: [])), from: local.own)
         }
     }
 
@@ -41,11 +45,11 @@ struct Outboxes {
     mutating func send() {
         for index in outboxes.indices {
             let receiver = outboxes[index].queue.receiver
-            if receiver == parts.own, !outboxes[index].outcomes.isEmpty {
+            if receiver == local.own, !outboxes[index].outcomes.isEmpty {
                 let outcomes = exchange(&outboxes[index].outcomes, with: [])
                 router?.send(.outcomes(outcomes, from: receiver))
             } else if !outboxes[index].queue.isEmpty {
-                outboxes[index].queue.flush(to: parts.packetService(at: receiver.server))
+                outboxes[index].queue.flush(to: links.packetService(at: receiver.server))
             }
         }
     }

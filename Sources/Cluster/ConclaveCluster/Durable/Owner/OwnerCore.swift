@@ -14,8 +14,6 @@ import RaftCore
 /// or the connection ends. In both cases, the core drops the calls that have not started.
 struct OwnerCore {
     let settings: OwnerSettings
-    /// Only the effects of planted bugs use it.
-    var time = OwnerTime()
     /// The driver gets them only from `takeEffects`.
     var effects: [OwnerEffect] = []
 

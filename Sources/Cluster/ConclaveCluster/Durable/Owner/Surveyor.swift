@@ -11,20 +11,21 @@ import ConclaveRaft
 /// states that turns have stored meanwhile: they may have fields of the first build that the record lacks.
 struct Surveyor<Actor: DurableBehavior> {
     private let kind: ClusterName
-    private let cluster: ActorCluster
+    private let directory: DurableDirectory
 
-    private var parts: ClusterParts { cluster.parts }
+    private var access: ReadAccess { directory.access }
+    private var local: LocalServer { access.local }
     private var version: UInt64 { UInt64(Actor.version) }
 
-    init(_ kind: ClusterName, in cluster: ActorCluster) {
+    init(_ kind: ClusterName, in directory: DurableDirectory) {
         self.kind = kind
-        self.cluster = cluster
+        self.directory = directory
     }
 
     /// Calls `host` once, with the digests to record, unless this server stops before.
     func run(host: (Set<UInt64>) -> Void) async {
         guard let record = await recordWithoutSurveyor() else { return }
-        let own = VersionRecord.mark(of: parts.own)
+        let own = VersionRecord.mark(of: local.own)
         let marks: Set = record.hasRoomForHosts ? [own] : []
         guard !record.isSurveyed else { return host(marks) }
         guard var survey = FieldSurvey<Actor>() else {
@@ -35,48 +36,48 @@ struct Surveyor<Actor: DurableBehavior> {
         if record.isSurveyOpen { isSound = await addCurrentStates(to: &survey) }
         var states = olderStates
         if isSound { isSound = await advance(&survey, through: &states, skips: true) }
-        guard !parts.isStopped else { return }
+        guard !access.standing.isStopped else { return }
         if isSound, !states.isEmpty {
             host(survey.paths.union([VersionRecord.beganMark, own]))
-            isSound = await finish(&survey, through: &states, skips: true, rest: parts.times.tick / 50)
+            isSound = await finish(&survey, through: &states, skips: true, rest: local.times.tick / 50)
             // The next host must repeat a survey that a stop has interrupted.
-            guard !parts.isStopped else { return }
+            guard !access.standing.isStopped else { return }
             await add([FieldPath.surveyMark])
         } else {
             host(survey.paths.union(marks).union([FieldPath.surveyMark]))
         }
         // Whether a type reads a field may depend on a value. The calls that have waited for the start go first.
-        guard isSound, survey.hasSkipped, await add([]), await pause(parts.times.lease) else { return }
+        guard isSound, survey.hasSkipped, await add([]), await pause(local.times.lease) else { return }
         states = olderStates
-        _ = await finish(&survey, through: &states, skips: false, rest: parts.times.tick)
+        _ = await finish(&survey, through: &states, skips: false, rest: local.times.tick)
     }
 
     private var olderStates: OlderStates {
-        OlderStates(of: kind, below: version, in: cluster.durableActors, timeout: .nanoseconds(parts.times.lease))
+        OlderStates(of: kind, below: version, in: directory, timeout: .nanoseconds(local.times.lease))
     }
 
     /// Waits for a majority, and while another server surveys. That server hosts the kind meanwhile.
     private func recordWithoutSurveyor() async -> VersionRecord? {
         repeat {
-            let record = try? await cluster.durableActors.read(.nanoseconds(parts.times.lease)) {
-                [kind, version, parts] in
-                VersionRecord(of: kind, version: version, in: $0.map, parts.replicaView.content.ownership)
+            let record = try? await directory.read(.nanoseconds(local.times.lease)) {
+                [kind, version, access] in
+                VersionRecord(of: kind, version: version, in: $0.map, access.replica.view.content.ownership)
             }
-            if let record, !record.isSurveyOpen || record.activeHosts.allSatisfy({ $0.server == parts.id }) {
+            if let record, !record.isSurveyOpen || record.activeHosts.allSatisfy({ $0.server == local.id }) {
                 return record
             }
-        } while await pause(parts.times.tick)
+        } while await pause(local.times.tick)
         return nil
     }
 
     /// Surveys the states that already have this version. Returns false if it has ended early.
     private func addCurrentStates(to survey: inout FieldSurvey<Actor>) async -> Bool {
-        let timeout = Duration.nanoseconds(parts.times.lease)
+        let timeout = Duration.nanoseconds(local.times.lease)
         var states = OlderStates(
             of: kind,
             from: version,
             below: version + 1,
-            in: cluster.durableActors,
+            in: directory,
             timeout: timeout
         )
         while !states.isEmpty {
@@ -106,14 +107,14 @@ struct Surveyor<Actor: DurableBehavior> {
     private func advance(_ survey: inout FieldSurvey<Actor>, through states: inout OlderStates, skips: Bool) async
         -> Bool
     {
-        var found = try? await states.peek(bytes: parts.durable.surveySliceBytes)
+        var found = try? await states.peek(bytes: access.registry.options.surveySliceBytes)
         while found == nil {
-            guard await pause(parts.times.tick) else { return false }
-            found = try? await states.peek(bytes: parts.durable.surveySliceBytes)
+            guard await pause(local.times.tick) else { return false }
+            found = try? await states.peek(bytes: access.registry.options.surveySliceBytes)
         }
         guard let slice = found?.map(\.state), !slice.isEmpty else { return true }
         do {
-            let (next, count) = try await parts.isolated(for: .surveys) { [survey] in
+            let (next, count) = try await access.coders.run(for: .surveys) { [survey] in
                 var survey = survey
                 let count = survey.add(slice, skips: skips)
                 return (survey, count)
@@ -123,7 +124,7 @@ struct Surveyor<Actor: DurableBehavior> {
             return true
         } catch {
             let text = "decoding an older state of \(kind) has trapped or hung. Fields that were not surveyed are kept"
-            if !parts.isStopped { parts.log(.warning, text, printed: true) }
+            if !access.standing.isStopped { local.log(.warning, text, printed: true) }
             return false
         }
     }
@@ -132,24 +133,24 @@ struct Surveyor<Actor: DurableBehavior> {
     @discardableResult
     private func add(_ digests: Set<UInt64>) async -> Bool {
         repeat {
-            let content = parts.replicaView.content
-            guard let membership = content.ownership.membership(of: parts.own), content.shards.version.recordsFields,
+            let content = access.replica.view.content
+            guard let membership = content.ownership.membership(of: local.own), content.shards.version.recordsFields,
                 content.shards.kinds[kind]?.hosts.contains(membership.epoch) == true
             else { continue }
             if digests.isEmpty { return true }
             let fields = KindFields(version: version, digests: digests)
             let command = DurableCommand.host(kind, memberEpoch: membership.epoch, fields).encoded
-            let answer = try? await cluster.client.submit(command, timeout: .nanoseconds(parts.times.lease))
+            let answer = try? await directory.client.submit(command, timeout: .nanoseconds(local.times.lease))
             if case .done = answer { return true }
-        } while await pause(parts.times.tick)
+        } while await pause(local.times.tick)
         return false
     }
 
     /// Returns false if this server has stopped.
     private func pause(_ time: Nanoseconds) async -> Bool {
-        guard !parts.isStopped, (try? await parts.system.clock.sleep(for: .nanoseconds(time))) != nil else {
+        guard !access.standing.isStopped, (try? await local.system.clock.sleep(for: .nanoseconds(time))) != nil else {
             return false
         }
-        return !parts.isStopped
+        return !access.standing.isStopped
     }
 }

@@ -28,7 +28,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         self.key = key
         keyText = key.key.text
         self.fieldsOfVersion = fieldsOfVersion
-        instrument = cluster.parts.durable.instrument
+        instrument = cluster.registry.options.instrument
         super.init(stored: stored)
     }
 
@@ -41,7 +41,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         var hasFailedItem = false
         var callsEndAt = Nanoseconds.max
         for index in inputs.indices {
-            let now = cluster.parts.now
+            let now = cluster.local.now
             if case .item(let item) = inputs[index] {
                 if index < awaitedCount, bytes >= Gate.heldLimitBytes { return }
                 let isEnded = item.timer.map { name in steps.contains { $0.ends(timer: name) } } ?? false
@@ -59,7 +59,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
             }
             runnerState.begin(index, at: now)
             let turn =
-                if let surprises = cluster.parts.durable.surprises {
+                if let surprises = cluster.registry.options.surprises {
                     run(inputs[index], runnerState.replies, with: surprises)
                 } else {
                     run(inputs[index], runnerState.replies)
@@ -90,7 +90,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         if let tell = tellWitness.take() {
             tell(WitnessedTurn(turn, of: key, from: input, state: opened?.value))
         } else if case .failed(let error)? = turn.outcome, error.reason == .incompatible {
-            cluster.parts.durable.witness?.turnCannotBegin(WitnessedTurn(turn, of: key, from: input, state: nil))
+            cluster.registry.options.witness?.turnCannotBegin(WitnessedTurn(turn, of: key, from: input, state: nil))
         }
         return turn
     }
@@ -98,7 +98,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
     private func makeTurn(_ input: TurnInput, _ replies: TurnReplies) -> HeldTurn {
         var turn: HeldTurn
         let message: [UInt8]
-        let (logTime, timeOfDay) = cluster.parts.replicaView.steadyClock.now
+        let (logTime, timeOfDay) = cluster.replica.view.steadyClock.now
         // It goes back only with a step of the clocks.
         if time < timeOfDay || time > timeOfDay + LogTime.tolerance { time = timeOfDay }
         switch input {
@@ -126,7 +126,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         } catch let error as ClusterError {
             return HeldTurn(input, failed: .failed(error), error.reason == .incompatible ? .obstacle : .ordinary)
         } catch {
-            return HeldTurn(input, failed: .thrown(cluster.parts.packDurable(error, of: key.kind)), .ordinary)
+            return HeldTurn(input, failed: .thrown(cluster.registry.packDurable(error, of: key.kind)), .ordinary)
         }
     }
 
@@ -136,19 +136,21 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         var state = try opened.take() ?? open()
         defer { replies.discard() }
         let message = try decode(bytes, replies, &isUnreadable)
-        if let witness = cluster.parts.durable.witness { tellWitness = witness.turnBegins(message, state: state.value) }
+        if let witness = cluster.registry.options.witness {
+            tellWitness = witness.turnBegins(message, state: state.value)
+        }
         var turn = Turn<Actor>(key: keyText, at: time, in: cluster)
         let sends = SimulatedThread.sendCount
-        defer { if SimulatedThread.sendCount != sends { cluster.parts.durable.onDirectSend?(key.description) } }
+        defer { if SimulatedThread.sendCount != sends { cluster.registry.options.onDirectSend?(key.description) } }
         let isRead = try state.value.receiveReadOnly(message)
         if isRead {
-            if let report = cluster.parts.durable.onChangingRead, !state.isUnchanged { report(key.description) }
+            if let report = cluster.registry.options.onChangingRead, !state.isUnchanged { report(key.description) }
         } else {
             if hasChangedInRead(state) { state = try open() }
             try state.value.receive(message, &turn)
         }
 
-        let outcome = CallOutcome.done(try replies.takeAnswers(of: key.kind, cluster.parts))
+        let outcome = CallOutcome.done(try replies.takeAnswers(of: key.kind, cluster.registry))
         let saved = try turn.isDeleted ? nil : isRead ? state.saveAfterRead() : state.save()
         if held.call?.request != nil { held.steps.reserveCapacity(turn.steps.count + 2) }
         if turn.cancelsJobs { held.steps.append(.cancelOwnJobs) }
@@ -159,7 +161,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         if turn.isDeleted { held.steps.append(.delete) }
         if let request = held.call?.request {
             let deadline =
-                cluster.parts.enforcedRetention?.commitDeadline(of: request, at: cluster.parts.ownerTime) ?? 0
+                cluster.registry.enforcedRetention?.commitDeadline(of: request, at: cluster.replica.ownerTime) ?? 0
             held.steps.append(.remember(request.id, answer: outcome.stored, digest: request.digest, deadline: deadline))
         }
         held.outcome = outcome
@@ -177,7 +179,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
     private func hasChangedInRead(_ state: OpenedState<Actor>) -> Bool {
         guard state.hasUncheckedReads, !state.isUnchanged else { return false }
         let text = "encodes differently after receiveReadOnly. The change is discarded. Handle that message in receive"
-        cluster.parts.log(.warning, about: key, text)
+        cluster.local.log(.warning, about: key, text)
         return true
     }
 

@@ -56,19 +56,6 @@ extension ShardMap.Shard {
     }
 }
 
-/// The members of the cluster, and whether one of them is suspended or has no membership.
-struct MemberStatus {
-    var all: [NodeID] = []
-    var isAnyAbsent = false
-    var ownership = Ownership()
-
-    /// Whether the process is known to have ended: its server was removed, or runs another one.
-    func hasEnded(_ owner: ServerProcess) -> Bool {
-        !all.contains(owner.server)
-            || ownership.membership(of: owner.server).map { $0.process != owner.process } == true
-    }
-}
-
 /// Chooses an actor's next turns. A pure value.
 ///
 /// Each item that a failed owner may have run is delivered again only after its attempt is committed. By `Blame`:

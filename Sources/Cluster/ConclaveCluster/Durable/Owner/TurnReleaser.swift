@@ -6,14 +6,16 @@ import ConclaveText
 /// Lets the output of committed turns leave the server, and counts the turns.
 struct TurnReleaser {
     var counters: [ClusterName: WorkCounter] = [:]
-    private let parts: ClusterParts
+    private let local: LocalServer
+    private let durable: DurableOptions
     private let noticeSender: ActorRef<Notice>
     private var endedTurns = EndedTurns()
     /// For failed calls, by kind.
     private var warnings: [ClusterName: FailureWarnings] = [:]
 
-    init(_ parts: ClusterParts, noticeSender: ActorRef<Notice>) {
-        self.parts = parts
+    init(_ local: LocalServer, _ durable: DurableOptions, noticeSender: ActorRef<Notice>) {
+        self.local = local
+        self.durable = durable
         self.noticeSender = noticeSender
     }
 
@@ -21,7 +23,7 @@ struct TurnReleaser {
         let counter = counters[actor.kind]
         for turn in turns {
             if let counter { count(turn, of: actor, in: counter) }
-            parts.durable.witness?.turnIsCommitted(input: turn.input(of: actor))
+            durable.witness?.turnIsCommitted(input: turn.input(of: actor))
             if let call = turn.call, let outcome = turn.outcome { outboxes.add(outcome, of: call) }
             publish(turn, of: actor)
         }
@@ -31,7 +33,7 @@ struct TurnReleaser {
     mutating func record() {
         guard !endedTurns.isEmpty else { return }
         let turns = exchange(&endedTurns, with: EndedTurns())
-        parts.system.recorder.add(turns.step(endingAt: parts.now))
+        local.system.recorder.add(turns.step(endingAt: local.now))
     }
 
     /// Also logs the failure of a caller's message. That of an inbox item has its own warning.
@@ -51,36 +53,24 @@ struct TurnReleaser {
         // A declared error answers an ask. A send has no caller to take the error.
         // A packet does not say which of the two a call is, so an ask without a deadline counts as a send.
         if case .thrown(let error)? = turn.outcome, error.original != nil, call.expiresAt != Nanoseconds.max {
-            parts.log(.debug, about: actor, "has answered with an error: " + String(forLog: failure.shortened))
+            local.log(.debug, about: actor, "has answered with an error: " + String(forLog: failure.shortened))
             return
         }
         let isRefusal = if case .failed(let error)? = turn.outcome { error.reason == .incompatible } else { false }
         let level = warnings[actor.kind, default: FailureWarnings()]
-            .level(isRefusal: isRefusal, at: parts.now, every: parts.times.warningInterval)
-        parts.log(level, about: actor, "has failed a caller's message: " + String(forLog: failure.shortened))
+            .level(isRefusal: isRefusal, at: local.now, every: local.times.warningInterval)
+        local.log(level, about: actor, "has failed a caller's message: " + String(forLog: failure.shortened))
     }
 
     private func publish(_ turn: HeldTurn, of actor: ActorKey) {
         for var notice in turn.notices {
-            notice.releasedAt = parts.now
+            notice.releasedAt = local.now
             noticeSender.send(notice)
         }
-        for line in turn.lines { parts.log(line, of: actor) }
+        for line in turn.lines { local.log(line, of: actor) }
         guard let warning = turn.warning else { return }
         let isSetAside = if case .setAside? = turn.steps.first { true } else { false }
-        parts.log(isSetAside ? .error : .warning, about: actor, String(forLog: warning.shortened))
-    }
-}
-
-extension ClusterParts {
-    func log(_ level: LogLine.Level, about actor: ActorKey, _ text: String) {
-        let fields = ["kind": actor.kind.text, "key": actor.key.text]
-        log(level, "the durable actor \(actor) \(text)", fields, printed: true)
-    }
-
-    fileprivate func log(_ line: TurnLine, of actor: ActorKey) {
-        let fields = ["node": "\(id)", "kind": actor.kind.text, "key": actor.key.text]
-        system.publishAndPrint(LogLine(line.level, "\(actor): \(String(forLog: line.text))", event: "turn", fields))
+        local.log(isSetAside ? .error : .warning, about: actor, String(forLog: warning.shortened))
     }
 }
 
@@ -90,5 +80,17 @@ extension String {
         let quoted = String(decoding: bytes, as: UTF8.self).jsonQuoted
         // By bytes, because a combining character at the start forms one `Character` with the quote.
         self.init(decoding: quoted.utf8.dropFirst().dropLast(), as: UTF8.self)
+    }
+}
+
+extension LocalServer {
+    func log(_ level: LogLine.Level, about actor: ActorKey, _ text: String) {
+        let fields = ["kind": actor.kind.text, "key": actor.key.text]
+        log(level, "the durable actor \(actor) \(text)", fields, printed: true)
+    }
+
+    fileprivate func log(_ line: TurnLine, of actor: ActorKey) {
+        let fields = ["node": "\(id)", "kind": actor.kind.text, "key": actor.key.text]
+        system.publishAndPrint(LogLine(line.level, "\(actor): \(String(forLog: line.text))", event: "turn", fields))
     }
 }

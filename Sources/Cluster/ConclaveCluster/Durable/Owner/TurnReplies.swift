@@ -1,3 +1,4 @@
+import ConclaveCoding
 import Conclave
 import ConclaveClusterState
 import ConclaveRemote
@@ -19,7 +20,7 @@ final class TurnReplies: ReplyReader {
     func reply<Value: Codable>(at index: Int) throws -> Reply<Value> {
         // A type may read a field twice, for example to try two layouts.
         if let known = made.last(where: { $0.index == index }), known.type == Value.self { return Reply(known.reply) }
-        guard (0..<CallOutcome.replyLimit).contains(index) else { throw UnreadableClusterData() }
+        guard (0..<DurableLimit.replies).contains(index) else { throw UnreadableClusterData() }
         let reply = KeptReply(in: root)
         made.append(Made(index: index, type: Value.self, reply: reply))
         return Reply(reply)
@@ -32,12 +33,12 @@ final class TurnReplies: ReplyReader {
     }
 
     /// Ends the replies like `discard`, and returns their answers in the order of the message.
-    func takeAnswers(of kind: ClusterName, _ parts: ClusterParts) throws(ClusterError) -> [Answer] {
-        let limit = parts.durable.messageLimitBytes
+    func takeAnswers(of kind: ClusterName, _ registry: KindRegistry) throws(ClusterError) -> [Answer] {
+        let limit = registry.options.messageLimitBytes
         var answers = [Answer]()
         var bytes = 0
         while let entry = made.popLast() {
-            let answer = try Self.take(entry.reply, entry.type, kind, parts)
+            let answer = try Self.take(entry.reply, entry.type, kind, registry)
             switch answer {
             case .none: continue
             case .value where entry.type == Done.self && entry.index == 0 && made.isEmpty && answers.isEmpty:
@@ -59,14 +60,22 @@ final class TurnReplies: ReplyReader {
         _ reply: KeptReply,
         _ type: Value.Type,
         _ kind: ClusterName,
-        _ parts: ClusterParts
+        _ registry: KindRegistry
     )
         throws(ClusterError) -> Answer
     {
         let value: Value?
-        do { value = try reply.take(type) } catch { return .thrown(parts.packDurable(error, of: kind)) }
+        do { value = try reply.take(type) } catch { return .thrown(registry.packDurable(error, of: kind)) }
         guard let value else { return .none }
         if type == Done.self { return .value(Done.encoded) }
-        return .value(try encodeDurable(value, as: "a durable actor's answer", limit: parts.durable.messageLimitBytes))
+        return .value(
+            try encodeDurable(value, as: "a durable actor's answer", limit: registry.options.messageLimitBytes)
+        )
     }
+}
+
+/// Decodes a durable actor's message. Throws if it has a set field that this build does not know.
+func decodeDurable<Message: Codable>(_ type: Message.Type, from bytes: [UInt8], replies: TurnReplies) throws -> Message
+{
+    try WireFormat.decodeWhole(type, from: bytes, context: replies, encodingContext: IgnoredReplies())
 }

@@ -116,16 +116,18 @@ struct TurnRunners {
         }
     }
 
-    private let parts: ClusterParts
+    private let local: LocalServer
+    private let durable: DurableOptions
     private var own = Pool()
     private var guarded = Pool()
     private var runnerStates: [ObjectIdentifier: RunnerState] = [:]
     private var isolation = Isolation(for: .turns)
     private var warnings: WarningQuota<ActorKey>
 
-    init(_ parts: ClusterParts) {
-        self.parts = parts
-        warnings = WarningQuota(limit: 100, interval: parts.times.warningInterval)
+    init(_ local: LocalServer, _ durable: DurableOptions) {
+        self.local = local
+        self.durable = durable
+        warnings = WarningQuota(limit: 100, interval: local.times.warningInterval)
     }
 
     var isEmpty: Bool { runnerStates.isEmpty }
@@ -151,7 +153,7 @@ struct TurnRunners {
         if runnerState.isGuarded, case .failed = reason {
             let limit =
                 "This process survives \(Isolation.Use.turns.budget) such traps. Fix the handler, and restart"
-            parts.log(.error, "a durable actor has trapped after a server failed. \(limit)")
+            local.log(.error, "a durable actor has trapped after a server failed. \(limit)")
         }
         runnerStates[ObjectIdentifier(runnerState)] = nil
         if !runnerState.isRetired.load(ordering: .relaxed) {
@@ -165,28 +167,28 @@ struct TurnRunners {
     mutating func tick() {
         own.retireUnused()
         guarded.retireUnused()
-        let now = parts.now
+        let now = local.now
         let hung = runnerStates.values.compactMap(\.unreportedTurn).filter {
-            now.since($0.beganAt) >= parts.times.lease
+            now.since($0.beganAt) >= local.times.lease
         }
         for turn in hung.sorted(by: { ($0.beganAt, $0.gate) < ($1.beganAt, $1.gate) }) {
             // A turn that exceeds the quota is reported later, if it still runs.
             guard warnings.allows(turn.actor, at: now) else { continue }
             turn.runnerState.work.withLock { $0.logged = turn.beganAt }
-            let text = "has been in one turn for more than \(parts.times.lease.wholeMilliseconds) ms. Its messages wait"
-            parts.log(.warning, about: turn.actor, text + ". Keep slow and blocking work out of handlers")
+            let text = "has been in one turn for more than \(local.times.lease.wholeMilliseconds) ms. Its messages wait"
+            local.log(.warning, about: turn.actor, text + ". Keep slow and blocking work out of handlers")
         }
     }
 
     private mutating func spawn(_ isGuarded: Bool, _ context: borrowing Context<DurableOwner.Message>) throws -> Runner
     {
-        let runnerState = RunnerState(isGuarded: isGuarded, in: parts.root)
+        let runnerState = RunnerState(isGuarded: isGuarded, in: local.root)
         let owner = context.myself
         let options = SpawnOptions(restart: .temporary)
-        let surprises = parts.durable.surprises
+        let surprises = durable.surprises
         let runner =
             if isGuarded {
-                try isolation.system(parts, context).spawn(options: options) {
+                try isolation.system(local, context).spawn(options: options) {
                     TurnRunner(runnerState, owner, surprises)
                 }
             } else {

@@ -15,10 +15,10 @@ struct ReadCall {
     init(_ directory: DurableDirectory, timeout: Duration) {
         self.directory = directory
         self.timeout = timeout
-        beganAt = directory.parts.now
+        beganAt = directory.access.local.now
     }
 
-    private var remainingTime: Duration { timeout - .nanoseconds(directory.parts.now.since(beganAt)) }
+    private var remainingTime: Duration { timeout - .nanoseconds(directory.access.local.now.since(beganAt)) }
 
     /// The first result of `lookup` for a table that has every commit from before the call.
     ///
@@ -27,18 +27,18 @@ struct ReadCall {
         unless obstacle: @autoclosure () -> String = "the cluster did not answer in time",
         _ lookup: @escaping ReplicaReads.Lookup<Value>
     ) async throws -> Value {
-        let parts = directory.parts
-        let reads = parts.replicaView.reads
+        let access = directory.access
+        let reads = access.replica.view.reads
         try Task.checkCancellation()
         let isFirst = !exchange(&hasPassedBarrier, with: true)
         // A server that runs alone applies each commit before any caller learns of it.
-        if parts.runsAlone || !isFirst, let value = reads.attempt(lookup) {
-            let count = parts.directReads.wrappingAdd(1, ordering: .relaxed).newValue
+        if access.local.runsAlone || !isFirst, let value = reads.attempt(lookup) {
+            let count = access.directReads.wrappingAdd(1, ordering: .relaxed).newValue
             if count.isMultiple(of: Self.readsBetweenYields) { await Task.yield() }
             return value
         }
         if isFirst {
-            guard !parts.isStopped else { throw ClusterError.stopped }
+            guard !access.standing.isStopped else { throw ClusterError.stopped }
             let value = try await directory.read(timeout) { table in
                 reads.open(table)
                 return reads.attempt(lookup)
@@ -46,7 +46,7 @@ struct ReadCall {
             if let value { return value }
         }
         if let value = try await wait(for: lookup) { return value }
-        let error = parts.callError(timedOut: reads.isOpen)
+        let error = access.standing.callError(timedOut: reads.isOpen)
         throw (error as? ClusterError)?.reason == .timeout ? ClusterError(.timeout, obstacle() + ". Try again") : error
     }
 
@@ -79,14 +79,14 @@ struct ReadCall {
     }
 
     private func wait<Value: Sendable>(for lookup: @escaping ReplicaReads.Lookup<Value>) async throws -> Value? {
-        try await withThrowingTaskGroup(of: Value?.self) { [parts = directory.parts, remainingTime] group in
+        try await withThrowingTaskGroup(of: Value?.self) { [access = directory.access, remainingTime] group in
             defer { group.cancelAll() }
             group.addTask {
                 defer { noteEndOfWait() }
-                return try await parts.replicaView.reads.wait(for: lookup)
+                return try await access.replica.view.reads.wait(for: lookup)
             }
             group.addTask {
-                try? await parts.system.clock.sleep(for: remainingTime)
+                try? await access.local.system.clock.sleep(for: remainingTime)
                 return nil
             }
             return try await group.next().flatMap { $0 }

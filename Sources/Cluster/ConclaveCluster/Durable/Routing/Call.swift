@@ -87,8 +87,6 @@ extension Done {
 }
 
 extension CallOutcome {
-    static let replyLimit = 256
-
     private static let storedOnlyDone = done(Answer.onlyDone).encoded
 
     /// The form in which a request id keeps it. Empty if it is too large.
@@ -147,7 +145,7 @@ extension FieldReader {
         switch try byte() {
         case 1:
             var answers: [Answer] = []
-            for _ in 0..<(try count(atMost: CallOutcome.replyLimit)) {
+            for _ in 0..<(try count(atMost: DurableLimit.replies)) {
                 switch try byte() {
                 case 0: answers.append(.none)
                 case 1: answers.append(.value(try blob()))

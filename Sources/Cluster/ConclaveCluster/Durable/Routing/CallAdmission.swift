@@ -57,15 +57,17 @@ final class CallAdmission: Sendable {
         case refused, closed
     }
 
-    private let parts: ClusterParts
+    private let local: LocalServer
+    private let registry: KindRegistry
     private let state: Guarded<State>
     private let warnings = Guarded(WarningLimit())
     /// Relaxed: the numbers need only be unique, and rise for each front.
     private let lastNumber = Atomic<UInt64>(0)
 
-    init(_ parts: ClusterParts) {
-        self.parts = parts
-        var limits = CallBudget.Limits(parts.durable)
+    init(_ local: LocalServer, _ registry: KindRegistry) {
+        self.local = local
+        self.registry = registry
+        var limits = CallBudget.Limits(registry.options)
         if PlantedBug.sharedRoom.fires {
             limits.totalBytes = limits.asks * Call.overheadBytes
             limits.share = CallBudget.Load()
@@ -102,9 +104,13 @@ final class CallAdmission: Sendable {
             pending.slot = slot
             router.send(.send(pending))
         case .refused:
-            let text = "too many messages wait for \(charge.call.actor) on \(parts.id). This one has had no effect"
-            pending.finish(.failed(ClusterError(.limit, text + ". Try again later, or use sendWhenRoom")), parts)
-        case .closed: pending.finish(.failed(.stopped), parts)
+            let text = "too many messages wait for \(charge.call.actor) on \(local.id). This one has had no effect"
+            pending.finish(
+                .failed(ClusterError(.limit, text + ". Try again later, or use sendWhenRoom")),
+                local,
+                registry
+            )
+        case .closed: pending.finish(.failed(.stopped), local, registry)
         }
     }
 
@@ -139,16 +145,16 @@ final class CallAdmission: Sendable {
         do {
             let actor = try ActorKey(kind: kind, key: ClusterName(key, as: "a key"))
             guard state.withLock({ $0.budget.acceptsOffer(for: actor) }) else { return nil }
-            let encoded = try EncodedMessage(message, parts.durable)
+            let encoded = try EncodedMessage(message, registry.options)
             let bytes = Call.overheadBytes + encoded.bytes.count
             guard state.withLock({ $0.budget.reserve(bytes: bytes, for: actor) }) else { return nil }
             return AcceptedOffer(encoded, Reservation(self, actor, bytes: bytes))
         } catch {
-            let now = parts.now
-            let interval = parts.times.warningInterval
+            let now = local.now
+            let interval = local.times.warningInterval
             guard warnings.withLock({ $0.allows(at: now, every: interval) }) else { return nil }
             let text = "offer refuses a message for \(kind), and always will: " + String(forLog: "\(error)".shortened)
-            parts.log(.warning, text, ["kind": kind.text], printed: true)
+            local.log(.warning, text, ["kind": kind.text], printed: true)
             return nil
         }
     }

@@ -10,7 +10,8 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
     typealias Message = KeyedMessage<String, Actor.Message>
 
     let kind: ClusterName
-    let parts: ClusterParts
+    let local: LocalServer
+    let registry: KindRegistry
     let router: ActorRef<DurableRouter.Message>
     let admission: CallAdmission
     let directory: DurableDirectory
@@ -33,9 +34,9 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
                 admission.submit(pending, to: router, from: ActorHandle(context.myself))
             } catch {
                 _ = try? encodeDurable(message, limit: ReplyRefuser.limitBytes, context: ReplyRefuser(error))
-                parts.durable.witness?.callEnds(key: key, isAsk: false, failure: error)
-                parts.noteDeadLetter(for: kind.text, of: Actor.Message.self, error)
-                if (message as? any AnyDurableAgentCall)?.isCast == true { parts.logCast(to: key, of: kind, error) }
+                registry.options.witness?.callEnds(key: key, isAsk: false, failure: error)
+                local.noteDeadLetter(for: kind.text, of: Actor.Message.self, error)
+                if (message as? any AnyDurableAgentCall)?.isCast == true { registry.logCast(to: key, of: kind, error) }
                 refused = (message, error)
             }
         } keys: { reply in
@@ -61,7 +62,7 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
         _ id: RequestID?,
         _ share: CallBudget.Share
     ) throws -> PendingCall {
-        let encoded = try offered ?? EncodedMessage(message, parts.durable)
+        let encoded = try offered ?? EncodedMessage(message, registry.options)
         let (expiresAt, remaining) = expiry(of: encoded.replies)
         let request = try id.map { id in
             let arguments = Actor.comparesRetriedArguments ? argumentDigest(of: message) : 0
@@ -70,7 +71,7 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
             return try Call.Request(
                 id: ClusterName(id.text, as: "a request id"),
                 digest: MessageDigest(caseName: caseDigest(of: encoded.bytes), arguments: arguments),
-                askedAt: parts.now.signed - min(waited, Call.longestTime).signed
+                askedAt: local.now.signed - min(waited, Call.longestTime).signed
             )
         }
         let call = try Call(
@@ -78,9 +79,9 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
             request: request,
             message: encoded.bytes,
             expiresAt: expiresAt,
-            from: parts.own,
+            from: local.own,
             number: admission.nextNumber(),
-            trace: parts.durable.instrument?.boundedTrace
+            trace: registry.options.instrument?.boundedTrace
         )
         return PendingCall(call: call, replies: encoded.replies, type: Actor.Message.self, share: share)
     }
@@ -89,7 +90,7 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
     private func expiry(of replies: [any CallerReply]) -> (at: Nanoseconds, remaining: Nanoseconds) {
         guard !replies.isEmpty, !PlantedBug.lateCall.fires else { return (.max, .max) }
         let remaining = replies.reduce(0) { max($0, Nanoseconds($1.remainingTime)) }
-        return (remaining < Call.longestTime ? parts.now + remaining : .max, remaining)
+        return (remaining < Call.longestTime ? local.now + remaining : .max, remaining)
     }
 }
 

@@ -26,7 +26,11 @@ struct DurableRouter: Behavior {
     private var core: RouterCore
     /// Empty outside of `perform`.
     private var effects: [RouterCore.Effect] = []
-    private let parts: ClusterParts
+    private let local: LocalServer
+    private let standing: ServerStanding
+    private let replica: LocalReplica
+    private let links: PeerLinks
+    private let registry: KindRegistry
     private let owner: ActorRef<DurableOwner.Message>
     private let admission: CallAdmission
     private var pendingFlush = PendingFlush()
@@ -38,13 +42,25 @@ struct DurableRouter: Behavior {
     private var ticker: Ticker<Message>
     private var unhosted: UnhostedKinds
 
-    init(_ parts: ClusterParts, owner: ActorRef<DurableOwner.Message>, _ admission: CallAdmission) {
-        core = RouterCore(own: parts.own, parts.times, parts.durable)
-        self.parts = parts
-        ticker = Ticker(parts, sending: .tick)
+    init(
+        _ local: LocalServer,
+        _ standing: ServerStanding,
+        _ replica: LocalReplica,
+        _ links: PeerLinks,
+        _ registry: KindRegistry,
+        owner: ActorRef<DurableOwner.Message>,
+        _ admission: CallAdmission
+    ) {
+        core = RouterCore(own: local.own, local.times, registry.options)
+        self.local = local
+        self.standing = standing
+        self.replica = replica
+        self.links = links
+        self.registry = registry
+        ticker = Ticker(local, standing, replica, sending: .tick)
         self.owner = owner
         self.admission = admission
-        unhosted = UnhostedKinds(parts)
+        unhosted = UnhostedKinds(local)
     }
 
     func started(_ context: borrowing Context<Message>) {
@@ -58,7 +74,7 @@ struct DurableRouter: Behavior {
         case .frontEnded(let front): fronts.removeAll { $0 == front }
         case .send(let pending): if !isLost(pending) { add(pending) }
         case .outcomes(let outcomes, let sender):
-            let now = parts.now
+            let now = local.now
             for (number, outcome) in outcomes where !isLost(number, outcome, from: sender, context) {
                 core.noteOutcome(number, outcome, from: sender, at: now)
             }
@@ -77,7 +93,7 @@ struct DurableRouter: Behavior {
             perform(context)
         case .drain(let reply):
             drained = reply
-            core.beginDrain(parts.system.shutdownPlan, at: parts.now)
+            core.beginDrain(local.system.shutdownPlan, at: local.now)
             for front in fronts { front.untyped.stopAfterMail() }
         }
     }
@@ -111,8 +127,8 @@ struct DurableRouter: Behavior {
         fronts.append(front)
         front.watch { _ in myself.send(.frontEnded(front)) }
         guard !exchange(&isFollowing, with: true) else { return }
-        parts.replicaView.changes.subscribe(myself) { .check }
-        parts.remoteEvents.subscribe(myself) { _ in .check }
+        replica.view.changes.subscribe(myself) { .check }
+        links.events.subscribe(myself) { _ in .check }
         ticker.start(context)
         follow()
     }
@@ -124,8 +140,8 @@ struct DurableRouter: Behavior {
     }
 
     private mutating func follow() {
-        let content = parts.replicaView.content
-        core.follow(content.shards, content.ownership, at: parts.now)
+        let content = replica.view.content
+        core.follow(content.shards, content.ownership, at: local.now)
     }
 
     private mutating func tick() {
@@ -133,13 +149,13 @@ struct DurableRouter: Behavior {
         let expired = abandoned(among: core.callsToExpire)
         core.tick(abandoned: expired)
         // A shutdown stops the fronts before it reaches the cluster. A paused front then waits for this actor.
-        if let plan = parts.system.shutdownPlan { core.beginDrain(plan, at: parts.now) }
+        if let plan = local.system.shutdownPlan { core.beginDrain(plan, at: local.now) }
         if drained != nil || admission.hasPausedFronts {
-            core.checkDrain(at: parts.now, hasMajority: parts.hasMajority, hasFailed: parts.isStopped)
+            core.checkDrain(at: local.now, hasMajority: standing.hasMajority, hasFailed: standing.isStopped)
         }
         follow()
         // Without a majority, the replica may be out of date.
-        unhosted.follow(parts.hasMajority ? core.unhostedKinds : [])
+        unhosted.follow(standing.hasMajority ? core.unhostedKinds : [])
     }
 
     private func abandoned(among calls: some Sequence<PendingCall>) -> Set<UInt64> {
@@ -149,7 +165,7 @@ struct DurableRouter: Behavior {
     }
 
     private func isAbandoned(_ pending: PendingCall) -> Bool {
-        !pending.replies.isEmpty && pending.isAbandoned(at: parts.now) && !PlantedBug.lateCall.fires
+        !pending.replies.isEmpty && pending.isAbandoned(at: local.now) && !PlantedBug.lateCall.fires
     }
 
     // MARK: Effects
@@ -161,13 +177,13 @@ struct DurableRouter: Behavior {
         admission.free(endedBy: effects)
         for effect in effects {
             switch effect {
-            case .end(let pending, let outcome): pending.finish(outcome, parts)
-            case .send(let calls, parts.own): owner.send(.calls(calls))
+            case .end(let pending, let outcome): pending.finish(outcome, local, registry)
+            case .send(let calls, local.own): owner.send(.calls(calls))
             case .send(let calls, let server):
                 send(
                     .calls(calls),
                     to: server,
-                    at: core.shards.version.sendsTimesOfCalls ? parts.packetTime(isWriting: true) : nil
+                    at: core.shards.version.sendsTimesOfCalls ? replica.packetTime(isWriting: true) : nil
                 )
             case .requestFlush: pendingFlush.request(.flush, context)
             case .connect(let server): connect(to: server, context)
@@ -178,7 +194,7 @@ struct DurableRouter: Behavior {
                 let text =
                     "\(count) messages for durable actors are discarded, because \(reason). "
                     + "\(inFlightCount) of them may have taken effect"
-                parts.log(.warning, text, ["count": "\(count)"], printed: true)
+                local.log(.warning, text, ["count": "\(count)"], printed: true)
             }
         }
         effects.clear()
@@ -190,16 +206,16 @@ struct DurableRouter: Behavior {
 
     private mutating func send(_ packet: Packet, to server: ServerProcess, at time: PacketTime?) {
         guard let index = connection(to: server) else { preconditionFailure("a link has no connection") }
-        connections[index].queue.add(packet, parts, at: time)
+        connections[index].queue.add(packet, from: local.own, at: time)
     }
 
     private mutating func connect(to server: ServerProcess, _ context: borrowing Context<Message>) {
         guard connection(to: server) == nil else { return }
         guard
-            server == parts.own
-                || parts.remote.traffic.first(where: { $0.server == server.server })?.process == server.process
+            server == local.own
+                || links.remote.traffic.first(where: { $0.server == server.server })?.process == server.process
         else { return }
-        let service = parts.packetService(at: server.server)
+        let service = links.packetService(at: server.server)
         context.monitor(service) { _ in .lost(server) }
         connections.append((service, PacketQueue(to: server)))
         core.connected(to: server)
@@ -209,7 +225,7 @@ struct DurableRouter: Behavior {
 
     /// Fails an ask that has not left yet, if an exploration wants that.
     private mutating func isLost(_ pending: PendingCall) -> Bool {
-        guard let surprises = parts.durable.surprises, pending.isAwaitedAsk,
+        guard let surprises = registry.options.surprises, pending.isAwaitedAsk,
             surprises(Surprise(.lostCall, pending.call.actor)) != nil
         else { return false }
         core.reject(pending, with: .outcomeUnknown)
@@ -223,11 +239,11 @@ struct DurableRouter: Behavior {
         from sender: ServerProcess,
         _ context: borrowing Context<Message>
     ) -> Bool {
-        guard let surprises = parts.durable.surprises, case .done = outcome, let pending = core.pendingCalls[number],
+        guard let surprises = registry.options.surprises, case .done = outcome, let pending = core.pendingCalls[number],
             pending.isAwaitedAsk
         else { return false }
         if surprises(Surprise(.lostAnswer, pending.call.actor)) != nil {
-            core.noteOutcome(number, .failed(.outcomeUnknown), from: sender, at: parts.now)
+            core.noteOutcome(number, .failed(.outcomeUnknown), from: sender, at: local.now)
             return true
         }
         let wait = pending.replies.reduce(Duration.zero) { max($0, $1.remainingTime) } + .milliseconds(1)

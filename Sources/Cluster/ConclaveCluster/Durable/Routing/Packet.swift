@@ -178,3 +178,11 @@ extension FieldReader {
         return (call, epoch)
     }
 }
+
+extension DurableOptions {
+    func fitting(_ remote: RemoteOptions) -> DurableOptions {
+        var options = self
+        options.messageLimitBytes = min(messageLimitBytes, remote.messageLimitBytes - Packet.overheadBytes)
+        return options
+    }
+}

@@ -11,7 +11,8 @@ struct PacketService: Behavior {
         case remote(RemoteEvent)
     }
 
-    let parts: ClusterParts
+    let local: LocalServer
+    let replica: LocalReplica
     let owner: ActorRef<DurableOwner.Message>
     let router: ActorRef<DurableRouter.Message>
 
@@ -24,8 +25,8 @@ struct PacketService: Behavior {
 
     private func pass(_ bytes: [UInt8]) {
         do {
-            let time = parts.packetTime(isWriting: false)
-            guard let (packet, sender) = try Packet.decode(bytes, for: parts.process, at: time) else { return }
+            let time = replica.packetTime(isWriting: false)
+            guard let (packet, sender) = try Packet.decode(bytes, for: local.process, at: time) else { return }
             switch packet {
             case .calls(let calls): owner.send(.calls(calls))
             case .outcomes(let outcomes): router.send(.outcomes(outcomes, from: sender))
@@ -34,7 +35,7 @@ struct PacketService: Behavior {
             case .slowKeys: break
             }
         } catch {
-            parts.log(.error, "a message for durable actors is unreadable: \(error)")
+            local.log(.error, "a message for durable actors is unreadable: \(error)")
         }
     }
 }
@@ -48,8 +49,8 @@ struct PacketQueue {
 
     var isEmpty: Bool { packets.isEmpty }
 
-    mutating func add(_ packet: Packet, _ parts: ClusterParts, at time: PacketTime? = nil) {
-        packets += packet.encoded(from: parts.own, to: receiver.process, at: time)
+    mutating func add(_ packet: Packet, from sender: ServerProcess, at time: PacketTime? = nil) {
+        packets += packet.encoded(from: sender, to: receiver.process, at: time)
     }
 
     mutating func flush(to packetService: ActorRef<[UInt8]>) {
@@ -58,22 +59,18 @@ struct PacketQueue {
     }
 }
 
-extension ClusterParts {
-    var own: ServerProcess { ServerProcess(server: id, process: process) }
-
+extension LocalReplica {
     /// If the process is paused between the two readings, their order makes the calls seem older, not younger.
     func packetTime(isWriting: Bool) -> PacketTime {
         // A server that gets calls has compared its clock before.
-        guard isWriting else { return PacketTime(now: now, agreed: replicaView.logTime) }
-        let agreed = replicaView.agreedTime
-        return PacketTime(now: now, agreed: agreed)
+        guard isWriting else { return PacketTime(now: local.now, agreed: view.logTime) }
+        let agreed = view.agreedTime
+        return PacketTime(now: local.now, agreed: agreed)
     }
+}
 
+extension PeerLinks {
     func packetService(at server: NodeID) -> ActorRef<[UInt8]> {
         remote.service(Packet.service, at: server, of: [UInt8].self)
-    }
-
-    func noteDeadLetter(for recipient: String, of type: Any.Type, _ error: any Error) {
-        root.noteDeadLetter(for: recipient, of: type, .failed(error))
     }
 }

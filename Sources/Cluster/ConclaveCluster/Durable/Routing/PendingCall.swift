@@ -36,8 +36,8 @@ struct PendingCall: Sendable {
         now >= call.expiresAt || !replies.isEmpty && !replies.contains { $0.isAwaited }
     }
 
-    func finish(_ outcome: CallOutcome, _ parts: ClusterParts) {
-        if let witness = parts.durable.witness {
+    func finish(_ outcome: CallOutcome, _ local: LocalServer, _ registry: KindRegistry) {
+        if let witness = registry.options.witness {
             let failure: ClusterError? = if case .failed(let failure) = outcome { failure } else { nil }
             witness.callEnds(key: call.actor.key.text, isAsk: !replies.isEmpty, failure: failure)
         }
@@ -48,12 +48,12 @@ struct PendingCall: Sendable {
                 let reply = replies[index]
                 switch index < answers.count ? answers[index] : .none {
                 case .value(let bytes): reply.succeed(bytes)
-                case .thrown(let error): reply.fail(unpack(error, parts))
+                case .thrown(let error): reply.fail(unpack(error, registry))
                 case .none: reply.fail(AskError.unanswered)
                 }
             }
             return
-        case .thrown(let thrown): error = unpack(thrown, parts)
+        case .thrown(let thrown): error = unpack(thrown, registry)
         case .failed(let failure) where failure.reason == .timeout && !replies.isEmpty:
             for reply in replies where reply.isAwaited { reply.fail(AskError.timeout) }
             return
@@ -62,13 +62,15 @@ struct PendingCall: Sendable {
         }
         for reply in replies { reply.fail(error) }
         guard replies.isEmpty else { return }
-        parts.noteDeadLetter(for: call.actor.description, of: type, error)
-        if type is any AnyDurableAgentCall.Type { parts.logCast(to: call.actor.key.text, of: call.actor.kind, error) }
+        local.noteDeadLetter(for: call.actor.description, of: type, error)
+        if type is any AnyDurableAgentCall.Type {
+            registry.logCast(to: call.actor.key.text, of: call.actor.kind, error)
+        }
     }
 
     /// An operator's tools know no kind's errors. A `RemoteError` tells them that the handler has refused.
-    private func unpack(_ error: RemoteError, _ parts: ClusterParts) -> any Error {
-        (type == OperatorFront.Message.self ? parts.errors : parts.errors(of: call.actor.kind)).unpack(error)
+    private func unpack(_ error: RemoteError, _ registry: KindRegistry) -> any Error {
+        (type == OperatorFront.Message.self ? registry.errors : registry.errors(of: call.actor.kind)).unpack(error)
     }
 }
 
@@ -110,10 +112,15 @@ final class ReplyCollector: ReplyWriter {
     @exclusivity(unchecked) var replies: [any CallerReply] = []
 
     func index<Value: Codable>(of reply: Reply<Value>) throws -> Int {
-        guard replies.count < CallOutcome.replyLimit else {
-            throw ClusterError(.limit, "it holds more than \(CallOutcome.replyLimit) replies")
+        guard replies.count < DurableLimit.replies else {
+            throw ClusterError(.limit, "it holds more than \(DurableLimit.replies) replies")
         }
         replies.append(TypedReply(reply: reply))
         return replies.count - 1
     }
+}
+
+/// Marks the messages whose dead letters are logged, because a cast has no caller to take the error.
+protocol AnyDurableAgentCall {
+    var isCast: Bool { get }
 }

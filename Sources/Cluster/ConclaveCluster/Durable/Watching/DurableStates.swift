@@ -33,7 +33,7 @@ extension ActorCluster {
                 return nil
             }
             if case let state?? = try await group.next() { return state }
-            guard parts.hasMajority else { throw callError(timedOut: true) }
+            guard standing.hasMajority else { throw callError(timedOut: true) }
             throw ClusterError(.timeout, "no state of the durable actor met the condition in time. Wait again")
         }
     }
@@ -47,7 +47,7 @@ extension ActorCluster {
             do {
                 for try await state in states(of: type, key: key) where condition(state) { return state }
             } catch let error as ClusterError where error.reason == .noMajority || error.reason == .timeout {
-                do { try await system.clock.sleep(for: .nanoseconds(parts.times.tick)) } catch {
+                do { try await system.clock.sleep(for: .nanoseconds(local.times.tick)) } catch {
                     throw callError(timedOut: false)
                 }
             }
@@ -107,10 +107,10 @@ public struct DurableStates<Actor: DurableBehavior & Sendable>: AsyncSequence, S
             }
             defer { noteEndOfWait() }
             var next = try await iterator.next()
-            let parts = states.cluster.parts
-            if let first = next, let delay = parts.durable.surprises?(Surprise(.lateWatch, actor)) {
-                try? await parts.system.clock.sleep(for: delay)
-                if parts.replicaView.watches.hasState(after: first, of: actor) { next = try await iterator.next() }
+            let cluster = states.cluster
+            if let first = next, let delay = cluster.registry.options.surprises?(Surprise(.lateWatch, actor)) {
+                try? await cluster.system.clock.sleep(for: delay)
+                if cluster.replica.view.watches.hasState(after: first, of: actor) { next = try await iterator.next() }
             }
             guard let watched = next else { throw CancellationError() }
             let state = try watched.value { try states.decode($0, of: actor) }
@@ -124,17 +124,17 @@ public struct DurableStates<Actor: DurableBehavior & Sendable>: AsyncSequence, S
 
     /// One linearizable query reads the first state and registers the reader, so no commit falls between the two.
     private func open(_ actor: ActorKey) async throws -> StateWatches.Stream {
-        let parts = cluster.parts
-        let watches = cluster.parts.replicaView.watches
-        let (number, stream) = try watches.add(for: actor, on: parts.system.taskExecutor)
-        let query = DurableQuery { watches.open(number, of: actor, in: $0, at: parts.now) }
-        _ = try await cluster.query(.durable(query), timeout: .nanoseconds(parts.times.absence))
+        let local = cluster.local
+        let watches = cluster.replica.view.watches
+        let (number, stream) = try watches.add(for: actor, on: local.system.taskExecutor)
+        let query = DurableQuery { watches.open(number, of: actor, in: $0, at: local.now) }
+        _ = try await cluster.query(.durable(query), timeout: .nanoseconds(local.times.absence))
         return stream
     }
 
     private func decode(_ stored: StoredState?, of actor: ActorKey) throws -> Actor {
         guard let stored else { return Actor() }
-        let recorded = cluster.parts.recordedFields(of: actor.kind, version: UInt64(clamping: Actor.version))
+        let recorded = cluster.replica.recordedFields(of: actor.kind, version: UInt64(clamping: Actor.version))
         return try Actor.read(stored, of: actor, recorded: recorded)
     }
 }

@@ -43,7 +43,7 @@ package struct KeySearch {
         self.cursor = cursor
         self.directory = directory
         self.timeout = timeout
-        clock = directory.parts.system.clock
+        clock = directory.access.local.system.clock
         sliceBegan = clock.now
         deadline = sliceBegan.advanced(by: budget)
     }
@@ -56,7 +56,7 @@ package struct KeySearch {
         var found = [ClusterName]()
         var isOver = !(try await confirmFields())
         var reader = try makeReader(onlyStates: !filter.isOnlyPrefix)
-        reader.filter = filter
+        reader.narrowing = filter.candidates
         while !isOver, let shard = try await next(&reader) {
             // One more than fits, to learn whether the shard has more.
             var page = Lowest<ClusterName>(limit: limit - found.count + 1, by: <)
@@ -92,7 +92,7 @@ package struct KeySearch {
         if let path { filter.count(by: path) }
         var isOver = !(try await confirmFields())
         var reader = try makeReader(onlyStates: true)
-        reader.filter = filter
+        reader.narrowing = filter.candidates
         while !isOver, let shard = try await next(&reader) {
             let unknown = try await search(shard, reader) { _, bytes, counted in
                 report.keys += 1
@@ -161,7 +161,7 @@ package struct KeySearch {
     /// A state that this build cannot decode keeps its stored form, so that an operator can find it.
     private mutating func convert(_ states: [KeyedState]) async throws -> [[UInt8]] {
         guard let converter, !states.isEmpty else { return [] }
-        let outcomes = try await converter.convert(states, for: .inspection, directory.parts)
+        let outcomes = try await converter.convert(states, for: .inspection, directory.access)
         if !converter.fields.elementsEqual(filter.fields, by: { $0.type == $1.type }) { try await bind(to: converter) }
         return zip(states, outcomes).map { (try? $1.get()) ?? $0.state.bytes }
     }
@@ -219,13 +219,13 @@ package struct KeySearch {
     private mutating func findTypes() async throws {
         let kind = try ClusterName(filter.kind.stored(), as: "a kind")
         let paths = filter.fields.map(\.path)
-        guard !paths.isEmpty, let type = directory.parts.stateTypes.withLock({ $0[kind] }) else { return }
+        guard !paths.isEmpty, let type = directory.access.registry.stateTypes.withLock({ $0[kind] }) else { return }
         do {
             let converter = try await isolated { try StateConverter(type, paths: paths) }
             try await bind(to: converter)
             self.converter = converter
         } catch let error as ClusterError where error.reason == .limit || error.reason == .invalid {
-            directory.parts.log(.warning, "a filter reads the states of \(kind) in their stored form: \(error)")
+            directory.access.local.log(.warning, "a filter reads the states of \(kind) in their stored form: \(error)")
         }
     }
 
@@ -238,7 +238,7 @@ package struct KeySearch {
     }
 
     private func isolated<Value: Sendable>(_ body: @escaping @Sendable () throws -> Value) async throws -> Value {
-        do { return try await directory.parts.isolated(for: .inspection, body) } catch is CoderTrap {
+        do { return try await directory.access.coders.run(for: .inspection, body) } catch is CoderTrap {
             throw ClusterError(.invalid, "the program's Codable code has trapped for a field or a value of this filter")
         }
     }

@@ -22,14 +22,14 @@ final class OpenExports: Sendable {
     deinit { for entry in entries.withLock({ $0 }) { entry.expiry.cancel() } }
 
     /// Returns the cursor that continues the export.
-    func keep(_ export: StateExport, on parts: ClusterParts) -> String {
+    func keep(_ export: StateExport, on local: LocalServer) -> String {
         let number = lastNumber.withLock { number in
             number += 1
             return number
         }
-        let cursor = Self.prefix(of: parts) + String(number)
-        let clock = parts.system.clock
-        let expiry = Task(executorPreference: parts.system.taskExecutor) { [weak self] in
+        let cursor = Self.prefix(of: local) + String(number)
+        let clock = local.system.clock
+        let expiry = Task(executorPreference: local.system.taskExecutor) { [weak self] in
             // A shutdown ends the sleep too. An export refers to its cluster, so neither would be freed otherwise.
             try? await clock.sleep(for: Self.idleTime)
             self?.remove(cursor)
@@ -43,9 +43,9 @@ final class OpenExports: Sendable {
     }
 
     /// - Throws: with `conflict` if this server does not have the export.
-    func export(at cursor: String, on parts: ClusterParts) throws(ClusterError) -> StateExport {
+    func export(at cursor: String, on local: LocalServer) throws(ClusterError) -> StateExport {
         if let export = entries.withLock({ $0.first { $0.cursor == cursor }?.export }) { return export }
-        guard cursor.hasPrefix(Self.prefix(of: parts)) else {
+        guard cursor.hasPrefix(Self.prefix(of: local)) else {
             throw ClusterError(.conflict, "\(ExportPage.otherServer), or this one has restarted. Export again")
         }
         let causes = "it was idle for ten minutes, more than \(Self.limit) were open, or this page was fetched before"
@@ -59,7 +59,7 @@ final class OpenExports: Sendable {
         removed?.expiry.cancel()
     }
 
-    private static func prefix(of parts: ClusterParts) -> String { String(parts.process, radix: 16) + "-" }
+    private static func prefix(of local: LocalServer) -> String { String(local.process, radix: 16) + "-" }
 }
 
 extension ExportPage {

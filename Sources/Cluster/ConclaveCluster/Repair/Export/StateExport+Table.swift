@@ -46,7 +46,7 @@ extension StateExport {
 
     private func cells(of rows: [Row]) async throws -> [StateCells] {
         let version = UInt64(clamping: repairs.type(of: kind)?.version ?? 0)
-        let recorded = repairs.cluster.parts.recordedFields(of: kind, version: version)
+        let recorded = repairs.cluster.replica.recordedFields(of: kind, version: version)
         return try await withType(Self.digest(of: rows)) { type in
             try rows.map { try StateCells($0.state, of: $0.actor, type: type, recorded: recorded) }
         }

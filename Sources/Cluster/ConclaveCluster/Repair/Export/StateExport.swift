@@ -44,7 +44,7 @@ struct StateExport: Sendable {
 
     /// - Parameter after: leaves out the keys up to this one, in the order of the pages.
     init(_ request: ExportRequest, after: String? = nil, _ repairs: DurableRepairs, timeout: Duration) throws {
-        let kind = try DurableRepairs.kindOfActors(request.kind)
+        let kind = try ClusterName(ofActors: request.kind)
         self.repairs = repairs
         self.request = request
         self.kind = kind

@@ -31,7 +31,7 @@ struct ChangeReader: Sendable {
     private var progress: Progress?
     private var tableOrigin: String?
 
-    private var parts: ClusterParts { directory.parts }
+    private var access: ReadAccess { directory.access }
 
     init(_ directory: DurableDirectory, kind: ClusterName) {
         self.directory = directory
@@ -42,7 +42,7 @@ struct ChangeReader: Sendable {
 
     mutating func follow(after text: String?, requiresKnownKind: Bool, timeout: Duration) async throws {
         let start = try text.map(ChangePosition.read)
-        let beganAt = parts.now
+        let beganAt = access.local.now
         var call = ReadCall(directory, timeout: timeout)
         let (isFollowed, isKnown) = try await call.look { [kind] table, _ in
             table.feeds.kinds[kind] != nil ? (true, true) : (false, table.knows(kind))
@@ -50,7 +50,7 @@ struct ChangeReader: Sendable {
         if !isFollowed {
             guard start == nil else { throw ClusterError.foreignPosition }
             guard isKnown || !requiresKnownKind || hasType else { throw unknownKind }
-            try await beginFeed(timeout: max(timeout - .nanoseconds(parts.now.since(beganAt)), .milliseconds(1)))
+            try await beginFeed(timeout: max(timeout - .nanoseconds(access.local.now.since(beganAt)), .milliseconds(1)))
         }
         var moment = try await call.look(lookup(after: start?.position))
         let origin = ChangePosition.origin(ofFeed: moment.feedID, kind: kind, restoreTime: restoreTime)
@@ -61,20 +61,20 @@ struct ChangeReader: Sendable {
         try await beginRound(at: &moment, after: start?.position, origin: origin)
     }
 
-    private var hasType: Bool { parts.stateTypes.withLock { $0[kind] != nil } }
+    private var hasType: Bool { access.registry.stateTypes.withLock { $0[kind] != nil } }
 
     private var unknownKind: ClusterError { ClusterError(.notFound, "the cluster has no kind \(kind)") }
 
     /// A restored server answers reads before its log has the restore.
     private var restoreTime: Microseconds? {
-        if case .restored(let time)? = parts.pendingRestore { return time }
-        return parts.replicaView.ownership.restoreTime
+        if case .restored(let time)? = access.replica.pendingRestore { return time }
+        return access.replica.view.ownership.restoreTime
     }
 
     private func beginFeed(timeout: Duration) async throws {
         let answer: ClusterAnswer
         do {
-            let command = DurableCommand.follow(kind, id: parts.process)
+            let command = DurableCommand.follow(kind, id: access.local.process)
             answer = try await directory.client.submit(command.encoded, timeout: timeout)
         } catch let error as NotDone where error.reason == .unreadable {
             let need = "to follow a kind, all servers must be running, with a release after 0.5.0"
@@ -83,7 +83,7 @@ struct ChangeReader: Sendable {
             throw ClusterError(.limit, "the cluster cannot begin to follow \(kind); \(error)")
         } catch {
             // The command can be repeated, so an unknown outcome is like a timeout.
-            throw parts.callError(timedOut: true)
+            throw access.standing.callError(timedOut: true)
         }
         guard answer == .done else {
             throw ClusterError(.limit, "a cluster follows at most \(DurableLimit.kinds) kinds, and cannot add \(kind)")
@@ -100,7 +100,7 @@ struct ChangeReader: Sendable {
             await Task.yield()
         }
         try Task.checkCancellation()
-        let limits = parts.durable.feedLimits
+        let limits = access.registry.options.feedLimits
         let changes = round?.takePage(limits) ?? []
         let remainingCount = round?.count ?? 0
         if remainingCount == 0 { round = nil }
@@ -117,15 +117,15 @@ struct ChangeReader: Sendable {
     }
 
     private mutating func awaitRound(after progress: Progress) async throws {
-        let view = parts.replicaView
-        try await view.changeWaits.wait(for: kind, after: progress.roundEnd, at: parts.now)
+        let view = access.replica.view
+        try await view.changeWaits.wait(for: kind, after: progress.roundEnd, at: access.local.now)
         let lookup = lookup(after: progress.position)
         var found = view.reads.attempt(lookup)
         if found == nil {
             defer { noteEndOfWait() }
             found = try await view.reads.wait(for: lookup)
         }
-        guard var moment = found.take() else { throw parts.callError(timedOut: false) }
+        guard var moment = found.take() else { throw access.standing.callError(timedOut: false) }
         try await beginRound(at: &moment, after: progress.position, origin: progress.origin)
     }
 

@@ -1,37 +1,3 @@
-extension ActorCluster {
-    /// The keys of a kind that have changed after a position, with their states. Works on every server.
-    ///
-    ///     for try await page in cluster.changes(of: Order.self, after: try database.position()) {
-    ///         try database.transaction {
-    ///             for change in page.changes { try database.save(change.key, change.state) }
-    ///             try database.save(position: page.end)
-    ///         }
-    ///     }
-    ///
-    /// ``DurableChanges`` has the guarantees. From the first iteration of a kind on, the cluster records its deletions,
-    /// and cannot return to release 0.5.0. This server need not host the type.
-    ///
-    /// - Parameters:
-    ///   - type: the durable actors to follow.
-    ///   - position: the `end` of the last page that the reader has applied. Nil begins with all stored keys.
-    ///   - timeout: how long the first page waits for a majority.
-    public func changes<Actor: DurableBehavior>(
-        of type: Actor.Type,
-        after position: String? = nil,
-        timeout: Duration = .seconds(10)
-    ) -> DurableChanges<Actor> {
-        let kind = Actor.kind
-        let stored = StoredChanges(
-            durableActors,
-            kind: kind,
-            after: position,
-            requiresKnownKind: false,
-            timeout: timeout
-        )
-        return DurableChanges(stored: stored)
-    }
-}
-
 /// The changes of one kind of durable actor, in pages: see ``ActorCluster/changes(of:after:timeout:)``.
 ///
 /// - A reader that has applied all pages up to a current one has exactly the states of one moment. That moment is after
@@ -93,13 +59,14 @@ public struct DurableChanges<Actor: DurableBehavior>: AsyncSequence, Sendable {
         public mutating func next() async throws -> Page? {
             guard let page = try await stored.next() else { return nil }
             let version = UInt64(clamping: Actor.version)
-            let fields = page.changes.first.map { directory.parts.recordedFields(of: $0.kind, version: version) } ?? []
+            let fields =
+                page.changes.first.map { directory.access.replica.recordedFields(of: $0.kind, version: version) } ?? []
             let changes = page.changes.map { Change(stored: $0, recordedFields: fields) }
             return Page(changes: changes, end: page.end, isCurrent: page.isCurrent)
         }
     }
 
-    fileprivate let stored: StoredChanges
+    let stored: StoredChanges
 
     /// Returns an iterator that begins at the position of the call.
     public func makeAsyncIterator() -> AsyncIterator {

@@ -12,7 +12,7 @@ extension DurableDirectory {
 
     /// Whether the cluster records the deletions of a kind. If so, `changes` writes nothing to the log.
     package func isFollowed(_ kind: String, timeout: Duration = .seconds(10)) async throws -> Bool {
-        let kind = try DurableRepairs.kindOfActors(kind)
+        let kind = try ClusterName(ofActors: kind)
         return try await read(timeout) { $0.feeds.kinds[kind] != nil }
     }
 }
@@ -30,7 +30,7 @@ package struct StoredChanges: AsyncSequence, Sendable {
         package var key: String { name.text }
 
         /// Nil for a deletion.
-        package var storedJSON: String? { stored.map { DurableDirectory.json($0.bytes) } }
+        package var storedJSON: String? { stored.map { untypedJSON($0.bytes) } }
     }
 
     package struct Page: Sendable {
@@ -95,7 +95,7 @@ package struct StoredChanges: AsyncSequence, Sendable {
     package func makeAsyncIterator() -> AsyncIterator { AsyncIterator(self) }
 
     private func open() async throws -> ChangeReader {
-        var reader = ChangeReader(directory, kind: try DurableRepairs.kindOfActors(kind))
+        var reader = ChangeReader(directory, kind: try ClusterName(ofActors: kind))
         try await reader.follow(after: position, requiresKnownKind: requiresKnownKind, timeout: timeout)
         return reader
     }

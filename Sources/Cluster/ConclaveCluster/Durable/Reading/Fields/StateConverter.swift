@@ -65,13 +65,13 @@ final class StateConverter: Sendable {
     /// on, all states fail with `limit`.
     ///
     /// - Parameter limit: replaces the budget of the use.
-    func convert(_ states: [KeyedState], for use: Isolation.Use, limit: Int? = nil, _ parts: ClusterParts) async throws
+    func convert(_ states: [KeyedState], for use: Isolation.Use, limit: Int? = nil, _ access: ReadAccess) async throws
         -> [Outcome]
     {
-        let recorded = parts.recordedFields(of: kind, version: version)
+        let recorded = access.replica.recordedFields(of: kind, version: version)
         let done = Outcomes()
         while case let rest = states.dropFirst(done.all.count), !rest.isEmpty {
-            let trapped = parts.trappedStates.withLock { $0[kind] ?? [] }
+            let trapped = access.coders.trappedStates.withLock { $0[kind] ?? [] }
             guard trapped.count < Self.trapLimit else {
                 let problem = "decoding has trapped for \(Self.trapLimit) states of \(kind)"
                 let error = ClusterError(
@@ -81,7 +81,7 @@ final class StateConverter: Sendable {
                 return done.all + rest.map { _ in .failure(error) }
             }
             do {
-                try await parts.isolated(for: use, limit: limit) { [self] in
+                try await access.coders.run(for: use, limit: limit) { [self] in
                     for found in rest {
                         let outcome =
                             if trapped.contains(found.state) { trap(found) } else if use == .indexes {
@@ -92,7 +92,7 @@ final class StateConverter: Sendable {
                 }
             } catch is CoderTrap {
                 guard let culprit = states.dropFirst(done.all.count).first?.state else { break }
-                parts.trappedStates.withLock {
+                access.coders.trappedStates.withLock {
                     if $0[kind]?.contains(culprit) != true { $0[kind, default: []].append(culprit) }
                 }
             }
@@ -115,12 +115,5 @@ extension DurableBehavior {
     /// The value that a turn would see. Throws like `OpenedState`.
     static func read(_ stored: StoredState, of actor: ActorKey, recorded: Set<UInt64>) throws -> Self {
         try OpenedState<Self>(stored, of: actor, fieldsOfVersion: recorded, willSave: false).value
-    }
-}
-
-extension ClusterParts {
-    /// The fields that the builds of a version have recorded.
-    func recordedFields(of kind: ClusterName, version: UInt64) -> Set<UInt64> {
-        replicaView.content.shards.kinds[kind]?.fields[version] ?? []
     }
 }

@@ -69,6 +69,6 @@ extension IndexBuilder {
 
     @discardableResult
     private func step<Value: Sendable>(_ change: (inout StateIndex) -> Value) -> Value? {
-        parts.replicaView.reads.continueLoad(of: number, change)
+        access.replica.view.reads.continueLoad(of: number, change)
     }
 }

@@ -8,11 +8,11 @@ struct IndexBuilder: Sendable {
 
     let number: Int
     let definition: IndexDefinition
-    let parts: ClusterParts
+    let access: ReadAccess
 
     /// Ends when nothing is pending.
     func run() async {
-        let reads = parts.replicaView.reads
+        let reads = access.replica.view.reads
         while true {
             while reads.beginLoad(of: number) { guard await load() else { return } }
             guard let (shard, states) = reads.takePendingShard(of: number) else { return }
@@ -27,15 +27,16 @@ struct IndexBuilder: Sendable {
             // Sorted, so that a simulation repeats.
             let sorted: [KeyedState] = states.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
             let others = await enter(sorted, in: shard) { definition.plainListing(of: sorted[$0]) }
-            let outcomes = try await definition.converter.convert(others, for: .indexes, parts)
+            let outcomes = try await definition.converter.convert(others, for: .indexes, access)
             _ = await enter(others, in: shard) { definition.listing(of: others[$0], converted: outcomes[$0]) }
         } catch {
-            guard !parts.isStopped else { return false }
-            parts.log(.warning, "\(definition) cannot decode older states, and tries again: \(error)")
-            guard (try? await parts.system.clock.sleep(for: .nanoseconds(parts.times.lease))) != nil else {
+            guard !access.standing.isStopped else { return false }
+            access.local.log(.warning, "\(definition) cannot decode older states, and tries again: \(error)")
+            guard (try? await access.local.system.clock.sleep(for: .nanoseconds(access.local.times.lease))) != nil
+            else {
                 return false
             }
-            parts.replicaView.reads.restartPass(of: number)
+            access.replica.view.reads.restartPass(of: number)
         }
         return true
     }
@@ -52,11 +53,11 @@ struct IndexBuilder: Sendable {
             if let listed { slice.append((found, listed)) } else { others.append(found) }
             entryCount += (try? listed?.entries.get().count) ?? 1
             guard entryCount >= Self.sliceEntries else { continue }
-            parts.replicaView.reads.enter(exchange(&slice, with: []), in: shard, of: number)
+            access.replica.view.reads.enter(exchange(&slice, with: []), in: shard, of: number)
             entryCount = 0
             await Task.yield()
         }
-        if !slice.isEmpty { parts.replicaView.reads.enter(slice, in: shard, of: number) }
+        if !slice.isEmpty { access.replica.view.reads.enter(slice, in: shard, of: number) }
         return others
     }
 }

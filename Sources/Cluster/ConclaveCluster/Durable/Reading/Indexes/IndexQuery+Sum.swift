@@ -65,9 +65,11 @@ extension IndexQuery {
         }
         if isPlain, found.state.version == converter.version { return found.state.bytes }
         // The index has decoded the state in isolation. If that has failed or trapped, it has used the stored values.
-        let hasTrapped = directory.parts.trappedStates.withLock { $0[converter.kind]?.contains(found.state) == true }
+        let hasTrapped = directory.access.coders.trappedStates.withLock {
+            $0[converter.kind]?.contains(found.state) == true
+        }
         guard !hasTrapped else { return found.state.bytes }
-        let recorded = directory.parts.recordedFields(of: converter.kind, version: converter.version)
+        let recorded = directory.access.replica.recordedFields(of: converter.kind, version: converter.version)
         return (try? converter.convert(found, recorded: recorded).get()) ?? found.state.bytes
     }
 }

@@ -75,7 +75,7 @@ struct IndexQuery: Sendable {
                 states,
                 for: .indexes,
                 limit: Self.decoderLimit,
-                directory.parts
+                directory.access
             )
         } catch let error as ClusterError where error.reason == .limit {
             return false

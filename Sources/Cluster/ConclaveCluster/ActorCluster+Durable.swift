@@ -1,0 +1,199 @@
+public import Conclave
+import ConclaveClusterState
+import ConclaveRaft
+import Synchronization
+
+extension ActorCluster {
+    /// Lets this server run durable actors of a type, and returns the reference through which it reaches all of them.
+    ///
+    /// The keys spread over the servers that host the type. Other servers can call ``reference(to:)`` instead. A second
+    /// call returns the same reference, which works like that of `KeyedActors`. A key has 1 to 255 bytes, and is
+    /// compared by its bytes.
+    /// The reference's `keys()` lists the stored keys, and fails, like `DurableDirectory.keys`.
+    ///
+    /// The log reports stored states whose fields seem renamed, or have another type. To check more, and to stop a bad
+    /// build before it stores anything, first call ``requireCompatibleTypes(_:)``.
+    ///
+    /// Messages through one reference reach a key in order, each at most once. A move loses none. While the owners
+    /// are not reachable, they wait, up to the limits below. Then 10,000 more fill the reference, which is a mailbox
+    /// with the rule `suspendSender`.
+    /// One key takes at most 10,000 waiting asks and 20,000 waiting sends, and further ones fail with `limit`. A caller
+    /// of `sendWhenRoom` waits for its key instead.
+    ///
+    /// `offer` encodes the message on the caller's thread. A message that it accepts gets its turn, unless this server
+    /// or the key's owner fails, or they lose their connection. It returns the message in these cases:
+    ///
+    /// - The reference is full, or this server stops.
+    /// - The key has 20,000 offered messages on their way, or 128 MiB.
+    /// - All keys together have 384 MiB of them, and this key has 64 KiB; or all keys have 512 MiB.
+    /// - The key or the message is invalid or too large. The log then says why, because a retry cannot succeed.
+    ///
+    /// A server counts each call until its outcome, so that one slow key or kind cannot stop the others:
+    ///
+    /// | when | then |
+    /// |---|---|
+    /// | a key has 2 MB or 500 calls in flight | its further calls wait, up to 128 MiB |
+    /// | all keys have 40 MB or 10,000 calls in flight | each key gets an equal part of that, and at least one call |
+    /// | all calls take 384 MiB | a `send` or an ask fails with `limit` if its key's calls take 2 MB |
+    /// | all calls take 512 MiB | messages wait in the reference of each kind whose calls take 2.5 MB |
+    /// | 10,000 keys have calls | messages wait in the reference of each kind that has 625 of those keys |
+    ///
+    /// In the first two rows, a call counts as its size plus 4 KiB. In the others, as its size plus 300 bytes.
+    ///
+    /// An ask throws `RemoteError` if the handler threw, unless the error is among ``DurableBehavior/declaredErrors``.
+    /// It throws `ClusterError` if the cluster refused the turn. After `AskError.timeout` or `outcomeUnknown`, the
+    /// message may have taken effect. A failed `send` is a dead letter.
+    /// An ask that has timed out before its turn has started is not started later. Between two servers, it may still
+    /// start up to a second after its timeout, plus the difference of their clocks. Without this margin, unequal clocks
+    /// could expire an ask early.
+    ///
+    /// - Throws: `ClusterError`, with `nameTaken` if this server uses another type with the same kind, or with
+    ///   `invalid` if an error or its name is declared in two ways, or if two functions of an agent have one name.
+    @discardableResult
+    public func host<Actor: DurableBehavior>(_ type: Actor.Type) throws -> ActorRef<KeyedMessage<String, Actor.Message>>
+    {
+        let kind = try Actor.checkedKind()
+        let front = try reference(to: type)
+        let wasHosted = kinds.withLock { kinds in
+            defer { kinds[kind]?.isHosted = true }
+            return kinds[kind]?.isHosted == true
+        }
+        guard !wasHosted else { return front }
+        checkInBackground(type, kind: kind)
+        let turns = WorkCounter()
+        registry.counters.withLock { $0.turns[Actor.kind] = turns }
+        guard Actor.version > 0 else {
+            offer(type, kind: kind, turns: turns, surveyedFields: [])
+            return front
+        }
+        Task(executorPreference: system.taskExecutor) { [self] in
+            await Surveyor<Actor>(kind, in: durableActors).run {
+                offer(type, kind: kind, turns: turns, surveyedFields: $0)
+            }
+        }
+        return front
+    }
+
+    private func offer<Actor: DurableBehavior>(
+        _ type: Actor.Type,
+        kind: ClusterName,
+        turns: WorkCounter,
+        surveyedFields: Set<UInt64>
+    ) {
+        let digests = surveyedFields.union(declaredFields(of: type))
+        let hosting = HostedKind(fields: KindFields(version: UInt64(Actor.version), digests: digests)) {
+            TurnLoop<Actor>($0, stored: $1, fieldsOfVersion: $2, in: self)
+        }
+        actors.durable.owner.send(.host(kind, hosting, turns: turns))
+    }
+
+    /// Returns the reference that ``host(_:)`` returns, but runs none of the actors on this server.
+    ///
+    /// Messages wait while no active server hosts the type. This server can still call `host` later.
+    ///
+    /// - Throws: `ClusterError`, with `nameTaken` if this server uses another type with the same kind.
+    public func reference<Actor: DurableBehavior>(to type: Actor.Type) throws
+        -> ActorRef<KeyedMessage<String, Actor.Message>>
+    {
+        guard !standing.isStopped else { throw ClusterError.stopped }
+        let kind = try ClusterName(Actor.kind, as: "a kind")
+        try (type as? any DurableAgentState.Type)?.checkFunctionNames()
+        let errors = try registry.errors.adding(Actor.declaredErrors)
+        let router = actors.durable.router
+        let admission = actors.durable.admission
+        var options = SpawnOptions(restart: .transient, mailbox: .bounded(10_000, overflow: .suspendSender))
+        // The router decides how long a stop waits for messages.
+        options.stopsAfterMail = true
+        options.shutdown = .infinite
+        let new = try ActorOrigin.library.marking {
+            try system.spawn(options: options) { [local, registry, directory = durableActors] in
+                DurableFront<Actor>(
+                    kind: kind,
+                    local: local,
+                    registry: registry,
+                    router: router,
+                    admission: admission,
+                    directory: directory
+                )
+            }
+        }
+        ActorHandle(new).issueRoomTickets()
+        new.checkOffers { admission.accept($1, for: $0, of: kind) }
+        let first = kinds.withLock { kinds in
+            if kinds[kind] == nil, kinds.count < DurableLimit.kinds {
+                kinds[kind] = (Actor.self, ActorHandle(new), isHosted: false)
+                registry.errorsOfKinds.withLock { $0[kind] = errors }
+                registry.stateTypes.withLock { $0[kind] = Actor.self }
+            }
+            return kinds[kind]
+        }
+        guard first?.front == ActorHandle(new) else {
+            new.stop()
+            guard let first else { throw ClusterError(.limit, "a cluster has at most 256 durable kinds") }
+            guard first.type == Actor.self,
+                let front = first.front.reference(of: KeyedMessage<String, Actor.Message>.self)
+            else { throw ClusterError(.nameTaken, "this server uses another type with the kind \(kind)") }
+            return front
+        }
+        router.send(.adopt(ActorHandle(new)))
+        return new
+    }
+
+    /// What operators can see and do. It works on every server, for all kinds.
+    public var durableActors: DurableDirectory { DurableDirectory(access: access, client: client) }
+
+    /// Saves the cluster's state to a file, with every turn that was committed before the call.
+    ///
+    /// The cluster keeps running. To restore, start one server with ``ActorClusterOptions/restoreFrom``, empty storage
+    /// and a new `name`. Its fencing tokens are higher than the old cluster's.
+    ///
+    /// - Parameters:
+    ///   - path: a regular file or a new name. The file is replaced only by a complete backup, and never if it is
+    ///     the backup of another cluster, or has later data. See ``saveBackup(to:isForced:timeout:)``.
+    ///   - timeout: how long to wait for a majority.
+    /// - Throws: `NotDone` without a majority; `RaftNodeError` if the file cannot be written; `CancellationError`.
+    public func saveBackup(to path: String, timeout: Duration = .seconds(10)) async throws {
+        try await saveBackup(to: path, isForced: false, timeout: timeout)
+    }
+
+    /// Like ``saveBackup(to:timeout:)``. With `isForced`, it also replaces another cluster's backup, or a later one.
+    ///
+    /// Force only the first backup after a restore. A forced nightly backup destroys the good one after a lost disk.
+    public func saveBackup(to path: String, isForced: Bool, timeout: Duration = .seconds(10)) async throws {
+        _ = try await replica.raft.saveBackup(to: path, isForced: isForced, timeout: timeout)
+    }
+}
+
+extension ActorRef {
+    /// Asks a durable actor, so that a retry with the same `requestID` takes effect at most once.
+    ///
+    /// A retry gets the first answer, on any server. An actor keeps its last 64 ids, each with an answer of up to
+    /// 4 KiB, and every id for `ActorClusterOptions.requestIDRetention`. If only the id is kept, the retry throws
+    /// `ClusterError` with `alreadyDone`. A turn that failed keeps no id. `KeyedActors` refuses this call.
+    ///
+    /// If the id belongs to another case of the message, the ask throws `ClusterError` with `invalid`. For other
+    /// arguments, see `DurableBehavior.comparesRetriedArguments`.
+    ///
+    /// - Parameters:
+    ///   - key: the actor.
+    ///   - requestID: 1 to 255 bytes, unique among this actor's requests.
+    ///   - timeout: how long to wait.
+    ///   - request: makes the message with the token that the actor replies through.
+    /// - Returns: the answer of the first turn with this id.
+    /// - Throws: see `ActorCluster.host`.
+    @inlinable
+    nonisolated(nonsending) public func ask<ChildMessage, Value>(
+        _ key: String,
+        requestID: String,
+        timeout: Duration = .seconds(5),
+        _ request: (Reply<Value>) -> sending ChildMessage
+    ) async throws -> sending Value where Message == KeyedMessage<String, ChildMessage> {
+        // A deadline that overflows would not tell when the ask began.
+        let timeout = min(timeout, .longestDurableCall)
+        return try await ask(timeout: timeout) { .to(key, request($0), requestID: requestID, timeout: timeout) }
+    }
+}
+
+extension Duration {
+    @usableFromInline static var longestDurableCall: Duration { .nanoseconds(Call.longestTime) }
+}

@@ -1,0 +1,85 @@
+public import Conclave
+import ConclaveClusterState
+
+extension ActorCluster {
+    /// Offers to run an actor of which the cluster has at most one, and returns a reference that follows it.
+    ///
+    /// Call this on each server that may run it. One of them makes the behaviour. If that server fails or stops,
+    /// another one makes a new behaviour with a higher token. State does not move. A cluster has at most 1,000
+    /// singletons.
+    ///
+    /// The reference is a local router, which lives until this server stops. Its `stop`, `kill` and monitors concern
+    /// only the router. It takes every burst that the instance's own reference would take. While no instance is
+    /// reachable, or the way to it is full, up to 10,000 messages wait in it; beyond that it is a full mailbox with the
+    /// rule `suspendSender`.
+    ///
+    /// Each message arrives at most once. A failure loses those on their way. A graceful stop loses none that were sent
+    /// before it or from other servers, if they reach the instance's mailbox within half a lease (1 s by default). The
+    /// stop waits for the instance's whole backlog, but kills an instance that takes more than 5 s for one message. A
+    /// `shutdown` in `options` replaces this rule, and its timeout includes the backlog.
+    ///
+    /// - Parameters:
+    ///   - name: 1 to 255 bytes.
+    ///   - options: how the instance is restarted on its server, where it keeps its token. If it ends for good or
+    ///     fails too often, it moves to the next server in turn, half a lease (1 s by default) later. It always has
+    ///     `stopsAfterMail`.
+    ///   - make: makes the behaviour from the fencing token. Pass the token to outside systems, and let them refuse a
+    ///     token that is lower than one they have seen.
+    /// - Throws: `ClusterError`, with `nameTaken` if this server has offered the singleton before.
+    public func singleton<Instance: ActorBehavior & SendableMetatype>(
+        _ name: String,
+        options: SpawnOptions = .permanent,
+        _ make: @escaping @Sendable (_ token: UInt64) throws -> Instance
+    ) throws -> ActorRef<Instance.Message> where Instance.Message: Codable & Sendable {
+        let name = try ClusterName(name)
+        let route = try route(name, of: Instance.Message.self)
+        guard offered.withLock({ $0.insert(name).inserted }) else {
+            throw ClusterError(.nameTaken, "this server already offers the singleton \(name)")
+        }
+        var options = options
+        options.stopsAfterMail = true
+        let offer = SingletonOffer(hasShutdownRule: options.shutdown != nil) { [options, remote] token, context in
+            let instance = try ActorOrigin.program.marking { try context.spawn(options: options) { try make(token) } }
+            context.monitor(instance) { _ in .instanceEnded }
+            return (ActorHandle(instance), try remote.export(instance).stored())
+        }
+        actors.membershipActor.send(.singleton(name, route, offer))
+        return route.router
+    }
+
+    /// Returns the router to a singleton, without offering to run it here. See `singleton(_:options:_:)`.
+    ///
+    /// - Throws: `ClusterError`, with `nameTaken` if this server uses the singleton with another type.
+    public func singleton<Message: Codable & Sendable>(
+        _ name: String,
+        of type: Message.Type
+    ) throws -> ActorRef<Message> {
+        try route(ClusterName(name), of: type).router
+    }
+
+    private func route<Message: Codable & Sendable>(_ name: ClusterName, of type: Message.Type) throws -> Route<Message>
+    {
+        guard !standing.isStopped else { throw ClusterError.stopped }
+        guard let route = try routers.withLock({ $0[name] }) ?? addRoute(name, of: type) else {
+            throw ClusterError(.limit, "a cluster has at most \(ClusterState.singletonLimit) singletons")
+        }
+        guard let route = route as? Route<Message> else {
+            throw ClusterError(.nameTaken, "this server uses the singleton \(name) with another type of message")
+        }
+        return route
+    }
+
+    /// Returns the route of the call that came first, or nil at the limit.
+    private func addRoute<Message: Codable & Sendable>(
+        _ name: ClusterName,
+        of type: Message.Type
+    ) throws -> (any AnyRoute)? {
+        let new = try Route<Message>(local, membershipActor: actors.membershipActor)
+        let route: (any AnyRoute)? = routers.withLock { routers in
+            if routers[name] == nil, routers.count < ClusterState.singletonLimit { routers[name] = new }
+            return routers[name]
+        }
+        if route === new { actors.membershipActor.send(.singleton(name, new, nil)) } else { new.close() }
+        return route
+    }
+}

@@ -1,0 +1,30 @@
+import Conclave
+import ConclaveClusterState
+import Synchronization
+
+/// The kinds of jobs that this server runs, and the source of keys for the jobs that it starts.
+final class JobRegistry: Sendable {
+    let kinds = Mutex<[RunningJobKind]>([])
+    /// Published when a shutdown reaches the first kind of job.
+    let stops = Topic<Void>()
+    private let process: UInt64
+    /// Counts the jobs that this process has started. Relaxed: the numbers need only be unique.
+    private let lastJob = Atomic<UInt64>(0)
+
+    init(process: UInt64) { self.process = process }
+
+    /// The process is a random number. So a cluster that is restored from a backup repeats no key.
+    func nextKey() -> String {
+        String(process, radix: 16) + "-" + String(lastJob.add(1, ordering: .relaxed).newValue, radix: 16)
+    }
+}
+
+/// A kind of job that this server runs.
+struct RunningJobKind: Sendable {
+    let name: ClusterName
+    let input: any (Codable & Sendable).Type
+    let json: JobJSON
+    /// Only for `PlantedBug.earlyJob`. The work may refer to the cluster, which must not keep it for ever.
+    let code: JobCode?
+    var supervisor: ActorRef<Never>?
+}

@@ -1,0 +1,26 @@
+import Synchronization
+
+/// What a read of stored states needs. It is one object, so that a `DurableDirectory` is cheap to copy.
+final class ReadAccess: Sendable {
+    let local: LocalServer
+    let standing: ServerStanding
+    let replica: LocalReplica
+    let registry: KindRegistry
+    let coders: IsolatedCoders
+    /// Counts the lookups that did not suspend. Relaxed: it only spaces their yields.
+    let directReads = Atomic(0)
+
+    init(
+        _ local: LocalServer,
+        _ standing: ServerStanding,
+        _ replica: LocalReplica,
+        _ registry: KindRegistry,
+        _ coders: IsolatedCoders
+    ) {
+        self.local = local
+        self.standing = standing
+        self.replica = replica
+        self.registry = registry
+        self.coders = coders
+    }
+}

@@ -1,0 +1,23 @@
+import ConclaveClusterState
+import ConclaveCoding
+
+extension DurableBehavior {
+    /// Nil if this type cannot read the state.
+    static func shownState(_ stored: StoredState) -> ShownValue? {
+        guard stored.version <= UInt64(clamping: version) else { return nil }
+        var form = StoredForm<Self>()
+        var hasOtherFields = false
+        var lacksFields = false
+        let value = try? form.open(stored.bytes) {
+            // A default such as `UUID()` would look as if it were stored.
+            lacksFields = true
+            return try encodeDurable(Self(), limit: .max)
+        } mayDrop: { _ in
+            hasOtherFields = true
+            return true
+        }
+        return value.flatMap { ShownValue($0, stored: hasOtherFields || lacksFields ? stored.bytes : nil) }
+    }
+
+    static func shownMessage(_ bytes: [UInt8]) -> ShownValue? { ShownValue(bytes, as: Message.self) }
+}

@@ -1,0 +1,43 @@
+import Conclave
+import ConclaveClusterState
+
+/// Runs the program's code where a trap does not end the process: in a second system, which has trap isolation.
+///
+/// Each trap costs a thread. So each use has its own budget, and cannot spend that of another. An actor that
+/// has workers keeps an `Isolation`. A task calls `IsolatedCoders.run`.
+struct Isolation {
+    enum Use {
+        case turns, jobs, inspection, surveys, repairs, indexes, migrations
+        case typeChecks
+
+        /// How many traps the process survives in this use.
+        var budget: Int {
+            switch self {
+            case .turns, .jobs, .inspection, .migrations: 32
+            // A survey ends at its first trap.
+            case .surveys: DurableLimit.kinds
+            case .repairs: 8
+            // All kinds may be checked at once, in the background and for a caller.
+            case .typeChecks: 2 * DurableLimit.kinds
+            // All builders may run at once.
+            case .indexes: ReadLimit.indexes
+            }
+        }
+    }
+
+    private let use: Use
+    private var twin: ActorSystem?
+
+    init(for use: Use) { self.use = use }
+
+    /// The second system. The first call starts it, and it ends with the calling actor.
+    mutating func system<Message>(_ local: LocalServer, _ context: borrowing Context<Message>) throws -> ActorSystem {
+        if let twin { return twin }
+        let twin = context.system.makeTwin(with: .upTo(use.budget))
+        // A killed step does not run, and neither does one that fails to start.
+        ActorHandle(context.myself).watch { _ in Task { await twin.shutdown() } }
+        try context.spawn(nil) { StopStep(local: local) { _ in await twin.shutdown() } }
+        self.twin = twin
+        return twin
+    }
+}

@@ -1,0 +1,30 @@
+import Conclave
+import ConclaveRemote
+import RaftCore
+
+/// What the servers tell each other outside the log.
+enum PeerMessage: Codable, RoutineMessage, Sendable {
+    static let service: UInt8 = 0
+
+    case groups(server: UInt64, [GroupUpdate])
+    /// The routers of `server` have sent their last message to the singletons of this retiring epoch.
+    case drained(server: UInt64, epoch: UInt64)
+    /// Asks about an actor of the receiving server.
+    case isAlive(RemoteAddress, Reply<Bool>)
+    /// Asks about a name whose address `isMapped`, so releases up to 0.3.0 never get this. See `MappedNames`.
+    case latestMapping(name: String, token: UInt64, Reply<AnyReference?>)
+}
+
+/// A change in the members that one server has in its groups.
+enum GroupUpdate: Codable, Sendable {
+    /// All earlier members are gone. The current ones follow.
+    case reset
+    case joined(group: [UInt8], RemoteAddress)
+    case left(group: [UInt8], RemoteAddress)
+}
+
+extension RemoteNode {
+    func inbox(at server: NodeID) -> ActorRef<PeerMessage> {
+        service(PeerMessage.service, at: server, of: PeerMessage.self)
+    }
+}

@@ -1,0 +1,50 @@
+import Conclave
+import ConclaveClusterState
+import RaftCore
+
+/// What this server may do at the moment: its lease, its peers, and whether it has stopped.
+///
+/// The membership actor keeps it current. Any thread may read it.
+final class ServerStanding: Sendable {
+    struct Shared {
+        var lease: Lease
+        /// The process of each associated peer.
+        var peers: [NodeID: UInt64] = [:]
+        var isStopped = false
+        /// Why Raft stopped.
+        var failure: ExitReason?
+    }
+
+    let shared: Guarded<Shared>
+    private let local: LocalServer
+    private let leaseClock: (@Sendable () -> Nanoseconds)?
+
+    init(_ local: LocalServer, leaseClock: (@Sendable () -> Nanoseconds)?) {
+        self.local = local
+        self.leaseClock = leaseClock
+        shared = Guarded(Shared(lease: Lease(process: local.process, runsAlone: local.runsAlone)))
+    }
+
+    /// Unlike `LocalServer.now` on Linux, it counts the time in which the machine sleeps, as the other servers do.
+    var leaseTime: Nanoseconds { leaseClock?() ?? local.now }
+
+    /// The epoch of the running lease. The first caller that finds the lease expired ends it for all.
+    var epoch: UInt64? { shared.withLock { [leaseTime] in $0.lease.epoch(at: leaseTime) } }
+
+    var isStopped: Bool { shared.withLock { $0.isStopped } }
+
+    var hasMajority: Bool { shared.withLock { [leaseTime] in !$0.isStopped && leaseTime < $0.lease.confirmedUntil } }
+
+    /// Whether `PeerLinks.remote` can resolve an address of this process to a live reference.
+    func reaches(_ server: NodeID, process: UInt64) -> Bool {
+        process == (server == local.id ? local.process : shared.withLock { $0.peers[server] })
+    }
+
+    /// The error of a call that got no answer.
+    func callError(timedOut: Bool) -> any Error {
+        if Task.isCancelled { return CancellationError() }
+        guard timedOut, !isStopped else { return ClusterError.stopped }
+        return hasMajority
+            ? ClusterError(.timeout, "the cluster did not answer in time. Try again") : ClusterError.noMajority
+    }
+}
