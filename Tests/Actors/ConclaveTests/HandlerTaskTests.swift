@@ -109,6 +109,27 @@ import Testing
         await system.shutdown()
     }
 
+    @Test("a killed handler's hung child task does not block a Swift actor", .proves("task-9", "stop-6"))
+    func hungBeforeSwiftActor() async throws {
+        let actor = try system.spawn { AsyncPuppet() }
+        let gate = DispatchSemaphore(value: 0)
+        let block: @Sendable () -> Void = {
+            journal.note("blocks")
+            journal.note("\(gate.wait(timeout: .now() + 45))")
+        }
+        actor.act { _ in
+            await withDiscardingTaskGroup { group in
+                group.addTask { await shared.run { _ in } }
+                group.addTask { block() }
+            }
+        }
+        _ = await journal.first(1)
+        actor.kill()
+        await shared.run { _ in gate.signal() }
+        #expect(await journal.first(2, within: 60) == ["blocks", "success"])
+        await system.shutdown()
+    }
+
     @Test("a handler's call of an idle Swift actor runs on the system's workers", .proves("task-9", "task-11"))
     func workers() async throws {
         try system.spawn { AsyncPuppet() }.act { _ in

@@ -100,6 +100,27 @@ import Testing
         await system.shutdown()
     }
 
+    @Test("after a kill, a call of a Swift actor passes a hung child task, but its return waits", .proves("task-13"))
+    func killedWithCall() async throws {
+        let actor = try system.spawn { AsyncPuppet() }
+        let killAndBlock: @Sendable () -> Void = {
+            actor.kill()
+            block(seconds: 45)
+            block()
+        }
+        actor.act { _ in
+            await withDiscardingTaskGroup { group in
+                group.addTask {
+                    await shared.run { _ in gate.signal() }
+                    journal.note("sibling")
+                }
+                group.addTask { killAndBlock() }
+            }
+        }
+        #expect(await journal.first(3, within: 60) == ["success", "timedOut", "sibling"])
+        await system.shutdown()
+    }
+
     @Test("a stop passes a Swift actor's job, for which child tasks wait", .proves("task-13", "shape-5"))
     func stopped() async throws {
         let actor = try system.spawn(options: SpawnOptions(shutdown: .infinite)) { AsyncPuppet() }

@@ -192,7 +192,7 @@ struct AgentBehavior<State: Sendable>: Behavior {
 
     /// Answers the open requests up to the first restart. Without one, holds the mailbox or, if told to stop, stops.
     private mutating func awaitRestart(_ context: borrowing Context<Message>) {
-        while hasFailed {
+        while hasFailed, !ThreadState.current.isDiscarding {
             switch shared.takeRequestAfterFailure() {
             case .answer(let request): if request.isOpen { answer(request, context) }
             case .discardMail: return

@@ -40,6 +40,7 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
     func abandon(to code: AbandonedCode) {
         abandoned = code
         isAbandoned.store(true, ordering: .releasing)
+        repostJobsAtGate()
     }
 
     func runFirstJob() {
@@ -48,12 +49,12 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
     }
 
     func enqueue(_ job: consuming ExecutorJob) {
-        let job = HandlerJob(job: UnownedJob(job), executor: self)
+        var job = HandlerJob(job: UnownedJob(job), executor: self)
         if keepsFirstJob {
             keepsFirstJob = false
             firstJob = job.job
         } else {
-            noteOrigin(of: job)
+            job.kind = noteOrigin(of: job)
             post(job)
         }
     }

@@ -4,6 +4,7 @@ internal import Synchronization
 struct HandlerJob {
     let job: UnownedJob
     let executor: HandlerExecutor
+    var kind = JobKind.unknown
 
     /// The caller has the actor's scheduling right. Returns false if another thread has taken it over: the caller must
     /// then touch neither the actor nor the incarnation.
@@ -67,7 +68,7 @@ struct RunningJob: ~Copyable {
     var count: UInt = 0
     /// `count` during a watched job, or else 0: see `watchJob`. Other threads only check whether it changes.
     let number = Atomic<UInt>(0)
-    /// Relaxed: during a job it changes only from `unknown`, and a stale value only delays a takeover.
+    /// Relaxed: during a job it changes only to `swiftActor`, and a stale value only delays a takeover.
     let kind = Atomic(JobKind.unknown)
     /// The executor of the task that has trapped on this thread, also outside of such a job. The task retains it.
     var trappedExecutor: Unmanaged<HandlerExecutor>?

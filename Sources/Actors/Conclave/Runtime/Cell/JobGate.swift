@@ -16,11 +16,18 @@ extension HandlerExecutor {
     func keepAtGate(_ job: HandlerJob) -> Bool {
         // Acquiring: see `openGate`.
         if gate.closer.load(ordering: .acquiring) == 0 { return false }
+        // Killed code may never return, and the Swift actor's other callers wait for this job.
+        if job.kind != .unknown, abandonedCode != nil { return false }
         return gate.lock.withLock {
             if gate.closer.load(ordering: .relaxed) == 0 { return false }
             jobsAtGate.append(job)
             return true
         }
+    }
+
+    /// Lets `keepAtGate` decide again for each waiting job.
+    func repostJobsAtGate() {
+        for job in gate.lock.withLock({ exchange(&jobsAtGate, with: []) }) { post(job) }
     }
 
     /// Posts the waiting jobs again if they wait for the job of `thread`, which has returned or trapped.
@@ -29,12 +36,9 @@ extension HandlerExecutor {
         guard gate.closer.load(ordering: .relaxed) == UInt(bitPattern: thread) else { return }
         // The task cannot end while the gate is closed. Afterwards any job may end both the task and the actor.
         withExtendedLifetime(header.pointee.cell) {
-            let jobs = gate.lock.withLock {
-                // Releasing: the next job sees what this one wrote.
-                gate.closer.store(0, ordering: .releasing)
-                return exchange(&jobsAtGate, with: [])
-            }
-            for job in jobs { post(job) }
+            // Releasing: the next job sees what this one wrote.
+            gate.lock.withLock { gate.closer.store(0, ordering: .releasing) }
+            repostJobsAtGate()
         }
     }
 }

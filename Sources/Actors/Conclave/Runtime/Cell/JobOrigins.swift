@@ -9,9 +9,7 @@ struct JobOrigins: ~Copyable {
 
     /// The address of the handler's task, or 0 before its first job.
     fileprivate let handler = Atomic<UInt>(0)
-    /// The address of the Swift actor's job that the handler's own job has caused, until it begins.
-    fileprivate let call = Atomic<UInt>(0)
-    /// Whether the current handler has enqueued another job than its own, as it does to start a child task.
+    /// Whether the current handler has enqueued a job other than its own, as it does to start a child task.
     fileprivate let mayHaveChildTasks = Atomic(false)
     /// Whether a task has ever left a job for another executor, and caused a job here. Only then are jobs watched.
     fileprivate let callsSwiftActors = Atomic(false)
@@ -37,34 +35,42 @@ enum JobKind: UInt8, AtomicRepresentable {
     case handler
     /// Swift enqueues the handler's tasks again when they leave the Swift actor, so the job runs them only inside it.
     case swiftActor
+    /// A Swift actor's job that a child task has caused, or that task's return after it has awaited in a Swift actor.
+    case childCall
 }
 
 extension HandlerExecutor {
-    func noteOrigin(of job: HandlerJob) {
+    /// Returns the kind of a job that is being enqueued. `noteStart` recognizes the handler's own job.
+    func noteOrigin(of job: HandlerJob) -> JobKind {
         let isHandler = job.address == origins.handler.load(ordering: .relaxed)
         if !isHandler, HandlerTask.current?.executor === self {
-            return origins.mayHaveChildTasks.store(true, ordering: .relaxed)
+            origins.mayHaveChildTasks.store(true, ordering: .relaxed)
+            return .unknown
         }
         let thread = ThreadState.current
-        guard thread.runsJob(of: self), withUnsafeCurrentTask(body: { $0 == nil }) else { return }
+        guard thread.runsJob(of: self), withUnsafeCurrentTask(body: { $0 == nil }) else { return .unknown }
         // A task has switched executors. It may be an immediate task, below which the job's own task still runs.
-        let isInHandler = thread.pointee.job.kind.load(ordering: .relaxed) == .handler
-        // A task on this executor has no reason to switch to it, so the new job is not that task's.
-        if isInHandler, !isHandler { origins.call.store(job.address, ordering: .relaxed) }
+        let running = thread.pointee.job.kind.load(ordering: .relaxed)
         // The handler has run in this job, which the job of a child task cannot do.
-        if isHandler, !isInHandler { thread.pointee.job.kind.store(.swiftActor, ordering: .relaxed) }
-        if origins.callsSwiftActors.load(ordering: .relaxed) { return }
-        origins.callsSwiftActors.store(true, ordering: .relaxed)
-        if !isInHandler { watchJob(on: thread) }
+        if isHandler, running != .handler { thread.pointee.job.kind.store(.swiftActor, ordering: .relaxed) }
+        if !origins.callsSwiftActors.load(ordering: .relaxed) {
+            origins.callsSwiftActors.store(true, ordering: .relaxed)
+            if running != .handler { watchJob(on: thread) }
+        }
+        if isHandler { return .unknown }
+        // A task on this executor has no reason to switch to it, so the new job is not that task's.
+        return switch running {
+        case .handler: .swiftActor
+        case .unknown: .childCall
+        case .swiftActor, .childCall: .unknown
+        }
     }
 
     /// Called by the thread that is about to run `job`.
     func noteStart(of job: HandlerJob, on thread: ThreadPointer) {
         let handler = origins.handler.load(ordering: .relaxed)
         if handler == 0 || job.address == handler { return thread.pointee.job.kind.store(.handler, ordering: .relaxed) }
-        let isCall = job.address == origins.call.load(ordering: .relaxed)
-        if isCall { origins.call.store(0, ordering: .relaxed) }
-        thread.pointee.job.kind.store(isCall ? .swiftActor : .unknown, ordering: .relaxed)
+        thread.pointee.job.kind.store(job.kind, ordering: .relaxed)
         if origins.callsSwiftActors.load(ordering: .relaxed) { watchJob(on: thread) }
     }
 
