@@ -79,8 +79,8 @@ extension AnswerLost: CustomStringConvertible {
 
 /// A membership change or leadership transfer was refused.
 ///
-/// The refused attempt has changed no member. But an earlier attempt of the same call may have had no answer, and may
-/// still have taken effect. A transfer may also end with another leader. Read the status before you rely on either.
+/// The refused attempt did not change the membership, but an earlier, unanswered attempt of the same call may have.
+/// A refused transfer may still change the leader. Read the status to find out.
 public struct ChangeRefused: Error, Hashable, Sendable {
     /// Why the change was refused.
     public enum Reason: Hashable, Sendable, CaseIterable {

@@ -1,12 +1,12 @@
 /// The advisory lock on a directory and on a file in it. It ends with the process, even after a crash.
 ///
-/// A script may remove the file, so the directory itself is locked too. Releases up to 0.4.0 lock only the file, and so
-/// do some network file systems.
+/// A script may remove the file, so the directory itself is locked too. Releases up to 0.4.0 lock only the file.
+/// Some network file systems cannot lock a directory.
 package struct DirectoryLock: Hashable, Sendable {
     package let file: FileDescriptor
     private let directory: FileDescriptor?
 
-    /// Owns both descriptors, also if it fails. Opens the file only if the directory is free.
+    /// Takes ownership of both descriptors, even if it fails. Opens the file only if the directory is free.
     ///
     /// - Throws: `wouldBlock` if another descriptor holds one of the locks.
     package init(_ directory: FileDescriptor?, openFile: () throws(Errno) -> FileDescriptor) throws(Errno) {

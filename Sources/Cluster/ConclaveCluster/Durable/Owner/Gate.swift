@@ -26,7 +26,7 @@ struct Gate: Sendable {
     var hasMail = false
     /// Whether the turn of the first call waits for room in a receiver's inbox.
     var waitsForRoom = false
-    /// Each of this many next turns gets its own commit, to find the one that the log refuses.
+    /// How many of the next turns are committed one at a time, to find the one that the log refuses.
     var turnsToCommitAlone = 0
 
     var isIdle: Bool { if case .idle = state.work { waiting.isEmpty && held.isEmpty && !hasMail } else { false } }

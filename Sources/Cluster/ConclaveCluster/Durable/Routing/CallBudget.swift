@@ -9,7 +9,7 @@ import ConclaveClusterState
 struct CallBudget {
     /// Names a front.
     typealias Share = Int
-    /// Names a key while it has calls, so that `KeyQueues` needs no lookup. A small number, which is used again.
+    /// Names a key while it has calls, so that `KeyQueues` needs no lookup. Slots are small numbers, and are reused.
     typealias Slot = Int32
 
     /// Each limit may be exceeded by one call.
@@ -41,7 +41,7 @@ struct CallBudget {
         let isAsk: Bool
     }
 
-    /// All that one key uses.
+    /// The room that one key uses.
     private struct Record {
         /// Nil while the key has no calls.
         var slot: Slot?

@@ -134,8 +134,8 @@ struct DurableRouter: Behavior {
     }
 
     private mutating func add(_ pending: consuming PendingCall) {
-        var numbers = abandoned(among: core.calls(aheadOf: pending))
-        if isAbandoned(pending) { numbers.insert(pending.call.number) }
+        // An abandoned ask sends no other call.
+        let numbers = isAbandoned(pending) ? [pending.call.number] : abandoned(among: core.calls(aheadOf: pending))
         core.add(pending, abandoned: numbers)
     }
 

@@ -5,9 +5,8 @@ import ConclaveClusterState
 ///
 /// Pass any number of events, then call `dispatch` until it returns true, and then perform the effects.
 ///
-/// An ask is *abandoned* once its caller has stopped waiting. It is not sent, or not again. Only the actor can read
-/// that from a reply. So `add`, `dispatch` and `tick` each have a list of calls, and take the numbers of those that are
-/// abandoned.
+/// An ask is *abandoned* once its caller has stopped waiting, and is then neither sent nor resent. Only the actor may
+/// read a reply. So before `add`, `dispatch` or `tick`, it checks the affected calls and passes the abandoned ones.
 struct RouterCore {
     enum Effect {
         /// Free the call's room, and answer its caller. Each call ends exactly once. These effects come first.
