@@ -100,7 +100,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("after a kill, a call of a Swift actor passes a hung child task, but its return waits", .proves("task-13"))
+    @Test("after a kill, a Swift actor passes a hung child task, but its caller waits", .proves("task-13"))
     func killedWithCall() async throws {
         let actor = try system.spawn { AsyncPuppet() }
         let killAndBlock: @Sendable () -> Void = {
