@@ -161,10 +161,8 @@ struct InspectTests {
             }
         }
         let text = InspectText.actors(try await tree(password))
-        #expect(
-            text.contains("│  ├─ n9 ") && text.contains("│  └─ 2 more") && text.contains("inspect actors 1\n"),
-            "\(text)"
-        )
+        // The team may be the last branch: one with a stuck actor comes first, and a busy machine can cause that.
+        #expect(["  ├─ n9 ", "  └─ 2 more", "inspect actors 1\n"].allSatisfy { text.contains($0) }, "\(text)")
         let failure = await #expect(throws: CommandFailure.self) { try await tree(nil) }
         #expect(failure?.code == .errorReply)
         await system.shutdown()
