@@ -53,7 +53,8 @@ final class RepairDesk: Sendable {
             switch error.reason {
             case .outcomeUnknown: throw HTTPRefusal("504 Gateway Timeout", advice)
             case .positionLost: throw conflict.with(.positionLost)
-            case .conflict where error.description.hasPrefix(ExportPage.otherServer): throw conflict.with(.otherServer)
+            case .invalid where error == .malformedPosition: throw HTTPRefusal.badRequest(advice).with(.positionLost)
+            case .conflict where error == .exportOfOtherServer: throw conflict.with(.otherServer)
             case .conflict, .incompatible, .limit: throw conflict
             default: throw error
             }

@@ -134,7 +134,9 @@ struct ExportTests {
         #expect(try world.viewer().code("/api/export?kind=till&position=nonsense") == 400)
         let foreign = try "/api/export?kind=cart&position=" + #require(second.last?.position)
         #expect(try world.viewer().code(foreign) == 409)
-        #expect(try world.viewer().send(foreign).headers == ["Conclave-Error: position-lost"])
+        for target in [foreign, "/api/export?kind=till&position=nonsense"] {
+            #expect(try world.viewer().send(target).headers == ["Conclave-Error: position-lost"])
+        }
     }
 
     @Test("an import skips the removal of a key without state, and refuses any other", .proves("export-2"))

@@ -1,4 +1,4 @@
-import ConclaveClusterState
+package import ConclaveClusterState
 import ConclaveCoding
 
 /// An actor's decoded value, and what this build knows about the bytes that it came from.
@@ -38,8 +38,7 @@ final class OpenedState<Actor: DurableBehavior> {
             return
         }
         guard stored.version <= Self.version else {
-            let text = "has version \(stored.version), and this build has \(Self.version)"
-            throw Self.refusal(actor, text, "Upgrade this server")
+            throw ClusterError.newerState(of: actor, version: stored.version, own: Self.version)
         }
         var form = StoredForm<Actor>()
         var defaults: [UInt8]?
@@ -73,7 +72,7 @@ final class OpenedState<Actor: DurableBehavior> {
         let lost = audit.dropped.filter { !Actor.removedFields.contains($0) }
         guard !lost.isEmpty else { return opened }
         let advice = "Keep a renamed field's stored name with CodingKeys, or list a removed field in `removedFields`"
-        throw refusal(actor, "would lose fields that seem renamed: \(lost.joined(separator: ", "))", advice)
+        throw unusable(actor, "would lose fields that seem renamed: \(lost.joined(separator: ", "))", advice)
     }
 
     var mayHoldObjects: Bool { form.mayHoldObjects }
@@ -131,18 +130,28 @@ final class OpenedState<Actor: DurableBehavior> {
         switch error as? StoredForm<Actor>.Problem {
         case .renamed(let fields):
             let advice = "Keep a renamed field's stored name with CodingKeys, or raise `version` to remove the fields"
-            return refusal(actor, "lacks fields of this build, and has others that it does not know: \(fields)", advice)
+            return unusable(
+                actor,
+                "lacks fields of this build, and has others that it does not know: \(fields)",
+                advice
+            )
         case .wouldLose(let fields):
             let advice = "Upgrade this server, or raise `version` if the fields were removed on purpose"
-            return refusal(actor, "has fields that this build does not know and cannot keep: \(fields)", advice)
+            return unusable(actor, "has fields that this build does not know and cannot keep: \(fields)", advice)
         case .undecodable(let error): cause = error
         case nil: break
         }
         let advice = "Make a new field optional, or read the old form in init(from:)"
-        return refusal(actor, "is unreadable for this build: \(cause)", advice)
+        return unusable(actor, "is unreadable for this build: \(cause)", advice)
     }
+}
 
-    private static func refusal(_ actor: ActorKey, _ problem: String, _ advice: String) -> ClusterError {
-        ClusterError(.incompatible, "the state of \(actor) \(problem). It is kept unchanged. \(advice)")
+extension ClusterError {
+    package static func newerState(of actor: ActorKey, version: UInt64, own: UInt64) -> Self {
+        unusable(actor, "has version \(version), and this build has \(own)", "Upgrade this server")
     }
+}
+
+private func unusable(_ actor: ActorKey, _ problem: String, _ advice: String) -> ClusterError {
+    ClusterError(.incompatible, "the state of \(actor) \(problem). It is kept unchanged. \(advice)")
 }

@@ -91,7 +91,7 @@ public struct JobOptions: Sendable {
         }
     }
 
-    var timeoutError: ClusterError {
+    package var timeoutError: ClusterError {
         let condition = checkpointRestartsTimeout ? " without a checkpoint" : ""
         return ClusterError(.timeout, "the attempt has timed out after \(timeout)" + condition)
     }

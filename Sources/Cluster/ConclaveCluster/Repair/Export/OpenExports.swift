@@ -46,7 +46,7 @@ final class OpenExports: Sendable {
     func export(at cursor: String, on local: LocalServer) throws(ClusterError) -> StateExport {
         if let export = entries.withLock({ $0.first { $0.cursor == cursor }?.export }) { return export }
         guard cursor.hasPrefix(Self.prefix(of: local)) else {
-            throw ClusterError(.conflict, "\(ExportPage.otherServer), or this one has restarted. Export again")
+            throw .exportOfOtherServer
         }
         let causes = "it was idle for ten minutes, more than \(Self.limit) were open, or this page was fetched before"
         throw ClusterError(.conflict, "the export has expired: \(causes). Export again")
@@ -62,7 +62,10 @@ final class OpenExports: Sendable {
     private static func prefix(of local: LocalServer) -> String { String(local.process, radix: 16) + "-" }
 }
 
-extension ExportPage {
-    /// Begins the error for a page that a proxy has passed to the wrong inspector. The command looks for it.
-    package static let otherServer = "another server has begun this export"
+extension ClusterError {
+    /// For a page that a proxy has passed to the wrong inspector.
+    package static let exportOfOtherServer = ClusterError(
+        .conflict,
+        "another server has begun this export, or this one has restarted. Export again"
+    )
 }

@@ -66,9 +66,7 @@ extension ChangePosition {
         let bytes = stride(from: 1, to: values.count, by: 2).map { UInt8(16 * values[$0 - 1] + values[$0]) }
         guard let found = try? read(bytes.dropFirst().dropLast(checkBytes)),
             found.position.text(origin: found.origin).utf8.elementsEqual(text.utf8)
-        else {
-            throw ClusterError(.invalid, "the position is not the end of a page of changes. \(ClusterError.startAgain)")
-        }
+        else { throw .malformedPosition }
         return found
     }
 
@@ -87,8 +85,12 @@ extension ClusterError.Reason {
 }
 
 extension ClusterError {
-    fileprivate static let startAgain = "Discard the copy, and start again without a position"
+    private static let startAgain = "Discard the copy, and start again without a position"
 
+    package static let malformedPosition = ClusterError(
+        .invalid,
+        "the position is not the end of a page of changes. \(startAgain)"
+    )
     static let foreignPosition = ClusterError(
         .positionLost,
         "the position is of another cluster or kind, or from before a restore. \(startAgain)"

@@ -1,4 +1,5 @@
 import ConclaveCluster
+import ConclaveClusterState
 import ConclaveSimulation
 import Synchronization
 
@@ -60,6 +61,13 @@ final class CartLoad: Sendable {
 
     private static func key(_ number: Int) -> String { "cart-\(number)" }
 
+    private static func refusalByOldBuild(of key: String) -> ClusterError? {
+        guard let kind = ClusterName(bytes: OldCart.kind.utf8), let key = ClusterName(bytes: key.utf8) else {
+            return nil
+        }
+        return .newerState(of: ActorKey(kind: kind, key: key), version: 1, own: 0)
+    }
+
     private func check(_ count: Int, of number: Int, atLeast least: Int) {
         guard count < least else { return }
         runState.fail("migrations", "\(Self.key(number)) has lost a turn: it has \(count) of \(least)")
@@ -99,7 +107,7 @@ final class CartLoad: Sendable {
             }
         } catch let error as ClusterError where error.reason == .incompatible {
             // The old build must refuse a state of the new one.
-            if !"\(error)".contains("has version 1") { runState.fail("migrations", "\(key) is refused: \(error)") }
+            if error != Self.refusalByOldBuild(of: key) { runState.fail("migrations", "\(key) is refused: \(error)") }
             throw error
         }
         check(count, of: number, atLeast: before + 1)

@@ -180,9 +180,7 @@ final class JobLoad: Sendable {
             case .done(let value): value == key && jobWork.ledger.attempts(of: key).contains(where: \.hasValue)
             case .failed(let failure) where entry.kind == NewCharge.kind:
                 failure == JobWork.refusal && OldCharge.isRefused(entry.number)
-            case .failed(let failure):
-                entry.kind == Report.kind.name
-                    && (failure.description == "\(JobWork.Unavailable())" || failure.description.contains("timed out"))
+            case .failed(let failure): entry.kind == Report.kind.name && JobWork.reportFailures.contains(failure)
             // No work traps, and a suspicion ends no job.
             case .crashed: false
             }

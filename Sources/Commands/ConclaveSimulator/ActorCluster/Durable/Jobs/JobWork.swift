@@ -17,6 +17,13 @@ final class JobWork: Sendable {
         var description: String { "unavailable" }
     }
 
+    /// The outcomes of a report that has no attempt left.
+    static var reportFailures: [JobFailure] {
+        var options = JobOptions()
+        options.timeout = importTimeout
+        return [JobFailure("\(Unavailable())"), JobFailure("\(options.timeoutError)")]
+    }
+
     /// Ends an attempt with `partialValue`, as a loop over a stream ends in a cancelled task.
     private struct QuietEnd: Error {}
 
