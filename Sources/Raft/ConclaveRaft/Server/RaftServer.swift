@@ -291,7 +291,9 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
     package func reportProgress(_ completion: ProgressCompletion) { consensus.send(.reportProgress(completion)) }
 
     /// At each event of `topic`, a leader tells its followers what is committed. See `RaftCore.announceCommit`.
-    package func announceCommits(at topic: Topic<Void>) { topic.subscribe(consensus) { .announceCommit } }
+    package func announceCommits(at topic: Topic<Void>) {
+        topic.subscribe(consensus) { [status] in status.isLeader ? .announceCommit : nil }
+    }
 
     /// Reports how long each other member has not answered, if this server leads.
     /// - Parameter reply: called at most once, on the consensus actor. Must return quickly and never block.

@@ -136,6 +136,8 @@ package final class StatusBoard: Sendable {
         return status
     }
 
+    var isLeader: Bool { status.withLock { $0.role == .leader } }
+
     /// Has no effect after `stop`.
     func update(_ change: (inout RaftStatus) -> Void) { status.withLock { if !$0.hasStopped { change(&$0) } } }
 
