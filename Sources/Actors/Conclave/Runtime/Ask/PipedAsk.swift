@@ -9,8 +9,8 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
     @usableFromInline typealias Writer = OwnedWriter<AskOutcome>
 
     private let asker: ActorCell
-    /// The asking incarnation was already over, so the ask has no effect on the actor.
-    private let isAbandoned: Bool
+    /// The asking incarnation was already over, so the ask has no effect on the actor. Only `init` sets it.
+    @exclusivity(unchecked) private var isAbandoned = false
     /// The asker receives no message before the answer, which therefore travels as system mail.
     private let holdsMailbox: Bool
     @exclusivity(unchecked) private var writer: Writer
@@ -39,17 +39,17 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
         holdsMailbox = holds
         self.valueType = valueType
         self.writer = writer
-        isAbandoned = incarnation.call { _ in true } == nil
         baggage = asker.packBaggage()
         super.init(asking: asked, isFollowed: isFollowed)
         allowWaiting()
-        incarnation.call { cell in
+        let result: Void? = incarnation.call { cell in
             // The result of an ask in `stopping` is never received. Such an ask is a last request, and must not be
             // cancelled as soon as it is sent.
             if cell.life.phase == .ending { return }
             if holds { cell.beginHold() }
             cell.require().asks.insert(self)
         }
+        if result == nil { isAbandoned = true }
     }
 
     @inlinable @inline(__always)

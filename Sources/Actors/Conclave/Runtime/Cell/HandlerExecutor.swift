@@ -99,7 +99,6 @@ extension ActorCell {
         // The task retains the actor, because the parent may release the actor first. The task is detached, so that it
         // inherits nothing from a task that has lent this thread.
         relations.handler = Task.detached(executorPreference: executor) {
-            executor.origins.noteHandler()
             let mark = HandlerTask.Mark(executor, number: number)
             if let keeper {
                 await HandlerTask.mark.withValue(mark) { await keeper.runTask(of: self, body) }

@@ -21,6 +21,7 @@ struct HandlerTask {
             self.executor = executor
             self.number = number
             task = withUnsafeCurrentTask { $0.unsafelyUnwrapped }
+            executor.origins.noteHandler(task)
         }
 
         fileprivate var isRunning: Bool { executor.taskNumber.load(ordering: .relaxed) == number }

@@ -21,10 +21,9 @@ struct JobOrigins: ~Copyable {
     }
 
     /// Called by the handler's task.
-    func noteHandler() {
+    func noteHandler(_ task: UnsafeCurrentTask) {
         // SAFETY: the value holds only the reference to the task, and the address is only compared.
-        let address = withUnsafeCurrentTask { unsafeBitCast($0.unsafelyUnwrapped, to: UInt.self) }
-        handler.store(address, ordering: .relaxed)
+        handler.store(unsafeBitCast(task, to: UInt.self), ordering: .relaxed)
     }
 }
 
@@ -42,7 +41,9 @@ enum JobKind: UInt8, AtomicRepresentable {
 extension HandlerExecutor {
     /// Returns the kind of a job that is being enqueued. `noteStart` recognizes the handler's own job.
     func noteOrigin(of job: HandlerJob) -> JobKind {
-        let isHandler = job.address == origins.handler.load(ordering: .relaxed)
+        let handler = origins.handler.load(ordering: .relaxed)
+        if handler == 0 { return .unknown }
+        let isHandler = job.address == handler
         if !isHandler, HandlerTask.current?.executor === self {
             origins.mayHaveChildTasks.store(true, ordering: .relaxed)
             return .unknown
