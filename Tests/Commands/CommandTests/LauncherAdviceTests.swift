@@ -40,7 +40,7 @@ import Testing
     @Test("a learner is added again as a learner")
     func learner() throws {
         let (_, plan) = try makeCluster(voters: [1, 2], learners: [3])
-        let text = LauncherAdvice(plan, lost: [NodeID(3)], path: path).replacement(of: plan.servers[2])
+        let text = LauncherAdvice(plan, lost: [NodeID(3)], path: path).replacement(of: plan.servers[2], isDamaged: true)
         #expect(text.contains(" --learner") && !text.contains("--replace"))
     }
 
@@ -66,6 +66,26 @@ import Testing
         }
         let text = watch.note(refusal(of: 1), plan).map(\.sentence).joined()
         #expect(text.contains("remove 1") && !text.contains("too many servers"))
+    }
+
+    @Test("only a server that cannot start is told to move its files")
+    func runningServer() throws {
+        let (directory, first) = try makeCluster(voters: [1, 2, 3])
+        var plan = first
+        let server = plan.servers[1]
+        var watch = DataWatch(ClusterOptions(), directory) { _ in }
+        try files.removeItem(atPath: server.directory)
+        _ = watch.prepare(server, &plan)
+        let disk = try PosixDisk(directory: server.directory, createIfMissing: false)
+        try WriteAheadLog.openServer(server.id, of: plan.clusterID, on: disk).0.close()
+        var text = ""
+        for id: UInt64 in [1, 3] {
+            let line = #"{"event":"error","id":\#(id),"message":"settled"}"#
+            text += watch.note(.wrote(NodeID(id), line: line), plan).map(\.sentence).joined()
+        }
+        #expect(text.contains("remove 2") && text.contains("add 2") && !text.contains(" mv "))
+        text = watch.note(refusal(of: 2), plan).map(\.sentence).joined()
+        #expect(text.contains(" mv "))
     }
 
     @Test("servers that have only spare files left found no empty cluster")

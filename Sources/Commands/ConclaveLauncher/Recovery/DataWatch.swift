@@ -15,6 +15,8 @@ struct DataWatch {
     private var lost: Set<NodeID> = []
     /// The servers in `lost` about which the operator needs no more advice.
     private var handled: Set<NodeID> = []
+    /// The servers that cannot start from their files. The others in `lost` run with new files, which must stay.
+    private var damaged: Set<NodeID> = []
     /// The servers that have shown whether they can start.
     private var settled: Set<NodeID> = []
     /// The servers of `--replace`. Each is replaced at most once.
@@ -65,6 +67,7 @@ struct DataWatch {
             send(.stopRequested)
             return [.error(DataDirectory.totalLoss(at: directory.path))]
         }
+        damaged.remove(server.id)
         for index in plan.servers.indices where plan.servers[index].id == server.id {
             plan.servers[index].joins = contact.clientPort
         }
@@ -93,7 +96,9 @@ struct DataWatch {
 
     private mutating func heard(_ line: String, from id: NodeID, _ plan: ClusterPlan) -> [Announcement] {
         switch NodeEvent(jsonLine: line) {
-        case .ready: settled.insert(id)
+        case .ready:
+            settled.insert(id)
+            damaged.remove(id)
         case .role(_, _, _, .some) where handled.contains(id) && replacements.first != id:
             // A leader contacts only its members.
             lost.remove(id)
@@ -104,6 +109,7 @@ struct DataWatch {
         settled.insert(id)
         guard trouble.kind == .dataLost else { return [.error("server \(id.rawValue): \(trouble.message)")] }
         lost.insert(id)
+        damaged.insert(id)
         handled.remove(id)
         for server in plan.servers where server.id == id { restartWhenEmpty(server) }
         return [.error("server \(id.rawValue) cannot start: \(trouble.message)")]
@@ -131,7 +137,9 @@ struct DataWatch {
         let advice = LauncherAdvice(plan, lost: lost, path: directory.path)
         guard advice.hasMajority else { return [.error(advice.lostMajority)] }
         return open.map { server in
-            guard replaceable.remove(server.id) != nil else { return .notice(advice.replacement(of: server)) }
+            guard replaceable.remove(server.id) != nil else {
+                return .notice(advice.replacement(of: server, isDamaged: damaged.contains(server.id)))
+            }
             replacements.append(server.id)
             if replacements.count == 1 { send(.replacementRequested(server.id)) }
             return .notice(

@@ -27,18 +27,22 @@ struct LauncherAdvice {
 
     var hasMajority: Bool { members.isQuorum(Set(members.members).subtracting(lost)) }
 
-    func replacement(of server: ServerPlan) -> String {
+    /// - Parameter isDamaged: whether the server cannot start from its files. Otherwise it runs without data.
+    func replacement(of server: ServerPlan, isDamaged: Bool) -> String {
         let others = plan.servers.filter { !lost.contains($0.id) }
         let isLearner = members.staysLearner(server.id)
         let text = advice.replacement(
             of: server.id,
-            in: server.directory,
+            emptying: isDamaged ? server.directory : nil,
             at: "\(plan.peerAddress(of: server))",
             through: others.map { "\(plan.access.localAddress(port: $0.clientPort))" },
             isMember: members.members.contains(server.id),
             isLearner: isLearner
         )
-        let start = "\nThe launcher starts the server as soon as its directory is empty."
+        let start =
+            isDamaged
+            ? "\nThe launcher starts the server as soon as its directory is empty."
+            : "\nThe launcher runs the server, so leave its directory as it is."
         // The launcher would add a voter.
         guard canReplace, !isLearner else { return text + start }
         return text + start + " To let the launcher do all this, stop it, and run:"

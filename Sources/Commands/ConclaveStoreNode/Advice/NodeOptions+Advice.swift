@@ -56,7 +56,7 @@ extension NodeOptions {
         }
         let steps = advice.replacement(
             of: id,
-            in: dataDirectory,
+            emptying: dataDirectory,
             at: "\(address)",
             through: endpoints,
             isLearner: members?.staysLearner(id) == true

@@ -12,10 +12,12 @@ package struct RepairAdvice {
         commands.compactMap { $0 }.map { "\n  \($0)" }.joined()
     }
 
-    /// - Parameter endpoints: the client addresses of the other servers.
+    /// - Parameters:
+    ///   - directory: nil if the server already runs without its old data.
+    ///   - endpoints: the client addresses of the other servers.
     package func replacement(
         of id: NodeID,
-        in directory: String,
+        emptying directory: String?,
         at peerAddress: String,
         through endpoints: [String],
         isMember: Bool = true,
@@ -27,16 +29,21 @@ package struct RepairAdvice {
         }
         let number = "\(id.rawValue)"
         let steps =
-            isMember ? "remove server \(number), empty its directory," : "empty the directory of server \(number),"
+            switch (isMember, directory != nil) {
+            case (true, true): "remove server \(number), empty its directory, and add it again"
+            case (true, false): "remove server \(number), and add it again"
+            case (false, true): "empty the directory of server \(number), and add it again"
+            case (false, false): "add server \(number) again"
+            }
         let text = """
             An intact majority has all acknowledged writes. Never restore one server from a copy: that can lose them.
-            While that majority runs, \(steps) and add it again.
+            While that majority runs, \(steps).
             Stop if a command fails\(isMember ? ", unless the server was removed already" : ""):
             """
         return text
             + Self.lines([
                 isMember ? admin(command.verb("remove", number)) : nil,
-                ServerDirectory.commandToEmpty(directory),
+                directory.flatMap(ServerDirectory.commandToEmpty),
                 admin(command.verb("add", number, peerAddress)) + (isLearner ? " --learner" : ""),
             ])
     }
