@@ -13,6 +13,8 @@ package protocol ServerView: Sendable {
     var outlook: ServerOutlook { get }
     /// The messages that are set aside in its replica.
     var setAside: [(kind: String, key: String, reason: String)] { get }
+    /// A sentence about each job that is paused in its replica, sorted.
+    var pausedJobs: [String] { get }
     /// What has run on this server since it started.
     var work: (turns: Int, attempts: Int) { get }
 }

@@ -61,6 +61,18 @@ extension ActorCluster {
         return items.sorted(by: <).map { (kind: $0.0, key: $0.1, reason: $0.2) }
     }
 
+    /// A sentence about each job that is paused in this server's replica, sorted.
+    package var pausedJobs: [String] {
+        let shards = replica.raft.simulatedReplica?.machine.durable.jobs.records ?? [:]
+        let paused = shards.values.flatMap(\.values).filter { $0.state == .paused }
+        let sentences = paused.map { record in
+            let starter = "\(record.job.starter.kind.text)/\(record.job.starter.key.text)"
+            let reason = record.end == nil ? String(decoding: record.lastError, as: UTF8.self) : "it makes no message"
+            return "the job \(KindName(record.job.id.kind).name) of \(starter) is paused: \(reason)"
+        }
+        return sentences.sorted()
+    }
+
     /// The state of a durable actor in this server's replica, which may be out of date. Nil if the server has failed.
     package func replicatedState(of type: (some DurableBehavior).Type, key: String) throws -> ReplicatedState? {
         guard let table = replica.raft.simulatedReplica?.machine.durable else { return nil }

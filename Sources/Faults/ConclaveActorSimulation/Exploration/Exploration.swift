@@ -405,6 +405,7 @@ struct Exploration {
         var thrown = error
         defer { simulation.dismantle() }
         if thrown == nil, run.stuckStep == nil { simulation.checkSetAsideMessages() }
+        if run.story != nil, run.unmetCondition != nil, run.stuckStep == nil { simulation.tellPausedJobs() }
         let recorded = simulation.world.currentFailure
         var isFromLateness = recorded == nil && run.hasTimeoutFromLateness && thrown?.isAskTimeout == true
         if isFromLateness {

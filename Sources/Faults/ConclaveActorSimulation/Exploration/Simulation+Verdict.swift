@@ -13,10 +13,24 @@ extension Simulation {
     /// The same in a cluster, in ticks of its servers.
     private static let ticksToAnswer = 50
 
+    private var newestServer: (any ServerView)? {
+        allMachines.compactMap(\.server).max { $0.indexes.applied < $1.indexes.applied }
+    }
+
+    /// Ends the story with the first few paused jobs. They may be why a condition has never held.
+    func tellPausedJobs() {
+        for text in newestServer?.pausedJobs.prefix(3) ?? [] {
+            world.locked { state in
+                var line = Story.Line(time: state.storyTime, kind: .note, text: text)
+                line.isPinned = true
+                state.explored?.story?.add(line)
+            }
+        }
+    }
+
     /// Fails the run if a durable actor's message is still set aside. No caller has seen its error.
     func checkSetAsideMessages() {
-        guard let server = allMachines.compactMap(\.server).max(by: { $0.indexes.applied < $1.indexes.applied })
-        else { return }
+        guard let server = newestServer else { return }
         for (kind, key, reason) in server.setAside
         where !world.properties.allows(SetAside(description: reason), at: "\(kind)/\(key)") {
             world.locked { $0.explored?.story?.failedKey = key }

@@ -25,6 +25,7 @@ struct RaftServerView<Machine: StateMachine>: ServerView {
     }
 
     var setAside: [(kind: String, key: String, reason: String)] { [] }
+    var pausedJobs: [String] { [] }
     var work: (turns: Int, attempts: Int) { (0, 0) }
 }
 
@@ -50,6 +51,7 @@ struct ActorServerView: ServerView {
     }
 
     var setAside: [(kind: String, key: String, reason: String)] { cluster.setAside }
+    var pausedJobs: [String] { cluster.pausedJobs }
 
     var work: (turns: Int, attempts: Int) {
         let status = cluster.status

@@ -52,6 +52,24 @@ private struct Meter: DurableBehavior {
         #expect("\(failure.cause)".contains("NoSuchTariff"))
     }
 
+    @Test("the story of a condition that never holds names a paused job")
+    func pausedJob() throws {
+        let failure = try #require(throws: ExplorationFailure.self) {
+            try Simulation.explore(seeds: 1) { simulation in
+                let servers = try Servers(simulation, servers: 1) { cluster in
+                    let options = JobOptions(attempts: 1, pausesAfterLastAttempt: true)
+                    try cluster.run(bill, options: options) { _, _ in throw Meter.NoSuchTariff() }
+                    return try cluster.host(Meter.self)
+                }
+                try simulation.advance(by: .seconds(3))
+                servers.program(on: NodeID(1))?.send(.add(1), to: "home")
+                try simulation.advance(by: .seconds(3))
+                try simulation.eventually("it is billed", within: .seconds(1)) { false }
+            }
+        }
+        #expect("\(failure)".contains("note: the job bill of meter/home is paused: "))
+    }
+
     @Test("a test may allow a message that is set aside, or discard it")
     func allowed() throws {
         try Simulation.explore(seeds: 1) { simulation in
