@@ -38,7 +38,7 @@ import Testing
     func inheritedLock() throws {
         let disk = try PosixDisk(directory: path, createIfMissing: true)
         let lock = try disk.lock()
-        let inherited = [lock.number, try #require(lock.lockedDirectory)].map { FileDescriptor(dup($0)) }
+        let inherited = [lock.number, try #require(lock.lock?.directory).rawValue].map { FileDescriptor(dup($0)) }
         defer { for descriptor in inherited { descriptor.close() } }
         disk.close(lock)
         disk.close(try disk.lock())

@@ -4,7 +4,7 @@
 /// Some network file systems cannot lock a directory.
 package struct DirectoryLock: Hashable, Sendable {
     package let file: FileDescriptor
-    private let directory: FileDescriptor?
+    package let directory: FileDescriptor?
 
     /// Takes ownership of both descriptors, even if it fails. Opens the file only if the directory is free.
     ///
