@@ -46,15 +46,20 @@ private struct WrongCredentials: Error {}
 
     @Test("a retry goes to a server on which the job has not failed", .proves("job-6"), arguments: [1, 2])
     func brokenServers(count: UInt64) throws {
-        let world = try JobWorld(limit: 4, attempts: 3) { job, _, cluster in
-            guard cluster.id.rawValue > count else { throw WrongCredentials() }
-            return job.name
-        }
         let names = (0..<20).map { "\($0)" }
-        try world.start(names)
         let expected = Dictionary(uniqueKeysWithValues: names.map { ($0, [JobOutcome.done($0)]) })
-        #expect(try world.outcomes(after: .seconds(5)) == expected)
-        #expect(world.attempts.contains { $0.number == count + 1 })
+        var numbers: [Int] = []
+        // With some seeds, the healthy server takes each second attempt.
+        for seed: UInt64 in 1...10 {
+            let world = try JobWorld(seed: seed, limit: 4, attempts: 3) { job, _, cluster in
+                guard cluster.id.rawValue > count else { throw WrongCredentials() }
+                return job.name
+            }
+            try world.start(names)
+            #expect(try world.outcomes(after: .seconds(5)) == expected, "seed \(seed)")
+            numbers += world.attempts.map(\.number)
+        }
+        #expect(numbers.max() == Int(count) + 1)
     }
 
     @Test("a broken server does not use up the attempts of a backlog", .proves("job-6"))
