@@ -16,6 +16,7 @@ import Testing
     /// Keeps the thread until other code opens the gate, and notes whether it did.
     private func block(seconds: Double = 0.3) { journal.note("\(gate.wait(timeout: .now() + seconds))") }
 
+    /// The sleep waits for nothing. It is one more way in which Swift resumes a task.
     private func suspend(_ suspension: Suspension) async {
         switch suspension {
         case .swiftActor: await shared.run { _ in }
