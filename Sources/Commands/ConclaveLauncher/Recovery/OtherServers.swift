@@ -50,6 +50,7 @@ struct OtherServers {
         }
     }
 
+    /// False without an answer. The server then counts as intact, which can only prevent a recovery.
     private static func isQuarantined(_ section: RESPReply?) -> Bool {
         guard case .verbatim(_, let lines)? = section else { return false }
         return lines.text.split(whereSeparator: \.isNewline).contains("raft_quarantined:1")
