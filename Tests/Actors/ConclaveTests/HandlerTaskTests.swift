@@ -10,6 +10,11 @@ import Testing
     private let shared = Program.SwiftActor()
     private let journal = Journal<String>()
 
+    private func announceAndBlock(at gate: DispatchSemaphore) {
+        journal.note("blocks")
+        journal.note("\(gate.wait(timeout: .now() + 45))")
+    }
+
     @Test("tasks that share a Swift actor with a handler can ask its actor", .proves("task-11"))
     func sharedActor() async throws {
         let actor = try system.spawn { AsyncPuppet() }
@@ -109,24 +114,56 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("a killed handler's hung child task does not block a Swift actor", .proves("task-9", "stop-6"))
+    @Test("after a kill, a handler's call of a Swift actor passes its hung child task", .proves("task-9", "stop-6"))
     func hungBeforeSwiftActor() async throws {
         let actor = try system.spawn { AsyncPuppet() }
         let gate = DispatchSemaphore(value: 0)
-        let block: @Sendable () -> Void = {
-            journal.note("blocks")
-            journal.note("\(gate.wait(timeout: .now() + 45))")
-        }
         actor.act { _ in
             await withDiscardingTaskGroup { group in
-                group.addTask { await shared.run { _ in } }
-                group.addTask { block() }
+                group.addTask { announceAndBlock(at: gate) }
+                await shared.run { _ in }
             }
         }
         _ = await journal.first(1)
         actor.kill()
         await shared.run { _ in gate.signal() }
         #expect(await journal.first(2, within: 60) == ["blocks", "success"])
+        await system.shutdown()
+    }
+
+    @Test("a child task's call of an idle Swift actor does not wait for a slow sibling", .proves("task-9"))
+    func slowSibling() async throws {
+        // On a busy machine, the watchdog's mail could come between a task and its call.
+        let unwatched = ActorSystem("unwatched", watchdog: nil)
+        let gate = DispatchSemaphore(value: 0)
+        try unwatched.spawn { AsyncPuppet() }.act { _ in
+            await withDiscardingTaskGroup { group in
+                for _ in 0..<3 { group.addTask { await shared.run { _ in } } }
+                group.addTask { announceAndBlock(at: gate) }
+            }
+        }
+        _ = await journal.first(1)
+        await shared.run { _ in gate.signal() }
+        #expect(await journal.first(2, within: 60) == ["blocks", "success"])
+        await unwatched.shutdown()
+        await system.shutdown()
+    }
+
+    @Test("child tasks that call a Swift actor in a loop leave turns for their handler", .proves("task-13"))
+    func callsInLoop() async throws {
+        let calls = Journal<Void>()
+        try system.spawn { AsyncPuppet() }.act { _ in
+            await withDiscardingTaskGroup { group in
+                for _ in 0..<3 {
+                    group.addTask { while !Task.isCancelled { await shared.run { _ in calls.note(()) } } }
+                }
+                for _ in 0..<100 { await Task.yield() }
+                group.cancelAll()
+            }
+            journal.note("ended")
+        }
+        #expect(await journal.first(1) == ["ended"])
+        #expect(calls.count >= 3)
         await system.shutdown()
     }
 

@@ -8,6 +8,8 @@ import Testing
 @Suite(.timeLimit(.minutes(2))) struct HandlerTurnTests {
     enum Suspension: CaseIterable { case swiftActor, mainActor, otherExecutor, yield, sleep }
 
+    @globalActor actor Global { static let shared = Global() }
+
     private let system = ActorSystem("turns", workers: 2, failureOutput: .none)
     private let shared = Program.SwiftActor()
     private let journal = Journal<String>()
@@ -101,6 +103,35 @@ import Testing
         await system.shutdown()
     }
 
+    @Test("after a kill, a task that began on a global actor still takes turns", .proves("task-13"))
+    func killedAfterGlobalActor() async throws {
+        let actor = try system.spawn { AsyncPuppet() }
+        let leave: @Sendable () async -> Void = { journal.note("sibling") }
+        let begin: @Global @Sendable () async -> Void = {
+            // The kill's deadline keeps this task's next job in its place, behind the blocking task.
+            actor.kill()
+            await leave()
+        }
+        let blockTwice: @Sendable () -> Void = {
+            journal.note("blocks")
+            block(seconds: 45)
+            block()
+        }
+        actor.act { _ in
+            await withDiscardingTaskGroup { group in
+                group.addTask(operation: begin)
+                group.addTask { blockTwice() }
+            }
+        }
+        _ = try await actor.terminated()
+        gate.signal()
+        // The sibling comes first if the kill abandons the global actor's own job, as it may on a busy machine.
+        let entries = await journal.first(4, within: 60)
+        let blocking = ["blocks", "success", "timedOut"]
+        #expect(entries == blocking + ["sibling"] || entries == ["sibling"] + blocking)
+        await system.shutdown()
+    }
+
     @Test("after a kill, a Swift actor passes a hung child task, but its caller waits", .proves("task-13"))
     func killedWithCall() async throws {
         let actor = try system.spawn { AsyncPuppet() }
@@ -111,14 +142,12 @@ import Testing
         }
         actor.act { _ in
             await withDiscardingTaskGroup { group in
-                group.addTask {
-                    await shared.run { _ in gate.signal() }
-                    journal.note("sibling")
-                }
                 group.addTask { killAndBlock() }
+                await shared.run { _ in gate.signal() }
+                journal.note("handler")
             }
         }
-        #expect(await journal.first(3, within: 60) == ["success", "timedOut", "sibling"])
+        #expect(await journal.first(3, within: 60) == ["success", "timedOut", "handler"])
         await system.shutdown()
     }
 

@@ -22,7 +22,9 @@ struct HandlerJob {
         if incarnation.pointee.isAbandoned { return true }
         if incarnation.pointee.isAwaiting { lock.acquire(thread) }
         cell.failDroppedAsks()
-        return true
+        // A call has another kind, so at most one job moves ahead.
+        guard kind == .unknown, executor.origins.mayHaveChildTasks.load(ordering: .relaxed) else { return true }
+        return cell.takeChildCall()?.run(for: cell) ?? true
     }
 
     /// The caller has the turn. Returns false if it has lost it.
@@ -54,6 +56,22 @@ struct HandlerJob {
             return keepsTurn
         }
     }
+}
+
+extension ActorCell {
+    /// Takes a child task's call of a Swift actor from the system lane, if it is the newest mail and other mail waits.
+    ///
+    /// All callers of that Swift actor wait for this job, so it should not wait for a slow or hung sibling.
+    fileprivate func takeChildCall() -> HandlerJob? {
+        let mail = header.takeNewestMail { mail, isAlone in
+            mail.handlerJob?.kind == .childCall && (!isAlone || relations?.unreadMail.isEmpty == false)
+        }
+        return mail?.handlerJob
+    }
+}
+
+extension SystemMail {
+    var handlerJob: HandlerJob? { if case .job(let job) = self { job } else { nil } }
 }
 
 /// The `HandlerJob` that a thread runs. Another thread may use it while it holds that thread, or after a trap.

@@ -17,7 +17,7 @@ extension HandlerExecutor {
         // Acquiring: see `openGate`.
         if gate.closer.load(ordering: .acquiring) == 0 { return false }
         // Killed code may never return, and the Swift actor's other callers wait for this job.
-        if job.kind != .unknown, abandonedCode != nil { return false }
+        if job.kind == .swiftActor, abandonedCode != nil { return false }
         return gate.lock.withLock {
             if gate.closer.load(ordering: .relaxed) == 0 { return false }
             jobsAtGate.append(job)

@@ -10,7 +10,7 @@ struct JobOrigins: ~Copyable {
     /// The address of the handler's task, or 0 before its first job.
     fileprivate let handler = Atomic<UInt>(0)
     /// Whether the current handler has enqueued a job other than its own, as it does to start a child task.
-    fileprivate let mayHaveChildTasks = Atomic(false)
+    let mayHaveChildTasks = Atomic(false)
     /// Whether a task has ever left a job for another executor, and caused a job here. Only then are jobs watched.
     fileprivate let callsSwiftActors = Atomic(false)
 
@@ -34,7 +34,7 @@ enum JobKind: UInt8, AtomicRepresentable {
     case handler
     /// Swift enqueues the handler's tasks again when they leave the Swift actor, so the job runs them only inside it.
     case swiftActor
-    /// A Swift actor's job that a child task has caused, or that task's return after it has awaited in a Swift actor.
+    /// A child task's call of a Swift actor, or its return. They look alike, so this affects only the order of jobs.
     case childCall
 }
 

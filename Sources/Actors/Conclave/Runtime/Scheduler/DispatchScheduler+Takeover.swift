@@ -109,10 +109,6 @@ extension ThreadState {
 extension ActorCell {
     /// The caller holds the thread that has the scheduling right.
     fileprivate func hasWaitingMail(orJob countsJobs: Bool) -> Bool {
-        (header.peekSystemMail() + (relations?.unreadMail ?? [])).contains { countsJobs || !$0.isJob }
+        (header.peekSystemMail() + (relations?.unreadMail ?? [])).contains { countsJobs || $0.handlerJob == nil }
     }
-}
-
-extension SystemMail {
-    fileprivate var isJob: Bool { if case .job = self { true } else { false } }
 }
