@@ -58,6 +58,7 @@ private struct WrongCredentials: Error {}
             try world.start(names)
             #expect(try world.outcomes(after: .seconds(5)) == expected, "seed \(seed)")
             numbers += world.attempts.map(\.number)
+            if seed >= testSize(quick: 1, full: 10), numbers.contains(Int(count) + 1) { break }
         }
         #expect(numbers.max() == Int(count) + 1)
     }

@@ -41,7 +41,8 @@ import Testing
         let world = try CounterCluster(servers: 1)
         let first = try world.cluster(n1)
         func write(_ numbers: Range<Int>) throws {
-            for number in numbers { try world.register(String(repeating: "x", count: 200) + "\(number)", on: n1) }
+            // The number comes first, because each `status` sorts the names.
+            for number in numbers { try world.register("\(number)" + String(repeating: "x", count: 200), on: n1) }
         }
         try write(0..<30)
         let new = try world.servers.startJoiningServer()
