@@ -491,7 +491,7 @@ struct Consensus: Behavior {
 
     mutating func read(_ completion: Completion) {
         guard reads.count < options.pendingReads else { return completion.fail(.overloaded) }
-        if passOn(query: completion) { return }
+        if disk.space == .none, passOn(query: completion, deadline: deadline) { return }
         reads.add(completion)
     }
 
@@ -507,10 +507,16 @@ struct Consensus: Behavior {
         }
         guard let waiting = reads.take(read.id) else { return health.readEnded(read.id, at: read.index) }
         leaderWait.reset()
+        var completions = waiting.completions
+        // The disk may have become full, or the leader known, since these queries arrived.
+        if disk.space == .none, read.index > status.appliedIndex {
+            completions.removeAll { passOn(query: $0, deadline: waiting.deadline) }
+            if completions.isEmpty { return }
+        }
         if !options.expiresOnlyWaitingReads || read.index > status.appliedIndex {
             applierDeadline = max(applierDeadline, waiting.deadline)
         }
-        applier.send(.read(waiting.completions, at: read.index, deadline: waiting.deadline))
+        applier.send(.read(completions, at: read.index, deadline: waiting.deadline))
     }
 
     private func fail(_ completions: [Completion]) { for completion in completions { completion.fail(.noLeader) } }

@@ -398,13 +398,15 @@ struct LogWriter: Behavior {
             // A snapshot may need the space that the log would take.
             gauge.setRoomExhausted(isSnapshotUnderWay ? log.isNearItsEnd : try !log.extendAhead())
         }
+        // The disk stays full until the waiting writes fit. `acknowledge` then calls this again.
+        let staysFull = gauge.space == .none && !isCaughtUp
         if isSpaceLeftToSnapshot(context) {
-            gauge.setSpace(.low)
+            if !staysFull { gauge.setSpace(.low) }
             return lookForSpaceLater(context)
         }
         try log.allocateSpareSegment()
         if gauge.space != .ample, !log.isLowOnSpace { reclaimSpaceLater(context) }
-        gauge.setSpace(log.isLowOnSpace ? .low : .ample)
+        if !staysFull { gauge.setSpace(log.isLowOnSpace ? .low : .ample) }
         forgetLackOfSpace()
         guard log.isLowOnSpace else { return gauge.setRoomExhausted(false) }
         lookForSpaceLater(context)

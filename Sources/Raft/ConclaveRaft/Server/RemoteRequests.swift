@@ -105,7 +105,8 @@ struct RemoteRequests<Completion> {
     /// Returns the number of the request. The answer will have the same number.
     mutating func add(_ completion: Completion, isQuery: Bool, deadline: UInt64) -> UInt64 {
         lastID &+= 1
-        waiting.append(Request(id: lastID, completion: completion, isQuery: isQuery, deadline: deadline))
+        let place = waiting.lastIndex { $0.deadline <= deadline }.map { $0 + 1 } ?? 0
+        waiting.insert(Request(id: lastID, completion: completion, isQuery: isQuery, deadline: deadline), at: place)
         return lastID
     }
 
@@ -133,10 +134,12 @@ extension Consensus {
     private var leaderToAsk: NodeID? { disk.space == .none && core.leader != core.id ? core.leader : nil }
 
     /// Forwards a query to the leader if this server cannot answer it. Returns false if this server must handle it.
-    mutating func passOn(query completion: Completion) -> Bool {
+    mutating func passOn(query completion: Completion, deadline: UInt64) -> Bool {
         guard let leader = leaderToAsk, let query = codec.encodeQuery(completion) else { return false }
         let route = QueryClaim.Route(node: core.id, term: core.term)
-        if completion.beginForwarding(on: route) { passOn(.query(query), query.count, completion, to: leader) }
+        if completion.beginForwarding(on: route) {
+            passOn(.query(query), query.count, completion, to: leader, deadline: deadline)
+        }
         return true
     }
 
@@ -155,21 +158,22 @@ extension Consensus {
         }
         let id = ProposalID(process: 0, sequence: 0)
         let payload = ProposalHeader(id: id, purpose: purpose, version: version).payload(command)
-        passOn(.command(payload), payload.count, completion, to: leader)
+        passOn(.command(payload), payload.count, completion, to: leader, deadline: deadline)
         return true
     }
 
     mutating func reportProgress(to completion: ProgressCompletion) {
         if let progress = ReplicationProgress(core) { return completion.succeed(progress) }
         guard let leader = core.leader, leader != core.id else { return completion.fail(.noLeader) }
-        passOn(.progress, 0, completion, to: leader)
+        passOn(.progress, 0, completion, to: leader, deadline: deadline)
     }
 
     private mutating func passOn(
         _ request: RemoteRequest,
         _ sizeBytes: Int,
         _ completion: Completion,
-        to leader: NodeID
+        to leader: NodeID,
+        deadline: UInt64
     ) {
         guard sizeBytes <= WriteAheadLog.maximumPayloadBytes else { return completion.fail(.tooLarge) }
         guard !lacksLinkToLeader else { return completion.fail(.noLeader) }
