@@ -42,7 +42,7 @@ private typealias Line = Purchase.Line
             #expect(try await cluster.index(Purchase.self, by: "tags", "lines.item").count("gift", "radio") == 1)
             #expect(try await cluster.index(Purchase.self, by: "tags", "tags").count("gift", "rush") == 1)
             let byFirst = try cluster.index(Purchase.self, by: "lines[0].item", "lines.quantity")
-            #expect(try await [byFirst.count("lamp", 9), byFirst.count("radio")] == [1, 0])
+            #expect(try await [byFirst.count("lamp", 9), byFirst.count("radio")] == [1, 0] as [Int])
             #expect(try await shop.filter("tags=gift tags=rush") == "a")
         }
     }
@@ -88,9 +88,8 @@ private typealias Line = Purchase.Line
             let id = try #require(UUID(uuidString: "E621E1F8-C36C-495A-93FC-0C247A3E6E5F"))
             try await shop.set("a", Purchase(buyer: .init(id: id), seats: [.init(number: 7)]))
             try await shop.set("b", Purchase(count: 1))
-            #expect(
-                try await [index.count(id), index.count(id.uuidString, 7), index.count(id, above: 7)] == [1, 1, 0]
-            )
+            let counts = try await [index.count(id), index.count(id.uuidString, 7), index.count(id, above: 7)]
+            #expect(counts == [1, 1, 0])
             #expect(try await shop.filter("buyer.id=\(id) seats.number=7") == "a")
         }
     }
@@ -112,7 +111,7 @@ private typealias Line = Purchase.Line
             }
             let byStep = try cluster.index(Purchase.self, by: "step")
             #expect(await shop.reason { try await byStep.count(from: Payment.open) } == .invalid)
-            #expect(try await [byStep.count(Purchase.Step.open), byStep.count("open")] == [1, 1])
+            #expect(try await [byStep.count(Purchase.Step.open), byStep.count("open")] == [1, 1] as [Int])
             #expect(try await cluster.index(Purchase.self, by: "name").count(Payment.open) == 1)
         }
     }
@@ -122,7 +121,7 @@ private typealias Line = Purchase.Line
         try shop.run {
             let literal: Decimal = 19.99
             let exact = Decimal(1999) / 100
-            let totals = [literal, exact, 0.07, 20, Decimal(sign: .plus, exponent: 50, significand: 1)]
+            let totals: [Decimal] = [literal, exact, 0.07, 20, Decimal(sign: .plus, exponent: 50, significand: 1)]
             for (key, total) in zip(["a", "b", "c", "d", "e"], totals) {
                 try await shop.set(key, Purchase(total: total, weight: key == "a" ? 19.99 : 1))
             }
@@ -130,13 +129,13 @@ private typealias Line = Purchase.Line
             #expect(try await index.find(19.99).joinedKeys == "ab")
             #expect(try await index.find(Float(19.99), below: 2).joinedKeys == "b")
             #expect(try await index.find(from: 19.99, through: 20).joinedKeys == "abd")
-            #expect(try await [index.count(below: 19.99), index.count(through: 0.07)] == [1, 1])
+            #expect(try await [index.count(below: 19.99), index.count(through: 0.07)] == [1, 1] as [Int])
             #expect(try await index.count(above: 0.07) == 4)
             #expect(try await index.find(exact).joinedKeys == "b")
             let conditions = ["total=19.99": "ab", "total>=19.99": "abde", "total<19.99": "c", "total!=0.07": "abde"]
             for (text, keys) in conditions { #expect(try await shop.filter(text) == keys, "\(text)") }
             let byWeight = try cluster.index(Purchase.self, by: "weight")
-            #expect(try await [byWeight.count(literal), byWeight.count(exact)] == [1, 1])
+            #expect(try await [byWeight.count(literal), byWeight.count(exact)] == [1, 1] as [Int])
             #expect(try await byWeight.count(above: literal) == 0)
             #expect(try await index.find(totals[4]).joinedKeys == "e")
         }
@@ -155,7 +154,9 @@ private typealias Line = Purchase.Line
             #expect(try await index.count(ids[field]) == 0)
             try await shop.set("a", purchase)
             try await shop.set("b", Purchase(seats: [.init(number: 7)]))
-            #expect(try await [index.count(ids[field]), index.count(id), index.count(id.uuidString)] == [1, 1, 1])
+            #expect(
+                try await [index.count(ids[field]), index.count(id), index.count(id.uuidString)] == [1, 1, 1] as [Int]
+            )
             #expect(try await index.find(nil).joinedKeys == "b")
             #expect(try await shop.filter("\(field)=\(id)") == "a")
             for (name, other) in ids where name != field {

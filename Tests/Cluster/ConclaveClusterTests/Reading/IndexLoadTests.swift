@@ -183,7 +183,9 @@ extension PackedSet {
         let single = try cluster.index(Crate.self, by: "count")
         let multiple = try cluster.index(Crate.self, by: "name", "numbers")
         try await store(rounds: 1...4)
-        #expect(try await [single.count(timeout: patience), single.count(4, timeout: patience)] == [keys, keys])
+        #expect(
+            try await [single.count(timeout: patience), single.count(4, timeout: patience)] == [keys, keys] as [Int]
+        )
         #expect(try await multiple.count(name, below: 4, timeout: patience) == 0)
         #expect(try await multiple.count(name, from: 4, timeout: patience) == keys)
         let reports = cluster.replica.view.reads.reports(of: try ClusterName(Crate.kind))

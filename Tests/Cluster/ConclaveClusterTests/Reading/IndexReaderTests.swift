@@ -209,7 +209,7 @@ private struct StrictPurchase: DurableBehavior {
                 try await shop.set("\(number)", Purchase(name: name, weight: Double(number) / 10, count: 1))
             }
             #expect(try await index.find(above: "an", prefix: "an").joinedKeys == "12")
-            #expect(try await [index.count(prefix: "ann"), index.count(prefix: "")] == [2, 4])
+            #expect(try await [index.count(prefix: "ann"), index.count(prefix: "")] == [2, 4] as [Int])
             #expect(try await index.sum(of: "weight", prefix: "an") == Decimal(3) / 10)
             #expect(try await index.sum(of: "weight", from: "ann", below: "ao") == Decimal(3) / 10)
             let matches = index.matches(through: "ann", prefix: "a", descending: true)

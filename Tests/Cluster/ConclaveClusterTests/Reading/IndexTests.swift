@@ -225,7 +225,7 @@ private func refusal(_ call: () async throws -> Any) async -> ClusterError? {
             let refused = await refusal { try await byWeight.find(nil) }
             #expect(refused?.reason == .incompatible)
             _ = try await bills.ask("1") { .set(OldBill(name: "bob"), $0) }
-            #expect(try await [index.count("ann"), index.count("bob"), index.count()] == [1, 1, 2])
+            #expect(try await [index.count("ann"), index.count("bob"), index.count()] == [1, 1, 2] as [Int])
         }
     }
 
