@@ -88,8 +88,16 @@ WRITTEN_CALLS = [
     *(f"conclave inspect keys kind --idle {time} -p {{closed}}" for time in ("90s", "15min", "1h", "7d")),
     "conclave inspect --url http://127.0.0.1:{closed}/shop/ --password-file {file}",
     "conclave inspect restore {file} {file}/data --name name --id 2",
+    *(f"conclave inspect {words} -p {{closed}}" for words in (
+        "export kind table --csv --where step=charging", "export kind sheet --semicolons",
+        "export kind changes --position position --begin", "migrate kind", "migrate kind --dry-run --force")),
+    f"{NODE} --peers 1=127.0.0.1:{{closed}} --routes 2=127.0.0.1:{{closed}},3=localhost:{{closed}}",
+    "conclave cluster --port {port} --data {file}/data --replace 2,3",
+    "conclave recover -d {file}/data --yes --force --password-file {file}",
+    "conclave sim --seed 1 --minutes 0.01 --story",
     "conclave-store cluster --help",
     "demo-chat-server --clients-of 1 --help",
+    "demo-tortured-locks --help",
     "tour --part forked-sum 100",
 ]  # fmt: skip
 
@@ -106,6 +114,8 @@ def calls_of_conclave(binary: str) -> Iterator[str]:
 
 def calls_of_others(programs: pathlib.Path) -> Iterator[str]:
     demos = sorted(path.name for path in programs.glob("demo-*") if path.is_file() and not path.suffix)
+    # It takes --help only alone. Scripts/harness runs it with its one flag.
+    demos.remove("demo-tortured-locks")
     for name in ["actor-bench", "tour", *demos]:
         text = help_text(str(programs / name))
         yield from (f"{name} --help", f"{name} -h")

@@ -20,7 +20,8 @@ OFTEN = 8
 NEVER = 1_000_000
 
 # Source files that earlier releases lack, each with the condition that the programs then get.
-LATER_FILES = {"CodableStateMachine": "WITHOUT_CODABLE_STATE_MACHINE", "JobOptions": "WITHOUT_JOB_OPTIONS"}
+LATER_FILES = {"CodableStateMachine": "WITHOUT_CODABLE_STATE_MACHINE", "JobOptions": "WITHOUT_JOB_OPTIONS",
+               "DurableAgentState": "WITHOUT_DURABLE_AGENTS"}
 
 
 @functools.cache

@@ -17,6 +17,8 @@ FILE = "routes.txt"
 # The bodies of POST /faults. They are sent last, because they take effect.
 FAULTS = """
     write 1 | burst 1 | start-writes | stop-writes | slow 1 2 | cut 1 2 | heal 1 2 | split 3 | pause 3 | resume 3
+    cut-one-way 1 2 | cut-both-ways 1 2 | isolate 1 | deafen 1 | halves 1 | bridge 1 | chain 1 | hub 1 | disconnect 1 2
+    slow-link 1 2 5 ms | slow 1 2 5 ms | thin-links 1 1000 kbit/s | heal | start 3
     kill 3 | restart 3 | repair | replace 3
 """
 
