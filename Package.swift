@@ -3,7 +3,7 @@ import PackageDescription
 
 let package = Package(
     name: "conclave",
-    platforms: [.macOS(.v15)],
+    platforms: [.macOS(.v15), .iOS(.v18)],
     products: [
         .library(name: "Conclave", targets: ["Conclave"]),
         .library(name: "ConclaveNet", targets: ["ConclaveNet"]),

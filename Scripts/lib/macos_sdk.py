@@ -1,4 +1,4 @@
-"""A stand-in for Apple's SDK, with which the compiler for Linux checks code for macOS.
+"""A stand-in for Apple's SDK, with which the compiler for Linux checks code for macOS or iOS.
 
 It consists of the C headers that Zig ships, the files in macos-sdk, and copies of the toolchain's own Swift modules
 with another triple. If a common C name is missing, add it to Darwin.h or Darwin.swift in macos-sdk.
@@ -10,13 +10,24 @@ import re
 import shutil
 from collections.abc import Iterable
 from pathlib import Path
+from typing import NamedTuple
 
 from platform_checks import Command, Missing, output, write
 
-# The triple in a module's file is overwritten in place, so these two must have the same length.
+
+class Platform(NamedTuple):
+    # As in a manifest's conditions.
+    name: str
+    # The triple in a module's file is overwritten in place, so this must have the length of HOST.
+    triple: str
+    resource_folder: str
+    # Zig ships the headers of macOS.
+    absent_headers: tuple[str, ...] = ()
+
+
 HOST = "x86_64-unknown-linux-gnu"
-TRIPLE = "arm64-apple-macosx15.0.0"
-MODULE_TRIPLE = "arm64-apple-macos"
+MACOS = Platform("macos", "arm64-apple-macosx15.0.0", "macosx")
+IOS = Platform("ios", "arm64-apple-ios18.00.000", "iphoneos", ("libproc.h", "sys/proc_info.h", "sys/random.h"))
 SWIFT_MODULES = [
     "Swift", "SwiftOnoneSupport", "_Concurrency", "_StringProcessing", "_RegexParser", "RegexBuilder", "_Builtin_float",
     "Synchronization", "Distributed", "Observation", "Dispatch", "Foundation", "FoundationEssentials",
@@ -36,19 +47,21 @@ def fingerprint(words: Command, files: Iterable[Path]) -> str:
 
 
 class SDK:
-    def __init__(self, folder: Path, zig: Path) -> None:
+    def __init__(self, folder: Path, zig: Path, platform: Platform) -> None:
         """Makes the SDK in `folder`, unless it is up to date."""
         headers = zig / "ziglang/lib/libc/include/any-darwin-any"
         if not headers.is_dir():
             raise Missing(f"Zig's headers are not in {zig}; run Scripts/install-tools")
         information = output(["swiftc", "-print-target-info"])
         self._toolchain = Path(json.loads(information)["paths"]["runtimeResourcePath"])
+        self._platform = platform
+        self._module_triple = f"arm64-apple-{platform.name}"
         self._resources = folder / "resources"
         self._modules = folder / "modules"
         tools = self._toolchain.parents[1] / "bin"
-        self.clang: Command = [tools / "clang", "-target", TRIPLE, "--sysroot", folder / "root"]
+        self.clang: Command = [tools / "clang", "-target", platform.triple, "--sysroot", folder / "root"]
         self.swift: Command = [
-            tools / "swift-frontend", "-frontend", "-target", TRIPLE, "-sdk", folder / "root",
+            tools / "swift-frontend", "-frontend", "-target", platform.triple, "-sdk", folder / "root",
             "-resource-dir", self._resources, "-I", self._modules, "-module-cache-path", folder / "cache",
             "-disable-objc-interop", "-diagnostic-style", "llvm", "-Xcc", "-fblocks",
             "-in-process-plugin-server-path", self._toolchain / "host/libSwiftInProcPluginServer.so",
@@ -69,6 +82,8 @@ class SDK:
         for name in ["dispatch", "os"]:
             shutil.copytree(self._toolchain / name, include / name, dirs_exist_ok=True,
                             ignore=shutil.ignore_patterns("*.modulemap"))
+        for name in self._platform.absent_headers:
+            (include / name).unlink(missing_ok=True)
         shutil.copy(STAND_INS / "Darwin.h", include)
         shutil.copy(STAND_INS / "os_sync_wait_on_address.h", include / "os")
         # Swift hides this old type on macOS.
@@ -89,18 +104,19 @@ class SDK:
             content = self._read_module(name, "swiftmodule")
             for old, new in HIDDEN.items():
                 content = content.replace(old.encode(), new.encode())
-            file = self._resources / f"macosx/{HIDDEN.get(name, name)}.swiftmodule/{MODULE_TRIPLE}.swiftmodule"
+            module = self._resources / self._platform.resource_folder / f"{HIDDEN.get(name, name)}.swiftmodule"
+            file = module / f"{self._module_triple}.swiftmodule"
             file.parent.mkdir(parents=True)
             file.write_bytes(content)
-        write(self._modules / f"Testing.swiftmodule/{MODULE_TRIPLE}.swiftinterface",
+        write(self._modules / f"Testing.swiftmodule/{self._module_triple}.swiftinterface",
               self._read_module("Testing", "swiftinterface").decode())
 
     def _read_module(self, name: str, suffix: str) -> bytes:
-        """A module of the toolchain, with the triple of macOS."""
+        """A module of the toolchain, with the platform's triple."""
         file = self._toolchain / f"linux/{name}.swiftmodule/{HOST}.{suffix}"
         if not file.is_file():
             raise Missing(f"{file} does not exist; use a toolchain from swift.org")
-        return file.read_bytes().replace(HOST.encode(), TRIPLE.encode())
+        return file.read_bytes().replace(HOST.encode(), self._platform.triple.encode())
 
     def _compile_c_library(self) -> None:
         hidden = self._modules / "Xlibc.swift"

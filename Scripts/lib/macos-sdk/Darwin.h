@@ -54,7 +54,9 @@
 #include <MacTypes.h>
 #include <err.h>
 #include <search.h>
+#if __has_include(<libproc.h>)
 #include <libproc.h>
+#endif
 #include <mach/mach.h>
 #include <mach/mach_time.h>
 #include <malloc/malloc.h>

@@ -24,7 +24,7 @@ final class InlineTask: TaskExecutor, @unchecked Sendable {
     fileprivate static var isNeeded: Bool {
         // On Apple's platforms, the runtime is a part of the operating system.
         #if compiler(>=6.3)
-            if #available(macOS 26.4, *) { return false }
+            if #available(macOS 26.4, iOS 26.4, *) { return false }
         #endif
         return withUnsafeCurrentTask { $0 == nil }
     }

@@ -17,7 +17,7 @@ package enum MemorySize {
             // The second field is the number of resident pages.
             let fields = FileSystem.text(of: "/proc/self/statm").split(separator: " ")
             return fields.dropFirst().first.flatMap { Int($0) }.map { $0 * sysconf(Int32(_SC_PAGESIZE)) }
-        #else
+        #elseif os(macOS)
             var usage = rusage_info_current()
             // SAFETY: the call fills a structure of this version, although its declaration names another type.
             let status = withUnsafeMutablePointer(to: &usage) {
@@ -27,6 +27,8 @@ package enum MemorySize {
             }
             // The resident size omits compressed pages, so it stops growing when memory gets scarce.
             return status == 0 ? Int(usage.ri_phys_footprint) : nil
+        #else
+            return nil
         #endif
     }
 }
