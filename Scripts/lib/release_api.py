@@ -31,6 +31,14 @@ def offered(lists: dict[str, list[str]], name: str) -> set[str]:
     return lines
 
 
+def without_metatypes(line: str) -> str:
+    """Every type is a SendableMetatype. The requirement refuses only a conformance that is isolated to an actor.
+
+    The compiler also stops printing it where another requirement implies it.
+    """
+    return re.sub(r", (\w+ : )?SendableMetatype\b", "", line)
+
+
 def losses(root: Path, lists: dict[str, list[str]]) -> Iterator[str]:
     """Each line of a release's lists that is not offered under the same name now."""
     for file in sorted(root.glob("Tests/Releases/*/API/*.txt")):
@@ -42,6 +50,7 @@ def losses(root: Path, lists: dict[str, list[str]]) -> Iterator[str]:
         # Only a subclass can tell these initializers apart, and programs can subclass only an open class.
         if not any("open class " in line for line in present):
             present |= {line.replace(": convenience init", ": init") for line in present}
+        present = {without_metatypes(line) for line in present}
         for line in file.read_text().splitlines():
-            if line not in present:
+            if without_metatypes(line) not in present:
                 yield f"{file.relative_to(root)}: gone: {line}"

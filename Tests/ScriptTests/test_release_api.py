@@ -27,6 +27,11 @@ class ReleaseAPITests(unittest.TestCase):
     def test_a_result_that_becomes_discardable_is_no_loss(self):
         self.assertEqual(losses({"Old": ["World: @discardableResult func run()"]}), [])
 
+    def test_a_sendable_metatype_is_no_loss_but_sendable_is(self) -> None:
+        released = "World: protocol World : Place"
+        self.assertEqual(losses({"Old": [f"{released}, SendableMetatype"]}, released), [])
+        self.assertEqual(len(losses({"Old": [f"{released}, Sendable"]}, released)), 1)
+
     def test_a_convenience_initializer_is_a_loss_only_for_an_open_class(self):
         lines = ["World: convenience init()"]
         self.assertEqual(losses({"Old": lines}, "World: init()"), [])

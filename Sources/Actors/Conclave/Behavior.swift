@@ -1,5 +1,8 @@
 /// The requirements shared by `Behavior` and `AsyncBehavior`, the two protocols that your types conform to.
-public protocol ActorBehavior: BehaviorRuntime {
+///
+/// A behaviour runs on the system's threads. `SendableMetatype` keeps it `nonisolated` in a module whose default
+/// isolation is the main actor.
+public protocol ActorBehavior: BehaviorRuntime, SendableMetatype {
     /// The messages that this actor takes.
     associatedtype Message
 
