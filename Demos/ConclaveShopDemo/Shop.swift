@@ -90,7 +90,7 @@ protocol Partners: Sendable {
     func refund(key: String) async throws -> Done
 }
 
-func openShop(on cluster: ActorCluster, _ partners: some Partners) throws {
+nonisolated func openShop(on cluster: ActorCluster, _ partners: some Partners) throws {
     try cluster.host(Order.self)
     try cluster.host(Stock.self)
     try cluster.run(Charge.self, limit: 16, timeout: .seconds(5), attempts: 3) { job, attempt in

@@ -3,7 +3,7 @@
 import ConclaveRaft
 import Foundation
 
-struct Grant: Codable, Equatable { let owner: String, token: Int }
+nonisolated struct Grant: Codable, Equatable { let owner: String, token: Int }
 
 struct Locks: CodableStateMachine {
     enum Command: Codable { case acquire(lock: String, owner: String), release(lock: String, owner: String) }

@@ -7,7 +7,7 @@ import ConclaveSimulation
 import Foundation
 import Testing
 
-struct Grant: Codable, Equatable { let owner: String, token: Int }
+nonisolated struct Grant: Codable, Equatable { let owner: String, token: Int }
 
 struct Locks: CodableStateMachine {
     enum Command: Codable { case acquire(lock: String, owner: String), release(lock: String, owner: String) }

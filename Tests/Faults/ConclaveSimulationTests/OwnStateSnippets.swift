@@ -40,7 +40,7 @@ private struct Orders: IndexedStateMachine {
     static func decode(response: [UInt8]) -> Int { Int(String(decoding: response, as: UTF8.self)) ?? 0 }
 }
 
-private struct Letter: Codable, Equatable { let id: UInt64, text: String }
+private nonisolated struct Letter: Codable, Equatable { let id: UInt64, text: String }
 
 private struct Letters: IndexedCodableStateMachine {
     enum Command: Codable { case add(String), sent(id: UInt64) }

@@ -6,8 +6,8 @@ import ConclaveSimulation
 import ConclaveTestSupport
 import Testing
 
-private let day = Duration.seconds(86_400)
-private let renewal = JobKind("renewal", input: Int.self, outcome: Subscription.Message.charged)
+private nonisolated let day = Duration.seconds(86_400)
+private nonisolated let renewal = JobKind("renewal", input: Int.self, outcome: Subscription.Message.charged)
 
 private struct Subscription: DurableBehavior {
     static let kind = "subscription"

@@ -6,7 +6,7 @@ import ConclaveTestSupport
 import Synchronization
 import Testing
 
-private let charge = JobKind("charge", input: Int.self, outcome: Sale.Message.charged)
+private nonisolated let charge = JobKind("charge", input: Int.self, outcome: Sale.Message.charged)
 
 private struct Sale: DurableBehavior {
     static let kind = "order"
@@ -26,7 +26,7 @@ private struct Sale: DurableBehavior {
 
 private typealias Pay = @Sendable (_ key: String, _ cents: Int) async throws -> Void
 
-private func startShop(_ cluster: ActorCluster, pay: @escaping Pay) throws -> DurableRef<Sale> {
+private nonisolated func startShop(_ cluster: ActorCluster, pay: @escaping Pay) throws -> DurableRef<Sale> {
     try cluster.run(charge) { cents, attempt in
         try await pay(attempt.key, cents)
         return Done()
@@ -34,7 +34,7 @@ private func startShop(_ cluster: ActorCluster, pay: @escaping Pay) throws -> Du
     return try cluster.host(Sale.self)
 }
 
-private final class FakeCard: Sendable {
+private nonisolated final class FakeCard: Sendable {
     let charges = Mutex<[String: Int]>([:])
     var amounts: [Int] { charges.withLock { $0.values.sorted() } }
 

@@ -8,9 +8,9 @@ import Testing
 /// The bank's actors that print at a time of their own.
 enum BankReporters {
     typealias Account = BankGuides.Account
-    static let printed = Journal<String>()
+    nonisolated static let printed = Journal<String>()
 
-    static func print(_ line: String) { printed.note(line) }
+    nonisolated static func print(_ line: String) { printed.note(line) }
 
     struct Auditor: Behavior {
         enum Message { case audit, found(Result<Int, any Error>) }
@@ -48,9 +48,9 @@ enum BankGuides {
     typealias Auditor = BankReporters.Auditor
     typealias Watcher = BankReporters.Watcher
     typealias AccountRef = ActorRef<Account.Message>
-    private static let printed = Journal<String>()
+    private nonisolated static let printed = Journal<String>()
 
-    static func print(_ value: Any) { printed.note("\(value)") }
+    nonisolated static func print(_ value: Any) { printed.note("\(value)") }
 
     /// The lines since the last call.
     static func takePrinted() -> [String] {
@@ -117,7 +117,7 @@ enum BankGuides {
 
     // MARK: Supervision
 
-    final class RateConnection {
+    nonisolated final class RateConnection {
         var requests = 0
 
         func rate(of currency: String) -> Int {
@@ -252,7 +252,7 @@ enum BankGuides {
         }
     }
 
-    private struct Caller {
+    private nonisolated struct Caller {
         func balance(of account: ActorRef<Account.Message>) throws -> Int {
             try account.askBlocking { .balance($0) }
         }

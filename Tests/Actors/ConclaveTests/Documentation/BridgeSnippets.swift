@@ -7,17 +7,17 @@ import Testing
 
 enum BridgeExamples {
     /// Stands for the type of swift-distributed-tracing.
-    struct ServiceContext { @TaskLocal static var current: ServiceContext? }
+    nonisolated struct ServiceContext { @TaskLocal static var current: ServiceContext? }
 
     /// These stand for the types of swift-metrics.
-    enum Metrics {
+    nonisolated enum Metrics {
         struct Timer {
             let label: String
             let dimensions: [(String, String)]
             func recordNanoseconds(_ duration: UInt64) {}
         }
     }
-    struct Counter {
+    nonisolated struct Counter {
         let label: String
         let dimensions: [(String, String)]
         func increment() {}

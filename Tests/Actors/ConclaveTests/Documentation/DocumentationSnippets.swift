@@ -21,7 +21,7 @@ enum ConceptsArticle {
 }
 
 enum ActorRulesArticle {
-    final class Draft { var lines: [String] = [] }
+    nonisolated final class Draft { var lines: [String] = [] }
 
     struct Editor: Behavior {
         let next: ActorRef<Draft>

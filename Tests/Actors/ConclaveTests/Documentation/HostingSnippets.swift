@@ -34,7 +34,7 @@ private func cancelWhenGracefulShutdown(_ body: @escaping @Sendable () async thr
 
 enum ObservabilityArticle {
     /// Stands for the type of swift-log.
-    struct Logger {
+    nonisolated struct Logger {
         enum Level: String { case debug, info, warning, error }
         enum MetadataValue { case string(String) }
         let label: String

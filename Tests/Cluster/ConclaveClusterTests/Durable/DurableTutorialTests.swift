@@ -29,7 +29,7 @@ private struct Account: DurableBehavior {
     }
 }
 
-private struct Bank: Sendable {
+private nonisolated struct Bank: Sendable {
     @TaskLocal static var omitsRequestID = false
     let accounts: DurableRef<Account>
 

@@ -7,7 +7,7 @@ import ConclaveTestSupport
 import Foundation
 import Testing
 
-private let charge = JobKind("charge", input: Int.self, outcome: Invoice.Message.charged)
+private nonisolated let charge = JobKind("charge", input: Int.self, outcome: Invoice.Message.charged)
 
 private struct Invoice: DurableBehavior {
     static let kind = "invoice"
@@ -22,7 +22,7 @@ private struct Invoice: DurableBehavior {
     }
 }
 
-private let report = JobKind("report", input: Date.self, outcome: Nightly.Message.reported)
+private nonisolated let report = JobKind("report", input: Date.self, outcome: Nightly.Message.reported)
 
 private struct Nightly: DurableBehavior {
     static let kind = "nightly"

@@ -96,7 +96,7 @@ private protocol Partners: Sendable {
     func refund(key: String) async throws -> Done
 }
 
-private func openShop(on cluster: ActorCluster, _ partners: some Partners) throws {
+private nonisolated func openShop(on cluster: ActorCluster, _ partners: some Partners) throws {
     try cluster.host(Order.self)
     try cluster.host(Stock.self)
     try cluster.run(Charge.self, limit: 16, timeout: .seconds(5), attempts: 3) { job, attempt in
@@ -156,7 +156,7 @@ private final class FakePartners: Partners {
 }
 
 /// Changes the calls of the shop into those of a shop that lacks one protection.
-private final class CarelessShop: Partners {
+private nonisolated final class CarelessShop: Partners {
     enum Mistake { case newKeyForEachAttempt, noRefundAfterFailedCharge }
 
     private let mistake: Mistake
@@ -187,7 +187,7 @@ private final class CarelessShop: Partners {
 
 // The code of the article "Reads and indexes".
 
-private struct OrderLists {
+private nonisolated struct OrderLists {
     let byCustomer: DurableIndex<Order>
     let byStep: DurableIndex<Order>
 
@@ -240,7 +240,7 @@ private struct Member: DurableBehavior {
     private var mistake: CarelessShop.Mistake?
     private var quickSeeds = Set(knownSeeds.values)
 
-    private func openShop(on cluster: ActorCluster, _ partners: FakePartners) throws {
+    private nonisolated func openShop(on cluster: ActorCluster, _ partners: FakePartners) throws {
         guard let mistake else { return try ConclaveClusterTests.openShop(on: cluster, partners) }
         try ConclaveClusterTests.openShop(on: cluster, CarelessShop(mistake, partners))
     }

@@ -31,12 +31,12 @@ private struct Order: DurableBehavior {
     }
 }
 
-private struct Money: Codable {
+private nonisolated struct Money: Codable {
     var cents: Int
     var currency: String
 }
 
-extension Money {
+nonisolated extension Money {
     init(from decoder: any Decoder) throws {
         if let old = try? Int(from: decoder) {
             cents = old
