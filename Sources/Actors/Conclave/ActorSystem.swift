@@ -235,6 +235,7 @@ public final class ActorSystem: @unchecked Sendable {
     /// - Precondition: the caller is not an actor of this system, which would wait for itself.
     public func shutdown(within time: Duration? = ActorSystem.shutdownTime) async {
         checkCallerIsOutside()
+        if let time { (scheduler as? DispatchScheduler)?.limitWaitForTasks(to: time) }
         if let root {
             let deadline = time.map { timers.deadline(after: $0) }
             shutdownDeadline.store(max(1, deadline ?? .max), ordering: .relaxed)
@@ -331,7 +332,8 @@ public final class ActorSystem: @unchecked Sendable {
 
     /// Runs tasks on this system's workers, beside its actors: `withTaskExecutorPreference(system.taskExecutor) { … }`.
     ///
-    /// Such a task can ask actors without switching threads. It must not block. It may continue after `shutdown`.
+    /// Such a task can ask actors without switching threads. It must not block. It may continue after `shutdown`,
+    /// which waits for a running task at most until its time limit.
     public var taskExecutor: any TaskExecutor { scheduler }
 
     /// Actors whose memory is in use, including the root. For tests.

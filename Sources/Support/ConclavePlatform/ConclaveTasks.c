@@ -15,6 +15,10 @@ typedef struct {
 extern SWIFT_CALL executor swift_task_getCurrentExecutor(void);
 // The executor that the calling task prefers. The identity is zero for a task without a preference.
 extern SWIFT_CALL executor swift_task_getPreferredTaskExecutor(void);
+// Zero for a job that is no task.
+extern SWIFT_CALL uint64_t swift_task_getJobTaskId(const void *job);
+
+int conclave_job_is_task(const void *job) { return swift_task_getJobTaskId(job) != 0; }
 
 int conclave_is_on_global_executor(void) {
     executor current = swift_task_getCurrentExecutor();

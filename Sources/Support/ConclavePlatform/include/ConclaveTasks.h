@@ -1,4 +1,4 @@
-// Runtime information about the calling task that has no Swift API.
+// Runtime information about tasks that has no Swift API.
 #ifndef CONCLAVE_TASKS_H
 #define CONCLAVE_TASKS_H
 
@@ -7,5 +7,8 @@
 //
 // It calls private functions of Swift's runtime. Use it only for actors that have set `borrowsTaskThreads`.
 int conclave_is_on_global_executor(void);
+
+// Whether a job that has not run yet is a task. Swift 6.2 and 6.3 have no public call for this.
+int conclave_job_is_task(const void *job);
 
 #endif

@@ -126,7 +126,6 @@ final class AbandonedCode: @unchecked Sendable {
     // SAFETY: only the thread that has the turn uses `incarnation` and `cell`.
     private struct Turn {
         var isTaken: Bool
-        var isOver = false
         var waiting = Ring<HandlerJob>()
     }
 
@@ -140,17 +139,21 @@ final class AbandonedCode: @unchecked Sendable {
         self.incarnation = incarnation
         self.cell = cell
         hasTask = cell.relations?.handler != nil
-        if hasTask { HandlerTask.abandonedCount.add(1, ordering: .relaxed) }
         turn = Guarded(Turn(isTaken: isRunning))
+        countTask(1, of: cell)
+    }
+
+    private func countTask(_ change: Int, of cell: ActorCell) {
+        guard hasTask else { return }
+        HandlerTask.abandonedCount.add(change, ordering: .relaxed)
+        (cell.system.scheduler as? DispatchScheduler)?.abandonedTaskCount.add(change, ordering: .relaxed)
     }
 
     func enqueue(_ job: HandlerJob) {
-        let (wasTaken, isOver) = turn.withLock { turn in
-            if !turn.isOver { turn.waiting.append(job) }
-            return (exchange(&turn.isTaken, with: true), turn.isOver)
+        let wasTaken = turn.withLock { turn in
+            turn.waiting.append(job)
+            return exchange(&turn.isTaken, with: true)
         }
-        // Swift may make a second job for a Swift actor whose priority rises, and that job may outlast the task.
-        if isOver { globalConcurrentExecutor.enqueue(job.job) }
         if !wasTaken { passTurnOn() }
     }
 
@@ -178,13 +181,12 @@ final class AbandonedCode: @unchecked Sendable {
             }
             guard let job else { return }
             thread.restoreDelivery()  // see `runsAbandonedTask`
-            _ = job.run(on: thread)
+            thread.enter(incarnation)
+            job.run(on: thread)
             thread.cutOff()
         }
-        turn.withLock { $0.isOver = true }
-        while let job = turn.withLock({ $0.waiting.popFirst() }) { enqueue(job) }
         guard let cell = cell.take() else { preconditionFailure("abandoned code has ended twice") }
-        if hasTask { HandlerTask.abandonedCount.subtract(1, ordering: .relaxed) }
+        countTask(-1, of: cell)
         if incarnation.pointee.hasBehavior {
             thread.withAskFailure(.stopped(.killed)) {
                 cell.header.pointee.runtime.endBehavior(RunnableCell(incarnation), .killed)

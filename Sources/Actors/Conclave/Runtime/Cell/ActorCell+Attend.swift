@@ -63,13 +63,11 @@ extension ActorCell {
             if incarnation.pointee.isAwaiting {
                 if lock == nil { lock = handlerLock }
                 lock?.acquire(ThreadState.current)
-                // Jobs may run any of the host's tasks, so the thread that spawns this actor leaves them to workers.
+                // `spawn` does not wait for a hook that awaits, so its thread leaves the jobs to workers.
                 if ThreadState.current.pointee.spawns.innermost?.pointee.incarnation == incarnation { return .goesOn }
             }
             if isHandlerOver { attendToHandler() }
-            if header.hasSystemMail || relations?.unreadMail.isEmpty == false {
-                guard handleMail(in: incarnation) else { return .isDone }
-            }
+            if header.hasSystemMail || relations?.unreadMail.isEmpty == false { handleMail(in: incarnation) }
             if incarnation.pointee.isAbandoned { return .isAbandoned }
             if incarnation.pointee.isAwaiting {
                 if lock == nil { lock = handlerLock }
@@ -134,9 +132,7 @@ extension ActorCell {
     }
 
     /// Handles system mail. While one item runs actor code, which may be abandoned, the rest waits in `unreadMail`.
-    ///
-    /// - Returns: false if another thread has taken the scheduling right from a job.
-    private func handleMail(in incarnation: IncarnationPointer) -> Bool {
+    private func handleMail(in incarnation: IncarnationPointer) {
         if relations?.unreadMail.isEmpty == true, let mail = header.takeSingleMail() { return handle(mail) }
         var mail = header.takeSystemMail()[...]
         codeDeadline.receive(mail)
@@ -148,11 +144,10 @@ extension ActorCell {
         while let next = mail.popFirst() {
             let keeper = next.runsCode && !mail.isEmpty ? require() : nil
             if let keeper { swap(&mail, &keeper.unreadMail) }
-            guard handle(next) else { return false }
-            if incarnation.pointee.isAbandoned { break }
+            handle(next)
+            if incarnation.pointee.isAbandoned { return }
             if let keeper { swap(&mail, &keeper.unreadMail) }
         }
-        return true
     }
 
     /// A handler has returned, failed or stopped the actor, and needs attention.
@@ -169,9 +164,7 @@ extension ActorCell {
         if life.mustEnd { beginEnding() }
     }
 
-    /// Returns false if another thread has taken the scheduling right, which happens only while a handler awaits.
-    @discardableResult
-    func handle(_ mail: SystemMail) -> Bool {
+    func handle(_ mail: SystemMail) {
         switch mail {
         case .stop: take(finishesHold ? .finishHold : life.receiveExit(.shutdown))
         case .kill: take(life.receiveExit(.killed))
@@ -200,10 +193,9 @@ extension ActorCell {
         case .inspect(let inquiry): answer(inquiry)
         case .locate(let report): report((lane == nil ? header.pointee.head : lane?.oldest)?.address ?? 0)
         case .endBatch: break  // the batch is over already
-        case .job(let job): return job.run(for: self)
+        case .job(let job): job.run(for: self)
         case .answer(let answer): receive(answer)
         }
-        return true
     }
 
     /// Performs the step that an exit signal or an order has led to.

@@ -89,7 +89,7 @@ extension AsyncBehavior {
                     probe.didReceiveAwaiting(header)
                 case .endBatch: try await behavior.pointee.batchEnded(Context<Message>(incarnation))
                 case .finish: break loop
-                case .awaitTurn: await Task.yield()
+                case .awaitTurn: await HandlerTask.awaitTurn()
                 }
             } catch {
                 probe.didReceiveAwaiting(header, error: error)
@@ -115,7 +115,6 @@ extension AsyncBehavior {
             if wasInCode { thread.enterCode() }
             return .awaitTurn
         }
-        thread.forgetChildTasks()
         incarnation.resumeIdleTimer()
         incarnation.pointee.awaitCount &+= 1
         let header = incarnation.pointee.header

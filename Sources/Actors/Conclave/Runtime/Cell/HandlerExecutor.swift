@@ -1,13 +1,13 @@
 internal import Synchronization
 
-/// Runs the jobs of an incarnation's asynchronous handlers as system mail of the actor, one at a time.
+/// Runs the tasks of an incarnation's asynchronous handlers as system mail of the actor, one job at a time.
 ///
-/// Jobs are opaque, and not all are the handler's. If a handler calls an idle Swift actor, Swift enqueues that actor's
-/// job here, which also runs its other callers. So a job gives its code no identity: see `HandlerTask`.
+/// If such a task calls an idle Swift actor, Swift enqueues that actor's job here too. That job also runs the Swift
+/// actor's other callers, so it goes to the scheduler instead.
 final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
     // SAFETY: `header` is only posted to, which any thread may do. The handler's task keeps it and `incarnation` alive.
     // The variables for the first job change only on the thread that makes the task, before any other job exists.
-    // Only the thread whose turn it is uses `cause`. The lock of `gate` guards `jobsAtGate`.
+    // Only the thread whose turn it is uses `cause`. `callLock` guards `causeOfCall`.
     let header: CellPointer
     let incarnation: IncarnationPointer
     /// The `awaitCount` at which the handler's task began, or 0 once it has returned. Relaxed: it is set before that
@@ -15,9 +15,8 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
     let taskNumber = Atomic(0)
     /// Set if the task or a child task has trapped in another job than one of these. Relaxed: system mail follows.
     let trapSignal = Atomic<Int32>(0)
-    let origins = JobOrigins()
-    let gate = JobGate()
-    var jobsAtGate: [HandlerJob] = []
+    /// Set during `awaitTurn`. Relaxed: the task sets it before it is enqueued.
+    fileprivate let isAwaitingTurn = Atomic(false)
     /// Takes the jobs once the actor has continued without the handler.
     private var abandoned: AbandonedCode?
     /// Releasing and acquiring: set once, after `abandoned`. An `AtomicLazyReference` looks up metadata for each load.
@@ -26,6 +25,9 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
     private var firstJob: UnownedJob?
     /// `ReplyWatch.cause` between two jobs.
     @exclusivity(unchecked) var cause: KeyedAsk?
+    /// `cause` at the last call of a Swift actor. Any thread may resume the task inside that actor.
+    @exclusivity(unchecked) private var causeOfCall: KeyedAsk?
+    private let callLock = SpinLock()
 
     /// - Parameter keepsFirstJob: the first job is not posted, but waits for `runFirstJob`.
     init(_ incarnation: IncarnationPointer, keepsFirstJob: Bool = false) {
@@ -40,7 +42,6 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
     func abandon(to code: AbandonedCode) {
         abandoned = code
         isAbandoned.store(true, ordering: .releasing)
-        repostJobsAtGate()
     }
 
     func runFirstJob() {
@@ -49,21 +50,48 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
     }
 
     func enqueue(_ job: consuming ExecutorJob) {
-        var job = HandlerJob(job: UnownedJob(job), executor: self)
+        let job = UnownedJob(job)
         if keepsFirstJob {
             keepsFirstJob = false
-            firstJob = job.job
+            firstJob = job
+        } else if job.isTask || isAwaitingTurn.load(ordering: .relaxed) {
+            post(HandlerJob(job: job, executor: self))
         } else {
-            job.kind = noteOrigin(of: job)
-            post(job)
+            scheduleSwiftActor(job)
+        }
+    }
+
+    private func scheduleSwiftActor(_ job: UnownedJob) {
+        let thread = ThreadState.current
+        let cause = callLock.withLock {
+            if thread.runsJob(of: self) { causeOfCall = thread.pointee.replies.cause }
+            return causeOfCall?.isOpen == true ? causeOfCall : nil
+        }
+        // The job may end the task, the actor and the system before `schedule` returns.
+        withExtendedLifetime(header.pointee.cell.system.scheduler) { scheduler in
+            let job = RunnableJob(job, on: scheduler, cause: cause)
+            scheduler.schedule(swiftActor: job, mayBlock: header.pointee.runsOnOwnThread)
         }
     }
 
     @inline(__always)
-    func post(_ job: HandlerJob) {
+    private func post(_ job: HandlerJob) {
         if let abandoned = abandonedCode { return abandoned.enqueue(job) }
         // The job may end both the task and the actor before `push` returns.
         withExtendedLifetime(header.pointee.cell) { header.push(.job(job)) }
+    }
+}
+
+extension HandlerTask {
+    /// Resumes the handler's task in its turn. Called between two handlers, when the executor has no other jobs.
+    ///
+    /// It does not rely on `isTask`, so a task that the runtime does not report as one still makes progress.
+    @usableFromInline
+    static func awaitTurn() async {
+        let executor = inherited?.executor
+        executor?.isAwaitingTurn.store(true, ordering: .relaxed)
+        await Task.yield()
+        executor?.isAwaitingTurn.store(false, ordering: .relaxed)
     }
 }
 
@@ -94,7 +122,6 @@ extension ActorCell {
         let relations = require()
         relations.handlerExecutor = executor
         executor.taskNumber.store(number, ordering: .relaxed)
-        executor.origins.reset()
         let keeper = lane?.keeper
         // The task retains the actor, because the parent may release the actor first. The task is detached, so that it
         // inherits nothing from a task that has lent this thread.

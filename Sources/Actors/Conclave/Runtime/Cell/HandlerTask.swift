@@ -2,8 +2,8 @@ public import Synchronization
 
 /// The task of an asynchronous handler or hook, or one of its child tasks.
 ///
-/// Neither a thread nor an executor identifies such code. A handler may prefer another executor, and one of its jobs
-/// may run other callers of a Swift actor, or a `Task.immediate`.
+/// Neither a thread nor an executor identifies such code. A handler may prefer another executor or call a Swift actor,
+/// and one of its jobs may run a `Task.immediate`.
 @usableFromInline
 struct HandlerTask {
     let executor: HandlerExecutor
@@ -21,7 +21,6 @@ struct HandlerTask {
             self.executor = executor
             self.number = number
             task = withUnsafeCurrentTask { $0.unsafelyUnwrapped }
-            executor.origins.noteHandler(task)
         }
 
         fileprivate var isRunning: Bool { executor.taskNumber.load(ordering: .relaxed) == number }

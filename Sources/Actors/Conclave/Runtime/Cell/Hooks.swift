@@ -98,7 +98,7 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
                 var failure: (any Error)?
                 do { try await baggage.bindAwaiting(body) } catch { failure = error }
                 if hook == .started, let failure { runnable.incarnation.decide(on: failure) }
-                while !runnable.incarnation.endHook(hook, failure) { await Task.yield() }
+                while !runnable.incarnation.endHook(hook, failure) { await HandlerTask.awaitTurn() }
             }
         }
         if begun == nil { return false }

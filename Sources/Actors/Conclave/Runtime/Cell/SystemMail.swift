@@ -38,7 +38,7 @@ enum SystemMail {
     case endBatch
     /// A message found the mailbox full, and the overflow policy is to fail the actor.
     case mailboxOverflowed
-    /// A job of the task that runs an asynchronous handler, or of a Swift actor that it calls.
+    /// A job of the task that runs an asynchronous handler, or of one of its child tasks.
     case job(HandlerJob)
     /// The answer to an ask that holds the mailbox.
     case answer(PipedAsk.Answer)
@@ -98,7 +98,7 @@ extension CellHeader {
     }
 }
 
-// The system lane is a stack of nodes. Its consumer takes the newest node, or takes all and reverses them.
+// The system lane is a stack of nodes. Its consumer takes the only node, or takes all and reverses them.
 extension UnsafeMutablePointer where Pointee == CellHeader {
     /// Posts mail and wakes the actor. Safe on any thread, as long as the caller keeps the actor alive.
     func post(_ mail: SystemMail) { if !pointee.cell.handleAfterEnd(mail) { push(mail) } }
@@ -145,19 +145,13 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
     }
 
     /// Takes the mail if it is one item without a deadline, as it usually is. This needs no array.
-    func takeSingleMail() -> SystemMail? { takeNewestMail { _, isAlone in isAlone } }
-
-    /// Takes the newest item if it is wanted, and no item has a deadline. The caller has the scheduling right.
-    @inline(__always)
-    func takeNewestMail(if isWanted: (borrowing SystemMail, _ isAlone: Bool) -> Bool) -> SystemMail? {
+    func takeSingleMail() -> SystemMail? {
         // Acquiring: see `push`.
         let lane = pointee.systemLane.load(ordering: .acquiring)
         guard lane == CellHeader.firstMessage(lane), let node = NodePointer(bitPattern: lane) else { return nil }
-        // Relaxed, like the exchange: the load has acquired the node, and the older ones.
-        let older = node.pointee.next.load(ordering: .relaxed)
-        // SAFETY: see `CellHeader.read`.
-        guard isWanted(node.payload.assumingMemoryBound(to: SystemMail.self).pointee, older == 0),
-            pointee.systemLane.compareExchange(expected: lane, desired: older, ordering: .relaxed).exchanged
+        // Relaxed: the load has acquired the node.
+        guard node.pointee.next.load(ordering: .relaxed) == 0,
+            pointee.systemLane.compareExchange(expected: lane, desired: 0, ordering: .relaxed).exchanged
         else { return nil }
         return NodePool.take(SystemMail.self, node)
     }

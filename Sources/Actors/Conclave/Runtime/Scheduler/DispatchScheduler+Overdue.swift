@@ -10,7 +10,7 @@ extension DispatchScheduler {
     package static let abandonedLimit = ThreadBudget.limit / 2
 
     /// Minimum running time before code is checked.
-    private static var longRun: DispatchTimeInterval { .milliseconds(10) }
+    static var longRun: DispatchTimeInterval { .milliseconds(10) }
     /// How many times to check whether a held thread has left the runtime's own code.
     private static var checksForCode: Int { 1000 }
 
@@ -34,6 +34,7 @@ extension DispatchScheduler {
             guard let self else { return }
             nextOverdueCheck.store(.max, ordering: .sequentiallyConsistent)
             checkAgain(ThreadState.runningActors)
+            if watchPeriod == nil { replaceWorkersInLongJobs() }
         }
     }
 
@@ -75,6 +76,7 @@ extension DispatchScheduler {
         // Not without work: this check may come after the shutdown, and must then start no thread.
         if isWorkQueued { notifyOfWork() }
         visitorLeft()
+        reportIfStopped(leavesJobs: true)
         if !missed.isEmpty { checkAgain(missed) }
         // A job of an abandoned task may hang at any time.
         if lock.withLock({ isAwaited }) { next = min(next, now + CodeDeadline.graceNanoseconds) }
@@ -82,7 +84,7 @@ extension DispatchScheduler {
     }
 
     /// Whether the thread is in an actor's code. Waits briefly for a thread that is in the runtime's own code.
-    func isInCode(_ thread: ThreadPointer) -> Bool {
+    private func isInCode(_ thread: ThreadPointer) -> Bool {
         for _ in 0..<Self.checksForCode {
             // Acquiring: see `enterCode`.
             if thread.pointee.runsCode.load(ordering: .acquiring) { return true }
@@ -127,20 +129,18 @@ extension DispatchScheduler {
             found.append(Found(actor: actor, isFirstStart: false, task: nil, isAbandoned: false))
             return now + 10 * CodeDeadline.graceNanoseconds
         }
-        // The job may be a Swift actor's, whose other callers must not be cut off.
-        let losesTurn = thread.runsOnlyJob && thread.pointee.job.turn == outermost && outermost.pointee.isAwaiting
-        if losesTurn { takeTurn(from: thread) }
+        // A task is cut off by its mark, because its job may also run immediate tasks.
         if !thread.runsOnlyJob { thread.cutOff() }
         for (incarnation, isFirstStart) in nested {
             let actor = incarnation.pointee.cell
-            let task = actor.abandonCode(isSuspended: losesTurn)
+            let task = actor.abandonCode()
             found.append(Found(actor: actor, isFirstStart: isFirstStart, task: task, isAbandoned: true))
         }
         return .max
     }
 
     /// Stops waiting for the thread and lets another one do its work. Returns false if too many threads are abandoned.
-    func giveUp(_ thread: ThreadPointer, _ incarnation: IncarnationPointer) -> Bool {
+    private func giveUp(_ thread: ThreadPointer, _ incarnation: IncarnationPointer) -> Bool {
         lock.lock()
         defer { lock.unlock() }
         let limit = Self.abandonedLimit

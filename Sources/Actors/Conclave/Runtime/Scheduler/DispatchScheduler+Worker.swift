@@ -71,6 +71,8 @@ extension DispatchScheduler {
                     admitWaiting(worker)
                     if let ticket = slot.offer(header) { worker.queue(bits: ticket.bits) }
                 }
+            } else if let job = item.takeSwiftActorJob() {
+                run(swiftActor: job, on: worker, thread)
             } else {
                 run(item.job, thread)
             }

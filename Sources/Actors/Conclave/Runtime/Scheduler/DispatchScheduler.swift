@@ -21,8 +21,10 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     private var stopWaiters: [CheckedContinuation<Void, Never>] = []
     /// When to check for overdue code next. `.max` if no check is scheduled.
     let nextOverdueCheck = Atomic<UInt64>(.max)
-    /// See `planJobCheck`.
-    let isJobCheckDue = Atomic<Bool>(false)
+    /// When a shutdown stops waiting for the tasks on these workers.
+    var taskDeadline = UInt64.max
+    /// The tasks of abandoned handlers that have not returned. Relaxed: a shutdown reads it repeatedly.
+    let abandonedTaskCount = Atomic(0)
     /// Outside threads that briefly retain one of this scheduler's actors: the watchdog and trap clean-up.
     var visitors = 0
     var watch: Watch
@@ -256,9 +258,10 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         reportIfStopped()
     }
 
-    func reportIfStopped() {
+    /// - Parameter leavesJobs: the jobs that still run have had their grace period.
+    func reportIfStopped(leavesJobs: Bool = false) {
         lock.lock()
-        let hasStopped = isStopping && seating.isVacant && visitors == 0
+        let hasStopped = isStopping && visitors == 0 && (leavesJobs ? hasOnlyUnawaitedJobs : seating.isVacant)
         let waiters = hasStopped ? exchange(&stopWaiters, with: []) : []
         let poller = hasStopped ? polling.poller.take() : nil
         lock.unlock()

@@ -7,6 +7,8 @@ package protocol Scheduler: TaskExecutor {
     func scheduleOnOwnThread(_ actor: RunnableCell)
     /// Runs a job of a task soon. May be called from any thread, and after `shutdown` too: a task is never lost.
     func schedule(_ job: RunnableJob)
+    /// Runs the job of a Swift actor that a handler has called. It must not wait for the code that is calling.
+    func schedule(swiftActor job: RunnableJob, mayBlock: Bool)
     /// Runs code that has no actor's scheduling right, soon. If it may block, it must not delay actors.
     func schedule(mayBlock: Bool, _ code: @escaping @Sendable () -> Void)
     /// The addresses of the incarnations that run on workers, for comparison only.
@@ -20,7 +22,7 @@ package protocol Scheduler: TaskExecutor {
     var allowsTaskThreads: Bool { get }
     /// Called on a task's thread before an actor borrows it.
     func watchLoan()
-    /// Waits for all threads except those that overdue code keeps. Called when no actor is left.
+    /// Waits for all threads except those that overdue code or tasks keep. Called when no actor is left.
     func shutdown() async
 }
 
@@ -29,6 +31,8 @@ extension Scheduler {
     package func expectEnd(by deadline: UInt64) {}
 
     package func schedule(mayBlock: Bool, _ code: @escaping @Sendable () -> Void) { scheduleAsTask(code) }
+
+    package func schedule(swiftActor job: RunnableJob, mayBlock: Bool) { schedule(job) }
 
     func scheduleAsTask(_ code: @escaping @Sendable () -> Void) { Task.detached(executorPreference: self) { code() } }
 
@@ -43,16 +47,26 @@ extension Scheduler {
     }
 }
 
-/// A job of a task: its code from one suspension to the next.
+/// A job of a task: its code from one suspension to the next. Or a job of a Swift actor, which runs its callers.
 package struct RunnableJob: @unchecked Sendable {
     // SAFETY: constant. A job is run once, by the thread that took it out of a queue.
     package let job: UnownedJob
     private let executor: UnownedTaskExecutor
+    /// The `ReplyWatch.cause` of the handler that has called the Swift actor.
+    private let cause: KeyedAsk?
 
-    init(_ job: UnownedJob, on executor: some TaskExecutor) {
+    init(_ job: UnownedJob, on executor: some TaskExecutor, cause: KeyedAsk? = nil) {
         self.job = job
         self.executor = executor.asUnownedTaskExecutor()
+        self.cause = cause
     }
 
-    package func run() { job.runSynchronously(on: executor) }
+    package func run() {
+        guard let cause else { return job.runSynchronously(on: executor) }
+        let thread = ThreadState.current
+        let outer = thread.pointee.replies.cause
+        thread.pointee.replies.cause = cause
+        job.runSynchronously(on: executor)
+        thread.pointee.replies.cause = outer
+    }
 }

@@ -30,6 +30,8 @@ struct Seating: Hashable {
     private var ownThreads = 0
     /// The `ThreadState` addresses of those whose code was abandoned.
     private var abandonedOwnThreads: Set<UInt> = []
+    /// The addresses of those that run the job of a Swift actor.
+    private(set) var swiftActorThreads: Set<UInt> = []
 
     init(workerCount: Int) {
         self.workerCount = workerCount
@@ -143,6 +145,8 @@ struct Seating: Hashable {
 
     mutating func beginOwnThread() { ownThreads += 1 }
 
+    mutating func beginSwiftActor(onOwnThread thread: UInt) { swiftActorThreads.insert(thread) }
+
     /// Returns false if `limit` threads are abandoned.
     mutating func abandonOwnThread(_ thread: UInt, limit: Int) -> Bool {
         if abandonedCount < limit { abandonedOwnThreads.insert(thread) }
@@ -153,6 +157,7 @@ struct Seating: Hashable {
     mutating func endOwnThread(_ thread: UInt) {
         ownThreads -= 1
         abandonedOwnThreads.remove(thread)
+        swiftActorThreads.remove(thread)
     }
 
     private mutating func move(_ seat: Int, to occupancy: Occupancy) {

@@ -72,7 +72,7 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
     /// Called in the signal handler of this thread, which runs an actor or a job. Returns whether the trap belongs to
     /// an actor. Allocates nothing, and waits for no other code of the library.
     fileprivate func blameTrap() -> Bool {
-        // Relaxed: if another thread takes the job's turn meanwhile, `handleTrap` notices that.
+        // Relaxed: this thread has stored the value.
         let hasActor = pointee.running.load(ordering: .relaxed) != ThreadState.job
         if hasActor, pointee.job.executor == nil { return true }
         let owner = hasActor ? pointee.job.executor?.takeUnretainedValue() : nil
@@ -115,6 +115,7 @@ extension DispatchScheduler {
             handOnPolling()
             seat.thread = nil
             seat.worker.pointee.needsCheckIn.store(false, ordering: .relaxed)
+            seat.worker.pointee.runsSwiftActor.store(false, ordering: .relaxed)
             shareItems(of: seat.worker)
         } else {
             updateSeating { $0.endOwnThread(UInt(bitPattern: thread)) }
@@ -136,7 +137,6 @@ extension DispatchScheduler {
         } else {
             incarnation.loseThread(thread, reason, isFirstStart: false)
         }
-        thread.pointee.job.executor?.takeUnretainedValue().openGate(behind: thread)
         notifyOfWork()
         visitorLeft()
     }

@@ -1,5 +1,5 @@
-/// The address of a `CellHeader`, of a task's job with `jobBit`, or of a `StandbySlot` with `ticketBit`. All are at
-/// least 8-byte aligned.
+/// The address of a `CellHeader`, of a task's job with `jobBit`, of a `StandbySlot` with `ticketBit`, or of a node that
+/// holds a Swift actor's job with `swiftActorBit`. All are at least 8-byte aligned.
 struct WorkItem {
     let bits: UInt
 
@@ -9,8 +9,9 @@ struct WorkItem {
     init(_ job: UnownedJob) { bits = unsafeBitCast(job, to: UInt.self) | Self.jobBit }
     // SAFETY: the ticket retains its slot until `takeSlot`.
     init(_ slot: StandbySlot) { bits = UInt(bitPattern: Unmanaged.passRetained(slot).toOpaque()) | Self.ticketBit }
+    init(swiftActor job: RunnableJob) { bits = NodePool.store(job).address | Self.swiftActorBit }
 
-    var header: CellPointer? { bits & (Self.jobBit | Self.ticketBit) == 0 ? CellPointer(bitPattern: bits) : nil }
+    var header: CellPointer? { bits & Self.kindBits == 0 ? CellPointer(bitPattern: bits) : nil }
 
     /// The slot, if this is a ticket. Call it once.
     func takeSlot() -> StandbySlot? {
@@ -20,7 +21,12 @@ struct WorkItem {
         return Unmanaged.fromOpaque(slot).takeRetainedValue()
     }
 
-    /// The job. Valid only if this is neither an actor nor a ticket.
+    /// The job, if it is a Swift actor's. Call it once.
+    func takeSwiftActorJob() -> RunnableJob? {
+        bits & Self.swiftActorBit == 0 ? nil : NodePool.take(RunnableJob.self, .at(bits & ~Self.swiftActorBit))
+    }
+
+    /// The task's job. Valid only if this item is of no other kind.
     var job: UnownedJob {
         // SAFETY: made from a job by the initialiser above.
         unsafeBitCast(bits & ~Self.jobBit, to: UnownedJob.self)
@@ -28,4 +34,6 @@ struct WorkItem {
 
     private static let jobBit: UInt = 1
     private static let ticketBit: UInt = 2
+    private static let swiftActorBit: UInt = 4
+    private static var kindBits: UInt { jobBit | ticketBit | swiftActorBit }
 }

@@ -17,7 +17,9 @@ struct WorkerState: ~Copyable {
     /// because changing a plain field is an access to the whole struct, which other threads read.
     let wakeCount = Atomic<Int>(0)
     let wakingBatch = Atomic<UInt32>(0)
-    /// The last batch that has given the actor in the next-slot a backlog. Atomic for the same reason.
+    /// Whether the worker runs the job of a Swift actor. Relaxed: a shutdown reads it repeatedly.
+    let runsSwiftActor = Atomic(false)
+    /// The last batch whose woken actors avoid the next-slot: see `avoidNextSlot`. Atomic like `wakeCount`.
     @usableFromInline let floodingBatch = Atomic<UInt32>(0)
     /// The worker's scheduler. Not retained: a scheduler outlives its workers' threads.
     private let owner: Unmanaged<DispatchScheduler>
@@ -59,8 +61,13 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
         } else {
             displaceNext(by: woken)
         }
-        // A replaced worker may never finish its batch. `giveUp` sets the flag, runs the patient fence and empties the
-        // slot. Either `giveUp` sees our store, or we see the flag.
+        shareItemsIfReplaced()
+    }
+
+    /// A replaced worker may never finish its batch. `giveUp` sets the flag, runs the patient fence and empties the
+    /// queues. Either `giveUp` sees the caller's item, or the caller sees the flag.
+    @inlinable @inline(__always)
+    func shareItemsIfReplaced() {
         Fence.free()
         if pointee.needsCheckIn.load(ordering: .relaxed) { shareItems() }
     }
@@ -111,6 +118,11 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
     func noteBacklog(of header: CellPointer) {
         // Relaxed: only this thread fills the slot.
         guard pointee.nextSlot.load(ordering: .relaxed) == UInt(bitPattern: header) else { return }
+        avoidNextSlot()
+    }
+
+    /// Empties the next-slot into the run queue, and keeps it empty for this batch. Called by the worker's own thread.
+    func avoidNextSlot() {
         pointee.floodingBatch.store(pointee.batches.load(ordering: .relaxed), ordering: .relaxed)
         conclave_enter_section()  // see `queue`
         defer { conclave_leave_section() }

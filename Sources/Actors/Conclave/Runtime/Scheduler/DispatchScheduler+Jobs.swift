@@ -1,0 +1,93 @@
+// Jobs that run without an actor's scheduling right: those of Swift actors, and of tasks on `taskExecutor`.
+
+internal import ConclaveSystem
+internal import Dispatch
+internal import Synchronization
+
+extension DispatchScheduler {
+    // MARK: Swift actors
+
+    package func schedule(swiftActor job: RunnableJob, mayBlock: Bool) {
+        if mayBlock { return schedule(mayBlock: true) { self.runOnOwnThread(swiftActor: job) } }
+        let item = WorkItem(swiftActor: job)
+        guard let worker = ThreadState.current.pointee.worker, worker.pointee.scheduler === self else {
+            return schedule(item)
+        }
+        // Not the next-slot: a sibling task may keep this worker, and no other worker takes from there.
+        worker.queue(bits: item.bits)
+        worker.shareItemsIfReplaced()
+    }
+
+    /// The job may continue with another caller for any time, so the actors that it wakes avoid the next-slot.
+    func run(swiftActor job: RunnableJob, on worker: WorkerPointer, _ thread: ThreadPointer) {
+        worker.avoidNextSlot()
+        worker.pointee.runsSwiftActor.store(true, ordering: .relaxed)
+        thread.enterJob()
+        job.run()
+        thread.leave()
+        worker.pointee.runsSwiftActor.store(false, ordering: .relaxed)
+    }
+
+    private func runOnOwnThread(swiftActor job: RunnableJob) {
+        let thread = ThreadState.current
+        lock.withLock { updateSeating { $0.beginSwiftActor(onOwnThread: UInt(bitPattern: thread)) } }
+        thread.enterJob()
+        job.run()
+        thread.leave()
+    }
+
+    // MARK: Jobs that hang
+
+    /// Replaces the workers that stay in one job for `longRun`, so that an actor can handle its stop or kill.
+    ///
+    /// Only a system without a watchdog needs this.
+    func replaceWorkersInLongJobs() {
+        let suspects = lock.withLock { seats.filter(\.isInJob).map { (seat: $0, batches: $0.batches) } }
+        if suspects.isEmpty { return }
+        Self.watchQueue.asyncAfter(deadline: .now() + Self.longRun) { [weak self] in
+            for (seat, batches) in suspects { self?.replace(seat, ifStillIn: batches) }
+        }
+    }
+
+    private func replace(_ seat: Seat, ifStillIn batch: UInt32) {
+        var isReplaced = false
+        lock.withLock {
+            guard seating[seat.index] == .running else { return }
+            seat.thread?.observe { _ in
+                guard seat.batches == batch else { return }
+                isReplaced = replace(seat) { $0.replace(seat.index, reserve: ThreadBudget.take) }
+            }
+            if isReplaced { shareItems(of: seat.worker) }
+        }
+        guard isReplaced, isWorkQueued else { return }
+        notifyOfWork()
+        // The next job may hang too.
+        expectEnd(by: MonotonicClock.now + CodeDeadline.graceNanoseconds)
+    }
+
+    /// Lets `shutdown` wait at most `time` from now for tasks. The earliest limit counts.
+    func limitWaitForTasks(to time: Duration) {
+        let deadline = MonotonicClock.now.addingWithoutOverflow(max(time, .zero).nanoseconds)
+        lock.withLock { taskDeadline = min(taskDeadline, deadline) }
+    }
+
+    /// Whether all remaining threads are abandoned, or run jobs that a shutdown does not wait for. Read under the lock.
+    ///
+    /// A Swift actor's job may run any of the host's tasks. And any job may be an abandoned handler's, if one exists.
+    var hasOnlyUnawaitedJobs: Bool {
+        let awaitsTasks = MonotonicClock.now < taskDeadline && abandonedTaskCount.load(ordering: .relaxed) == 0
+        let unawaited = seats.count { seat in
+            guard seating[seat.index] != .abandoned else { return false }
+            return seat.worker.pointee.runsSwiftActor.load(ordering: .relaxed) || (seat.isInJob && !awaitsTasks)
+        }
+        return seating.threadCount == seating.abandonedCount + seating.swiftActorThreads.count + unawaited
+    }
+}
+
+// Relaxed: the callers read again before they act, or later.
+extension Seat {
+    /// Read under the scheduler's lock.
+    fileprivate var isInJob: Bool { thread?.pointee.running.load(ordering: .relaxed) == ThreadState.job }
+
+    fileprivate var batches: UInt32 { worker.pointee.batches.load(ordering: .relaxed) }
+}
