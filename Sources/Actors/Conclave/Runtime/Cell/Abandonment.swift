@@ -1,6 +1,5 @@
 // Handlers and hooks that never return, because they trapped or overran the actor's deadline.
 
-internal import Dispatch
 internal import Synchronization
 
 extension ActorCell {
@@ -52,8 +51,7 @@ extension ActorCell {
             incarnation.pointee.hasBehavior = false
             let task = abandonCode(isSuspended: true)
             handlerLock.release(ThreadState.current)
-            // On a queue of its own, because the lost thread may hold the lock that Swift takes to cancel the task.
-            DispatchQueue(label: "conclave.cancel").async { task?.cancel() }
+            task?.cancelOnOwnQueue()  // the lost thread may hold the task's lock
         }
         loseCode(reason, isFirstStart: isFirstStart)
     }

@@ -7,8 +7,10 @@ extension ActorCell {
     func failOverOverflow() {
         bounded.noteFailure()
         guard life.phase == .running else { return }  // it ends anyway
-        beginEnding(.failed(MailboxOverflow(capacity: bounded.capacity)))
+        beginEnding(overflowFailure)
     }
+
+    var overflowFailure: ExitReason { .failed(MailboxOverflow(capacity: bounded.capacity)) }
 
     /// Ends the incarnation, for `reason` or for the reason that a handler gave.
     func beginEnding(_ reason: ExitReason? = nil, isFinal: Bool = false) {

@@ -115,8 +115,8 @@ extension ActorCell {
             throw failure
         }
         life.start()
-        // An asynchronous `started` may be suspended, or may have failed the actor.
-        if !incarnation.pointee.isAwaiting, life.endReason?.isNormal ?? true { finishStart() }
+        // An asynchronous `started` may be suspended or cancelled, or may have failed the actor.
+        if !incarnation.pointee.isAwaiting, life.phase == .running, life.endReason?.isNormal ?? true { finishStart() }
         if restart == .temporary { factory = nil }
     }
 

@@ -18,7 +18,7 @@ struct CellHeader: ~Copyable {
     /// The rest of the actor. Not retained, because it owns this memory.
     @usableFromInline let cellReference: Unmanaged<ActorCell>
     /// The system lane: 0 if empty, `parked` if empty and the actor waits for system mail, else the newest
-    /// node, with the bit `hasDeadline`.
+    /// node, with the bit `needsCheck`.
     @usableFromInline let systemLane: Atomic<UInt>
     /// The first node in the mailbox. Not nil while the scheduling right is held, except by a sender that is enqueuing.
     @usableFromInline var head: NodePointer?
@@ -64,8 +64,8 @@ struct CellHeader: ~Copyable {
     @inlinable static var idle: UInt { 1 }
     /// `systemLane` of an actor that waits for system mail only. The sender that replaces it must schedule the actor.
     @inlinable static var parked: UInt { 1 }
-    /// A bit of `systemLane`: some of the mail has an `endTime`. The bit is free because addresses are multiples of 8.
-    static var hasDeadline: UInt { 2 }
+    /// A bit of `systemLane`: some of the mail has an `endTime`, or may cancel a handler. Addresses are multiples of 8.
+    static var needsCheck: UInt { 2 }
 }
 
 @usableFromInline typealias CellPointer = UnsafeMutablePointer<CellHeader>

@@ -35,6 +35,8 @@ final class CellRelations {
     @exclusivity(unchecked) var sentAhead = NodeChain()
     /// System mail that was taken out of its lane and waits until the running code returns.
     @exclusivity(unchecked) var unreadMail: ArraySlice<SystemMail> = []
+    /// Some of `unreadMail` may cancel the running handler.
+    @exclusivity(unchecked) var isCancellationUnread = false
 
     // MARK: Asks
 

@@ -70,12 +70,14 @@ extension ActorCell {
     /// - Parameter minimumWait: nanoseconds before the check. It lets frequent calls share one check.
     func expectEndOfHook(minimumWait: UInt64 = 0) {
         // Relaxed: an order that this load misses has just been posted, so its own check is still to come.
-        let isOrderWaiting = header.pointee.systemLane.load(ordering: .relaxed) & CellHeader.hasDeadline != 0
+        let isInLane = header.pointee.systemLane.load(ordering: .relaxed) & CellHeader.needsCheck != 0
+        let isOrderWaiting = isInLane || relations?.isCancellationUnread == true
         guard isOrderWaiting || codeDeadline.isSet else { return }
         owningSystem._withUnsafeGuaranteedRef { system in
             let now = system.timers.now
             // The check reads a waiting order itself. Searching the lane before each job would take quadratic time.
-            let wait = min(codeDeadline.wait(at: now) ?? .max, isOrderWaiting ? CodeDeadline.graceNanoseconds : .max)
+            let delay = isAsynchronous ? Self.cancellationDelay : CodeDeadline.graceNanoseconds
+            let wait = min(codeDeadline.wait(at: now) ?? .max, isOrderWaiting ? delay : .max)
             system.scheduler.expectEnd(by: now.addingWithoutOverflow(max(wait, minimumWait)))
         }
     }

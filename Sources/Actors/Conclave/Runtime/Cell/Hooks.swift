@@ -93,6 +93,7 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
         let runnable = RunnableCell(self)
         let executor = HandlerExecutor(self, keepsFirstJob: true)
         let begun: Void? = call { cell in
+            if hook == .started { cell.expectEndOfHook() }  // an earlier check has found no task to cancel
             let baggage = cell.packBaggage()
             cell.beginTask(on: executor) {
                 var failure: (any Error)?

@@ -67,8 +67,9 @@ struct Lifecycle {
 
     // MARK: Events
 
-    /// `started` has returned or is suspended.
+    /// `started` has returned or is suspended. A stop may have cancelled it meanwhile.
     mutating func start() {
+        if phase == .ending { return }
         isIgnored = endReason?.isNormal == true
         phase = .running
     }

@@ -79,7 +79,7 @@ struct EndOrder {
 
 extension CellHeader {
     /// The address of the newest message in a system lane, or 0 if there is no message.
-    static func firstMessage(_ lane: UInt) -> UInt { lane & ~(parked | hasDeadline) }
+    static func firstMessage(_ lane: UInt) -> UInt { lane & ~(parked | needsCheck) }
 
     /// The mail in a system lane, newest first. The caller has the scheduling right.
     ///
@@ -101,15 +101,21 @@ extension CellHeader {
 // The system lane is a stack of nodes. Its consumer takes the only node, or takes all and reverses them.
 extension UnsafeMutablePointer where Pointee == CellHeader {
     /// Posts mail and wakes the actor. Safe on any thread, as long as the caller keeps the actor alive.
-    func post(_ mail: SystemMail) { if !pointee.cell.handleAfterEnd(mail) { push(mail) } }
+    func post(_ mail: SystemMail) {
+        let cell = pointee.cell
+        if cell.handleAfterEnd(mail) { return }
+        let cancels = mail.mayCancelHandler && cell.isAsynchronous
+        push(mail, needsCheck: cancels || mail.endTime != nil)
+        if cancels { cell.system.scheduler.expectEnd(by: cell.now + ActorCell.cancellationDelay) }
+    }
 
     /// Like `post`, for mail that an ended actor also takes from its lane.
     @inline(__always)
-    func push(_ mail: consuming SystemMail) {
+    func push(_ mail: consuming SystemMail, needsCheck: Bool = false) {
         // A stack overflow in here, before the actor is woken, would leave this mail unhandled.
         conclave_enter_section()
         defer { conclave_leave_section() }
-        let mark = mail.endTime == nil ? 0 : CellHeader.hasDeadline
+        let mark = needsCheck ? CellHeader.needsCheck : 0
         let node = NodePool.store(mail)
         // Relaxed: the exchange below decides, and publishes the link.
         var newest = pointee.systemLane.load(ordering: .relaxed)
@@ -119,7 +125,7 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
             // this thread. Sequentially consistent: see `DispatchScheduler.expectEnd`.
             let (done, now) = pointee.systemLane.compareExchange(
                 expected: newest,
-                desired: node.address | mark | newest & CellHeader.hasDeadline,
+                desired: node.address | mark | newest & CellHeader.needsCheck,
                 successOrdering: .sequentiallyConsistent,
                 failureOrdering: .relaxed
             )
@@ -144,7 +150,7 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
         CellHeader.read(pointee.systemLane.load(ordering: .sequentiallyConsistent), isTaken: false)
     }
 
-    /// Takes the mail if it is one item without a deadline, as it usually is. This needs no array.
+    /// Takes the mail if it is one item that needs no check, as it usually is. This needs no array.
     func takeSingleMail() -> SystemMail? {
         // Acquiring: see `push`.
         let lane = pointee.systemLane.load(ordering: .acquiring)

@@ -93,7 +93,7 @@ extension DispatchScheduler {
         return false
     }
 
-    /// Abandons the code that runs on a held thread if it is overdue.
+    /// Abandons the code that runs on a held thread if it is overdue. Before that, cancels it if a stop waits.
     ///
     /// - Returns: when to check again.
     private func abandonIfOverdue(_ thread: ThreadPointer, _ now: UInt64, _ found: inout [Found]) -> UInt64 {
@@ -109,6 +109,10 @@ extension DispatchScheduler {
             nested.last?.incarnation != running
         {
             nested.append((running, false))
+        }
+        let live = nested.filter { !$0.incarnation.pointee.isAbandoned }.map { $0.incarnation.pointee.cell }
+        for actor in live where actor.system.scheduler === self {
+            guard actor.cancelBusyHandler() else { return now + 1 }
         }
         guard let outermost = nested.last?.incarnation, outermost.pointee.cell.system.scheduler === self else {
             return .max

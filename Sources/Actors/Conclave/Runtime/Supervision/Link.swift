@@ -131,9 +131,11 @@ extension ActorCell {
         relations?.links[ObjectIdentifier(link.other(than: self))]?.contains { $0 === link } == true
     }
 
+    func endsWithPartner(of link: Link) -> Bool { relations?.exitTrap == nil && has(link) }
+
     /// Ends this incarnation ahead of its waiting messages, unless it traps exits.
     func endWithFailedPartner(of link: Link, _ reason: ExitReason) {
-        guard life.phase == .running, relations?.exitTrap == nil, has(link) else { return }
+        guard life.phase == .running, endsWithPartner(of: link) else { return }
         life.requestEnd(reason)
         beginEnding()
     }

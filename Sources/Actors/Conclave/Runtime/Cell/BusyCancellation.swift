@@ -1,0 +1,59 @@
+// Cancels an asynchronous handler that computes. Its job has the scheduling right, so the stop waits behind it.
+//
+// The check for overdue code holds that job's thread, and begins the actor's end. The mail stays where it is. When the
+// actor handles it later, it finds that it is already ending.
+
+internal import Dispatch
+
+extension SystemMail {
+    /// Whether the mail may cancel a handler, and then wait for it. A kill abandons the handler instead.
+    var mayCancelHandler: Bool {
+        switch self {
+        case .stop, .linkFailed, .mailboxOverflowed: true
+        case .end(let order): !order.kills
+        default: false
+        }
+    }
+}
+
+extension ActorCell {
+    /// Nanoseconds from such mail to the check. Stops within this time share one check.
+    static var cancellationDelay: UInt64 { 5_000_000 }
+
+    /// Cancels the running handler if waiting mail would. The caller holds the thread that has the scheduling right.
+    ///
+    /// - Returns: false if the caller must try again, because the task is using its context on another thread.
+    func cancelBusyHandler() -> Bool {
+        guard incarnation.pointee.isAwaiting, onStop == .cancelHandler else { return true }
+        let thread = ThreadState.current
+        guard handlerLock.tryAcquire(thread) else { return false }
+        defer { handlerLock.release(thread) }
+        guard life.phase != .ending, let relations else { return true }
+        for mail in relations.unreadMail + header.peekSystemMail().reversed() where mail.mayCancelHandler {
+            guard let ending = lifecycle(endedBy: mail) else { continue }
+            life = ending
+            relations.children?.close()  // see `stopChildren`
+            relations.handler?.cancelOnOwnQueue()
+            break
+        }
+        return true
+    }
+
+    /// Returns nil unless the mail ends the incarnation.
+    private func lifecycle(endedBy mail: SystemMail) -> Lifecycle? {
+        var life = life
+        switch mail {
+        case .stop: _ = life.receiveExit(.shutdown)
+        case .end(let order): _ = life.receiveOrder(order)
+        case .linkFailed(let link, let reason) where endsWithPartner(of: link): life.beginEnding(reason)
+        case .mailboxOverflowed: life.beginEnding(overflowFailure)
+        default: break
+        }
+        return life.phase == .ending ? life : nil
+    }
+}
+
+extension Task {
+    /// For a thread that must not wait. A cancellation takes the task's lock, and runs its cancellation handlers.
+    func cancelOnOwnQueue() { DispatchQueue(label: "conclave.cancel").async { cancel() } }
+}
