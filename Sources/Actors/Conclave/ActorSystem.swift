@@ -29,6 +29,7 @@ public final class ActorSystem: @unchecked Sendable {
     let offerChecks = Guarded<[ObjectIdentifier: OfferCheck]>([:])
     /// Limits the warnings of `WaitWatch`.
     let busyWarnings = Guarded(WarningQuota<String>(limit: 100, interval: 60_000_000_000))
+    let backoffWarnings = Guarded(WarningQuota<ShortBackoff>(limit: 100, interval: .max))
     @usableFromInline let taskWatches = TaskWatches()
     /// See `describeInSnapshots`.
     let snapshotAddition = Guarded(SnapshotAddition { nil })
@@ -355,7 +356,7 @@ extension ActorCell {
     ) throws -> ActorCell {
         precondition(MemoryLayout<Child.Message>.alignment <= 16, "the alignment of a message must be at most 16 bytes")
         if case .timeout = options.shutdown, Child.isSupervisor { throw SpawnError.supervisorWithTimeout }
-        try options.checkShutdownTime()
+        try options.validate()
         let factory = options.restart == .temporary ? nil : BehaviorFactory(make)
         return try register(Child.self, under: parent, name, options, factory)
     }
@@ -380,6 +381,7 @@ extension ActorCell {
     ) throws(SpawnError) -> ActorCell {
         ThreadState.current.noteSend(in: parent.owningSystem)
         if options.isSignificant { try parent.checkSignificant(options) }
+        if options.backoff != nil { parent.checkBackoff(of: runtime, named: name, options) }
         let cell = ActorCell(
             runtime: runtime,
             system: parent.owningSystem,

@@ -1,6 +1,7 @@
 /// The delay before a restart: `min(maximum, minimum · 2ⁿ)` after n earlier consecutive failures, minus jitter.
 ///
 /// Messages wait meanwhile. The count starts again when an incarnation has lasted for `quietTime`.
+/// The restarts count toward the parent's `RestartIntensity`, unless you set `SpawnOptions.restartsWithoutLimit`.
 public struct RestartBackoff: Hashable, Sendable {
     /// The wait after the first failure.
     public var minimum: Duration

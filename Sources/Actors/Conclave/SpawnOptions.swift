@@ -53,7 +53,7 @@ public enum ActorThreads: Sendable {
 
 /// How every incarnation of an actor is started, restarted and stopped.
 ///
-/// If its shutdown time is negative, `spawn` throws an error that says so.
+/// If its shutdown time is negative, or `restartsWithoutLimit` has no backoff, `spawn` throws an error that says so.
 public struct SpawnOptions: Sendable {
     /// When the actor is restarted after it ended by itself.
     public var restart: RestartType
@@ -63,6 +63,10 @@ public struct SpawnOptions: Sendable {
     public var isSignificant: Bool
     /// How long it waits before a restart, or nil to restart at once.
     public var backoff: RestartBackoff?
+    /// Whether its restarts are exempt from its parent's `RestartIntensity`. False by default. Needs a `backoff`.
+    ///
+    /// Set it for an actor that depends on another service, so that a long outage does not end the parent.
+    public var restartsWithoutLimit = false
     /// What happens to its waiting messages when it is restarted.
     public var onRestart: OnRestart
     /// What happens to a handler that awaits, or to an ask that holds its mailbox, when it is told to stop.
@@ -146,8 +150,13 @@ extension SpawnOptions {
         var description: String { "the option shutdown is \(time). Pass a time that is not negative" }
     }
 
+    private struct MissingBackoff: Error, CustomStringConvertible {
+        let description = "the option restartsWithoutLimit would restart the actor without a pause. Set a backoff too"
+    }
+
     @usableFromInline
-    func checkShutdownTime() throws {
+    func validate() throws {
+        if restartsWithoutLimit, backoff == nil { throw MissingBackoff() }
         if case .timeout(let time) = shutdown, time < .zero { throw NegativeShutdownTime(time: time) }
     }
 }

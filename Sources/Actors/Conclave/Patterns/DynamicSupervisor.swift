@@ -60,7 +60,7 @@ public struct DynamicSupervisor<Argument: Sendable, Child: ActorBehavior>: Behav
 
     /// Sets the supervision rules without starting any children.
     public mutating func started(_ context: borrowing Context<Message>) throws {
-        try options.checkShutdownTime()
+        try options.validate()
         context.superviseDynamically(intensity: intensity, autoShutdown: autoShutdown)
         if limit < .max { context.call { $0.children.countAllChildren() } }
     }

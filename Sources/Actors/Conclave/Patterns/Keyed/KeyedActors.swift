@@ -139,7 +139,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
 
     /// Sets up supervision. Actors start on demand.
     public mutating func started(_ context: borrowing Context<Message>) throws {
-        try options.checkShutdownTime()
+        try options.validate()
         context.system.openAsks.follow(context.system.timers)
         // Senders read the role during a restart.
         if context.header.pointee.keyedRole == .none { context.header.pointee.keyedRole = .parent }

@@ -180,8 +180,10 @@ extension ActorCell {
         case .link(let link): accept(link)
         case .unlink(let link): relations?.removeLinks(to: link.other(than: self)) { $0 === link }
         case .linkFailed(let link, let reason): endWithFailedPartner(of: link, reason)
-        case .childEnded(let child, let notBefore):
-            supervise(child) { $0.childEnded(child.number, notBefore: notBefore, now: $1, children: $2) }
+        case .childEnded(let child, let notBefore, let isCounted):
+            supervise(child) {
+                $0.childEnded(child.number, notBefore: notBefore, isCounted: isCounted, now: $1, children: $2)
+            }
         case .childStopped(let child): supervise(child) { $0.childStopped(child.number, now: $1, children: $2) }
         case .childStarted(let child): supervise(child) { $0.childStarted(child.number, now: $1, children: $2) }
         case .childGone(let child, let byItself):

@@ -59,6 +59,7 @@ extension ActorCell {
         if let relations {
             options.intensity = relations.intensity
             options.backoff = relations.starts.backoff?.backoff
+            options.restartsWithoutLimit = relations.starts.backoff?.isUnlimited == true
         }
         if let lane { options.mailbox = .bounded(lane.capacity, overflow: lane.overflow) }
         return EndedChild(

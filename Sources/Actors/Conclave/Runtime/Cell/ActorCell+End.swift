@@ -116,7 +116,8 @@ extension ActorCell {
                 parent.header.post(.childStopped(self))
             } else {
                 if case .killed = reason { system.recorder.noteEnd(of: self, "it was killed") }
-                parent.header.post(.childEnded(self, notBefore: endOfBackoff()))
+                let isCounted = relations?.starts.backoff?.isUnlimited != true
+                parent.header.post(.childEnded(self, notBefore: endOfBackoff(), isCounted: isCounted))
             }
         } else {
             terminate(reason)

@@ -129,7 +129,9 @@ final class ActorCell: @unchecked Sendable {
             )
         )
         if options.intensity != .default { require().intensity = options.intensity }
-        if let backoff = options.backoff { require().starts.backoff = BackoffHistory(backoff) }
+        if let backoff = options.backoff {
+            require().starts.backoff = BackoffHistory(backoff, isUnlimited: options.restartsWithoutLimit)
+        }
         if options.runsOn == .ownThread {
             makeOwnQueue()
         } else if standby != .none, let scheduler = self.system.scheduler as? DispatchScheduler {

@@ -18,7 +18,8 @@ enum SystemMail {
     /// The other actor of the link has failed. Its exit also follows in the mailbox, for an actor that traps it.
     case linkFailed(Link, ExitReason)
     /// A child exited on its own and is suspended until this actor decides. Its backoff ends at `notBefore`.
-    case childEnded(ActorCell, notBefore: UInt64)
+    /// `isCounted` is false if the child restarts without limit.
+    case childEnded(ActorCell, notBefore: UInt64, isCounted: Bool)
     /// A child's incarnation ended on this actor's order. The child is suspended.
     case childStopped(ActorCell)
     /// A new incarnation of a child started on this actor's order.

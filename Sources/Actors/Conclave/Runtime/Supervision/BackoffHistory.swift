@@ -1,11 +1,14 @@
 /// The backoff of one actor, across its incarnations. Times are in nanoseconds.
 final class BackoffHistory {
     let backoff: RestartBackoff
+    /// See `SpawnOptions.restartsWithoutLimit`.
+    let isUnlimited: Bool
     private var delays: Backoff
     private var startedAt: UInt64 = 0
 
-    init(_ backoff: RestartBackoff) {
+    init(_ backoff: RestartBackoff, isUnlimited: Bool = false) {
         self.backoff = backoff
+        self.isUnlimited = isUnlimited
         delays = Backoff(
             minimum: backoff.minimum,
             maximum: backoff.maximum,

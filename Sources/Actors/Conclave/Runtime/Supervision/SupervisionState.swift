@@ -39,6 +39,7 @@ struct SupervisionState {
     private struct Failure {
         var child: ChildNumber
         var notBefore: UInt64
+        var isCounted: Bool
     }
 
     /// The children of a group restart. Changed in place, because a copy for each step would take quadratic time.
@@ -97,11 +98,13 @@ struct SupervisionState {
     ///
     /// - Parameters:
     ///   - notBefore: when its backoff allows the next start.
+    ///   - isCounted: the restart counts toward the intensity.
     ///   - now: nanoseconds.
     ///   - children: reads all children in the order of their start, including this one.
     mutating func childEnded(
         _ child: ChildNumber,
         notBefore: UInt64 = 0,
+        isCounted: Bool = true,
         now: UInt64,
         children: () -> [Child]
     ) -> Action? {
@@ -116,11 +119,12 @@ struct SupervisionState {
                 // This round is still in its backoff and has started no child. Replace it with a new round, whose group
                 // includes the current group.
                 progress = .none
-                waiting.insert(Failure(child: child, notBefore: max(notBefore, group.notBefore)), at: 0)
+                let failure = Failure(child: child, notBefore: max(notBefore, group.notBefore), isCounted: isCounted)
+                waiting.insert(failure, at: 0)
                 return next(now, children)
             }
         }
-        waiting.append(Failure(child: child, notBefore: notBefore))
+        waiting.append(Failure(child: child, notBefore: notBefore, isCounted: isCounted))
         return next(now, children)
     }
 
@@ -181,9 +185,11 @@ struct SupervisionState {
     private mutating func next(_ now: UInt64, _ children: () -> [Child]) -> Action? {
         guard case .none = progress, !waiting.isEmpty else { return nil }
         let failure = waiting.removeFirst()
-        let left = budget.restartsLeft(after: failure.child, at: now, rules)
-        if left < 0 { return rules.endsChildrenAlone ? .endChild(failure.child) : .giveUp(failure.child) }
-        if left == rules.intensity.maximum / 4 { warning = Warning(child: failure.child, restartsLeft: left) }
+        if failure.isCounted {
+            let left = budget.restartsLeft(after: failure.child, at: now, rules)
+            if left < 0 { return rules.endsChildrenAlone ? .endChild(failure.child) : .giveUp(failure.child) }
+            if left == rules.intensity.maximum / 4 { warning = Warning(child: failure.child, restartsLeft: left) }
+        }
         let affected: [Child]
         switch rules.strategy {
         case .oneForOne: return .restart(failure.child, notBefore: failure.notBefore)
