@@ -27,6 +27,8 @@ public enum OnRestart: Hashable, Sendable {
     /// The next incarnation receives them, so only the message whose handler failed is lost.
     case keepMailbox
     /// They become dead letters, and asks among them fail with `restarted`.
+    ///
+    /// That happens at once, also for messages that arrive during a backoff.
     case discardMailbox
 }
 

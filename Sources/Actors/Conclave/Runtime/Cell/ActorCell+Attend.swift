@@ -102,6 +102,8 @@ extension ActorCell {
                 }
                 if isAlone { endIncarnation() } else if parkForSystemMail() { return .isDone }
                 if incarnation.pointee.isAbandoned { return .isAbandoned }
+            case .suspended where relations?.starts.isDiscarding == true:
+                if returnToMailbox() { return discardDuringBackoff() ? .isDone : .goesOn }
             case .suspended:
                 if parkForSystemMail() { return .isDone }
             case .terminated:
@@ -192,6 +194,7 @@ extension ActorCell {
             supervise(nil) { $0.childGone(child.asEnded(byItself), byItself: byItself, now: $1, children: $2) }
         case .restart(let notBefore, let isAnswered): restart(notBefore: notBefore, isAnswered: isAnswered)
         case .backoffOver(let entry): if relations?.starts.restartTimer === entry { restartIncarnation() }
+        case .groupDelayed: beginDiscarding()
         case .checkWait: relations?.waitWatch?.check()
         case .mailboxOverflowed: failOverOverflow()
         case .inspect(let inquiry): answer(inquiry)

@@ -136,6 +136,10 @@ extension ActorCell {
         case .start(let number, let notBefore):
             guard let child = find(number, nil) else { return startAgain(number) }
             child.header.post(.restart(notBefore: notBefore, isAnswered: true))
+            guard notBefore > now else { break }
+            for number in children.supervision.childrenToStart {
+                if let later = find(number, nil), later.onRestart == .discardMailbox { later.header.post(.groupDelayed) }
+            }
         case .endChild(let number):
             guard let failed = find(number, child) else { break }
             system.counters.withLock { $0.restartLimitsExceeded += 1 }

@@ -1,26 +1,6 @@
 internal import Synchronization
 
 extension ActorCell {
-    /// Discards all messages before a restart. Signals stay: each checks whether it is still expected.
-    func discardMessages() {
-        let thread = ThreadState.current
-        thread.withAskFailure(.restarted(by: life.endReason ?? .shutdown)) {
-            for node in lane?.takeMessages() ?? [] {
-                discard(node, nil, .recipientRestarted)
-                NodePool.free(node, thread)
-            }
-            for node in header.pointee.nodes where isMessage(node) { discard(node, nil, .recipientRestarted) }
-        }
-    }
-
-    private func isMessage(_ node: NodePointer) -> Bool {
-        switch node.pointee.kind {
-        case .message: true
-        case .hollow, .doorbell: false
-        case .signal: node.payload.assumingMemoryBound(to: Unmanaged<Signal>.self).pointee.takeUnretainedValue().isCode
-        }
-    }
-
     /// Handles mail for an actor that has ended, on the sender's thread. Returns false if the actor must handle it.
     func handleAfterEnd(_ mail: SystemMail) -> Bool {
         // Acquiring: see `terminate`.
@@ -38,7 +18,7 @@ extension ActorCell {
         case .watch(let watch): watch.deliverDown(.noProcess)
         case .link(let link): accept(link)
         case .end, .endTimeOver, .childEnded, .childStopped, .childStarted, .childGone, .restart, .backoffOver,
-            .inspect, .locate, .job:
+            .groupDelayed, .inspect, .locate, .job:
             return false
         }
         return true

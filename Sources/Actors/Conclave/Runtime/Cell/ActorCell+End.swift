@@ -133,6 +133,7 @@ extension ActorCell {
     // MARK: Termination
 
     func terminate(_ reason: ExitReason) {
+        endDiscarding()
         life.terminate(reason)
         header.pointee.markTerminated()
         lane?.close(reason)

@@ -145,6 +145,7 @@ extension ActorCell {
         guard notBefore > now else { return restartIncarnation() }
         let entry = TimerCallback { entry in self.header.post(.backoffOver(entry)) }
         require().starts.restartTimer = entry
+        beginDiscarding()
         publish(.restartDelayed(path: path, by: .nanoseconds(Int64(clamping: notBefore - now))))
         system.timers.add(entry, deadline: notBefore)
     }
@@ -198,4 +199,8 @@ struct CellStarts {
     var restartCount = 0
     /// The parent waits for `childStarted` after the next start.
     var isAnswered = false
+    /// The actor discards its messages while it waits for a backoff.
+    var isDiscarding = false
+    /// The signals that it has taken from its mailbox meanwhile.
+    var keptSignals = NodeChain()
 }

@@ -29,6 +29,8 @@ enum SystemMail {
     /// The parent's decision about a suspended actor: start a new incarnation, but not before `notBefore`.
     case restart(notBefore: UInt64, isAnswered: Bool)
     case backoffOver(TimerEntry)
+    /// The actor restarts with its group, which waits for a backoff.
+    case groupDelayed
     /// The timer of the actor's `WaitWatch` has fired.
     case checkWait
     /// A request for this actor's part of a snapshot.

@@ -128,12 +128,18 @@ final class BoundedLane: @unchecked Sendable {
     }
 
     /// Removes and returns all messages, oldest first. Signals stay in the queue.
-    func takeMessages() -> [NodePointer] {
-        lock.lock()
-        let (messages, served) = queue.takeMessages()
-        lock.unlock()
+    func takeMessages(of cell: ActorCell) -> [NodePointer] {
+        let (messages, served) = change(for: cell) { queue.takeMessages() }
         for waiter in served { waiter.resume() }
         return messages
+    }
+
+    /// Like `takeMessages`, but makes no room. The caller removes the doorbell, so that the next message wakes it.
+    func takeMessagesDuringBackoff() -> [NodePointer] {
+        lock.withLock {
+            queue.dropDoorbell()
+            return queue.takeMessagesKeepingPlaces()
+        }
     }
 
     /// Refuses everything from now on. Senders that wait fail, and their messages join the queue's end as dead letters.

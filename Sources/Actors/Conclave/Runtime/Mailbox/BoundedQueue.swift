@@ -10,6 +10,8 @@ struct BoundedQueue {
     let overflow: Mailbox.Overflow
     /// Invariant: at most `capacity`, unless the queue is closed or its capacity was lowered.
     private(set) var messageCount = 0
+    /// The part of `messageCount` that `takeMessagesKeepingPlaces` has taken.
+    private var keptPlaces = 0
     /// Messages and signals.
     private(set) var count = 0
     /// Messages so far that found the mailbox full.
@@ -130,9 +132,19 @@ struct BoundedQueue {
     }
 
     mutating func takeMessages() -> (messages: [NodePointer], served: [RoomWaiter]) {
-        let messages = (0..<messageCount).map { _ in removeOldestMessage() }
+        let messages = takeMessagesKeepingPlaces()
         messageCount = 0
+        keptPlaces = 0
         return (messages, setCapacity(capacity))
+    }
+
+    /// The places stay occupied until `takeMessages`. Otherwise senders that wait for room would lose all they have.
+    mutating func takeMessagesKeepingPlaces() -> [NodePointer] {
+        let messages = (keptPlaces..<messageCount).map { _ in removeOldestMessage() }
+        // With `dropOldest`, no sender waits, and a full queue must have a message to drop.
+        if overflow == .dropOldest { messageCount = 0 }
+        keptPlaces = messageCount
+        return messages
     }
 
     /// Refuses everything from now on. Returns the waiting senders, whose messages join the queue's end.

@@ -92,6 +92,9 @@ struct SupervisionState {
 
     init(_ rules: SupervisionRules) { self.rules = rules }
 
+    /// The children whose turn to start in the current group restart has not come.
+    var childrenToStart: ArraySlice<ChildNumber> { group.starts }
+
     // MARK: Events
 
     /// A child that must be restarted has ended by itself, or its restart failed.
