@@ -143,7 +143,7 @@ extension ActorCell {
             mail.append(contentsOf: relations.unreadMail)
             relations.unreadMail = []
         }
-        relations?.isCancellationUnread = isAsynchronous && mail.contains { $0.mayCancelHandler }
+        if isAsynchronous { relations?.ending.isCancellationUnread = mail.contains { $0.mayCancelHandler } }
         while let next = mail.popFirst() {
             let keeper = next.runsCode && !mail.isEmpty ? require() : nil
             if let keeper { swap(&mail, &keeper.unreadMail) }
@@ -151,7 +151,6 @@ extension ActorCell {
             if incarnation.pointee.isAbandoned { return }
             if let keeper { swap(&mail, &keeper.unreadMail) }
         }
-        relations?.isCancellationUnread = false
     }
 
     /// A handler has returned, failed or stopped the actor, and needs attention.

@@ -138,7 +138,9 @@ extension ActorCell {
             child.header.post(.restart(notBefore: notBefore, isAnswered: true))
             guard notBefore > now else { break }
             for number in children.supervision.childrenToStart {
-                if let later = find(number, nil), later.onRestart == .discardMailbox { later.header.post(.groupDelayed) }
+                if let later = find(number, nil), later.onRestart == .discardMailbox {
+                    later.header.post(.groupDelayed)
+                }
             }
         case .endChild(let number):
             guard let failed = find(number, child) else { break }

@@ -169,4 +169,6 @@ struct CellEnding {
     var owesLastBatchEnd = false
     /// This incarnation has reached a signal that `ActorCell.endsOfMail` counts.
     var hasReachedEndOfMail = false
+    /// Some of `CellRelations.unreadMail` may cancel the running handler. Stale while that is empty.
+    var isCancellationUnread = false
 }

@@ -201,6 +201,4 @@ struct CellStarts {
     var isAnswered = false
     /// The actor discards its messages while it waits for a backoff.
     var isDiscarding = false
-    /// The signals that it has taken from its mailbox meanwhile.
-    var keptSignals = NodeChain()
 }

@@ -29,9 +29,13 @@ extension ActorCell {
         guard handlerLock.tryAcquire(thread) else { return false }
         defer { handlerLock.release(thread) }
         guard life.phase != .ending, let relations else { return true }
-        for mail in relations.unreadMail + header.peekSystemMail().reversed() where mail.mayCancelHandler {
-            guard let ending = lifecycle(endedBy: mail) else { continue }
+        var newLinks: [Link] = []
+        for mail in relations.unreadMail + header.peekSystemMail().reversed() {
+            if case .link(let link) = mail { newLinks.append(link) }
+            guard mail.mayCancelHandler, let ending = lifecycle(endedBy: mail, newLinks) else { continue }
             life = ending
+            // So that the actor reads its system mail before it ends. That may have a kill, a deadline or a monitor.
+            incarnation.pointee.needsAttention = true
             relations.children?.close()  // see `stopChildren`
             relations.handler?.cancelOnOwnQueue()
             break
@@ -40,12 +44,13 @@ extension ActorCell {
     }
 
     /// Returns nil unless the mail ends the incarnation.
-    private func lifecycle(endedBy mail: SystemMail) -> Lifecycle? {
+    private func lifecycle(endedBy mail: SystemMail, _ newLinks: [Link]) -> Lifecycle? {
         var life = life
         switch mail {
         case .stop: _ = life.receiveExit(.shutdown)
         case .end(let order): _ = life.receiveOrder(order)
-        case .linkFailed(let link, let reason) where endsWithPartner(of: link): life.beginEnding(reason)
+        case .linkFailed(let link, let reason) where relations?.exitTrap == nil:
+            if has(link) || newLinks.contains(where: { $0 === link }) { life.beginEnding(reason) }
         case .mailboxOverflowed: life.beginEnding(overflowFailure)
         default: break
         }

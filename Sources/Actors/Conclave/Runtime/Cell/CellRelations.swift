@@ -32,11 +32,10 @@ final class CellRelations {
     /// Messages that have left the stash, and are to be received next.
     @exclusivity(unchecked) var unstashed = NodeChain()
     /// What `started` has sent to its own actor. Held until the running code returns.
+    /// During a backoff, the signals of a discarded mailbox wait here.
     @exclusivity(unchecked) var sentAhead = NodeChain()
     /// System mail that was taken out of its lane and waits until the running code returns.
     @exclusivity(unchecked) var unreadMail: ArraySlice<SystemMail> = []
-    /// Some of `unreadMail` may cancel the running handler.
-    @exclusivity(unchecked) var isCancellationUnread = false
 
     // MARK: Asks
 

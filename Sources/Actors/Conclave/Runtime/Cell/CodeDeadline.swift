@@ -71,7 +71,8 @@ extension ActorCell {
     func expectEndOfHook(minimumWait: UInt64 = 0) {
         // Relaxed: an order that this load misses has just been posted, so its own check is still to come.
         let isInLane = header.pointee.systemLane.load(ordering: .relaxed) & CellHeader.needsCheck != 0
-        let isOrderWaiting = isInLane || relations?.isCancellationUnread == true
+        let isUnread = relations?.unreadMail.isEmpty == false && relations?.ending.isCancellationUnread == true
+        let isOrderWaiting = isInLane || isUnread
         guard isOrderWaiting || codeDeadline.isSet else { return }
         owningSystem._withUnsafeGuaranteedRef { system in
             let now = system.timers.now

@@ -17,7 +17,7 @@ extension ActorCell {
 
     func endDiscarding() {
         guard let relations, exchange(&relations.starts.isDiscarding, with: false) else { return }
-        putInFront(&relations.starts.keptSignals)
+        restoreSentAhead()
     }
 
     /// Empties the mailbox during a backoff, and becomes idle, so that the next message is discarded at once too.
@@ -30,7 +30,7 @@ extension ActorCell {
             if isMessage(node) {
                 discardForRestart(node)
             } else if node.pointee.kind == .signal {
-                require().starts.keptSignals.append(node.takeSignal().makeNode(thread))
+                require().sentAhead.append(node.takeSignal().makeNode(thread))
             } else if node.pointee.kind == .doorbell {
                 node.pointee.kind = .hollow
                 discardAndFree(bounded.takeMessagesDuringBackoff())

@@ -47,6 +47,7 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
     func runFirstJob() {
         guard let job = firstJob.take() else { preconditionFailure("a new task has not enqueued its first job") }
         job.runSynchronously(on: asUnownedTaskExecutor())
+        ThreadState.current.pointee.deferredJob.schedule()
     }
 
     func enqueue(_ job: consuming ExecutorJob) {
@@ -67,10 +68,15 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
             if thread.runsJob(of: self) { causeOfCall = thread.pointee.replies.cause }
             return causeOfCall?.isOpen == true ? causeOfCall : nil
         }
-        // The job may end the task, the actor and the system before `schedule` returns.
-        withExtendedLifetime(header.pointee.cell.system.scheduler) { scheduler in
-            let job = RunnableJob(job, on: scheduler, cause: cause)
-            scheduler.schedule(swiftActor: job, mayBlock: header.pointee.runsOnOwnThread)
+        let cell = header.pointee.cell
+        let scheduler = cell.system.scheduler
+        let call = SwiftActorJob(job: RunnableJob(job, on: scheduler, cause: cause), caller: cell)
+        // A task that calls a Swift actor is no longer current.
+        let isTaskRunning = thread.hasTurn(of: incarnation) && withUnsafeCurrentTask { $0 != nil }
+        if isTaskRunning, scheduler is DispatchScheduler {
+            thread.pointee.deferredJob.keep(call)
+        } else {
+            call.schedule()
         }
     }
 

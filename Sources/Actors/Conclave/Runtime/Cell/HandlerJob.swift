@@ -32,6 +32,7 @@ struct HandlerJob {
             job.runSynchronously(on: executor.asUnownedTaskExecutor())
             thread.leaveCode()
             thread.leave()
+            thread.pointee.deferredJob.schedule()
             executor.cause = thread.pointee.replies.cause
             thread.pointee.replies.cause = outerCause
             thread.pointee.job.executor = outer.executor
@@ -61,7 +62,7 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
     /// Whether this thread runs a `HandlerJob`, and no actor's start inside it.
     var runsOnlyJob: Bool { pointee.job.executor != nil && pointee.current == nil && pointee.spawns.innermost == nil }
 
-    /// Whether the task of `incarnation` may use the mailbox here, or end. Call this outside of the actor's code.
+    /// Whether the task of `incarnation` may use the mailbox here, or end.
     @inlinable
     func hasTurn(of incarnation: IncarnationPointer) -> Bool {
         // The first job of a hook runs as a part of the synchronous hook.

@@ -8,10 +8,10 @@ struct BoundedQueue {
     /// A higher `capacity` is for bursts. A caller of `sendWhenRoom` still waits for a message to leave.
     private let firstCapacity: Int
     let overflow: Mailbox.Overflow
+    /// The part of `messageCount` that `takeMessagesKeepingPlaces` has taken. An `Int` would enlarge each keyed actor.
+    private var keptPlaces: UInt32 = 0
     /// Invariant: at most `capacity`, unless the queue is closed or its capacity was lowered.
     private(set) var messageCount = 0
-    /// The part of `messageCount` that `takeMessagesKeepingPlaces` has taken.
-    private var keptPlaces = 0
     /// Messages and signals.
     private(set) var count = 0
     /// Messages so far that found the mailbox full.
@@ -140,10 +140,10 @@ struct BoundedQueue {
 
     /// The places stay occupied until `takeMessages`. Otherwise senders that wait for room would lose all they have.
     mutating func takeMessagesKeepingPlaces() -> [NodePointer] {
-        let messages = (keptPlaces..<messageCount).map { _ in removeOldestMessage() }
+        let messages = (Int(keptPlaces)..<messageCount).map { _ in removeOldestMessage() }
         // With `dropOldest`, no sender waits, and a full queue must have a message to drop.
-        if overflow == .dropOldest { messageCount = 0 }
-        keptPlaces = messageCount
+        keptPlaces = overflow == .dropOldest ? 0 : UInt32(clamping: messageCount)
+        messageCount = Int(keptPlaces)
         return messages
     }
 

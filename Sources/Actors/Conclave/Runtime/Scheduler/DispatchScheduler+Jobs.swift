@@ -7,9 +7,14 @@ internal import Synchronization
 extension DispatchScheduler {
     // MARK: Swift actors
 
-    package func schedule(swiftActor job: RunnableJob, mayBlock: Bool) {
-        if mayBlock { return schedule(mayBlock: true) { self.runOnOwnThread(swiftActor: job) } }
-        let item = WorkItem(swiftActor: job)
+    package func schedule(_ call: SwiftActorJob) {
+        // Without a free thread it uses a worker, because the Swift actor's other callers wait for it.
+        if call.caller.header.pointee.runsOnOwnThread, ThreadBudget.take() {
+            return runOnOwnThread(DispatchQueue(label: "conclave.call"), isReserved: true) {
+                self.runOnOwnThread(swiftActor: call.job)
+            }
+        }
+        let item = WorkItem(call)
         guard let worker = ThreadState.current.pointee.worker, worker.pointee.scheduler === self else {
             return schedule(item)
         }
@@ -19,13 +24,14 @@ extension DispatchScheduler {
     }
 
     /// The job may continue with another caller for any time, so the actors that it wakes avoid the next-slot.
-    func run(swiftActor job: RunnableJob, on worker: WorkerPointer, _ thread: ThreadPointer) {
+    func run(_ call: SwiftActorJob, on worker: WorkerPointer, _ thread: ThreadPointer) {
         worker.avoidNextSlot()
-        worker.pointee.runsSwiftActor.store(true, ordering: .relaxed)
+        worker.pointee.swiftActorCaller.store(.passUnretained(call.caller), ordering: .relaxed)
         thread.enterJob()
-        job.run()
+        call.job.run()
         thread.leave()
-        worker.pointee.runsSwiftActor.store(false, ordering: .relaxed)
+        worker.pointee.swiftActorCaller.store(nil, ordering: .relaxed)
+        withExtendedLifetime(call) {}
     }
 
     private func runOnOwnThread(swiftActor job: RunnableJob) {
@@ -75,11 +81,13 @@ extension DispatchScheduler {
     ///
     /// A Swift actor's job may run any of the host's tasks. And any job may be an abandoned handler's, if one exists.
     var hasOnlyUnawaitedJobs: Bool {
-        let awaitsTasks = MonotonicClock.now < taskDeadline && abandonedTaskCount.load(ordering: .relaxed) == 0
-        let unawaited = seats.count { seat in
-            guard seating[seat.index] != .abandoned else { return false }
-            return seat.worker.pointee.runsSwiftActor.load(ordering: .relaxed) || (seat.isInJob && !awaitsTasks)
-        }
+        let now = MonotonicClock.now
+        guard now >= endOfGrace else { return false }
+        let awaitsTasks = now < taskDeadline && abandonedTaskCount.load(ordering: .relaxed) == 0
+        let occupied = seats.filter { seating[$0.index] != .absent && seating[$0.index] != .abandoned }
+        // While tasks run, some workers are always between two jobs.
+        let leavesAll = !awaitsTasks && occupied.contains(where: \.isInJob)
+        let unawaited = leavesAll ? occupied.count : occupied.count { $0.swiftActorCaller != nil }
         return seating.threadCount == seating.abandonedCount + seating.swiftActorThreads.count + unawaited
     }
 }
@@ -90,4 +98,11 @@ extension Seat {
     fileprivate var isInJob: Bool { thread?.pointee.running.load(ordering: .relaxed) == ThreadState.job }
 
     fileprivate var batches: UInt32 { worker.pointee.batches.load(ordering: .relaxed) }
+
+    fileprivate var swiftActorCaller: Unmanaged<ActorCell>? { worker.pointee.swiftActorCaller.load(ordering: .relaxed) }
+
+    /// Call this inside `observe`, which keeps the job from ending.
+    var observedSwiftActorCaller: ActorCell? {
+        DispatchScheduler.canObserveThreads ? swiftActorCaller?.takeUnretainedValue() : nil
+    }
 }

@@ -76,7 +76,6 @@ extension DispatchScheduler {
         // Not without work: this check may come after the shutdown, and must then start no thread.
         if isWorkQueued { notifyOfWork() }
         visitorLeft()
-        reportIfStopped(leavesJobs: true)
         if !missed.isEmpty { checkAgain(missed) }
         // A job of an abandoned task may hang at any time.
         if lock.withLock({ isAwaited }) { next = min(next, now + CodeDeadline.graceNanoseconds) }

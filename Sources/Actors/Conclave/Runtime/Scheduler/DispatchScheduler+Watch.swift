@@ -122,6 +122,7 @@ extension DispatchScheduler {
                 thread.observe { actor in
                     // The worker may have started another batch in the meantime.
                     guard seat.worker.pointee.batches.load(ordering: .relaxed) == batches else { return }
+                    let actor = actor ?? seat.observedSwiftActorCaller
                     found.append((actor, replace(seat) { $0.replace(seat.index, reserve: ThreadBudget.take) }))
                 }
             } else if occupancy != .stuck {

@@ -72,7 +72,7 @@ extension DispatchScheduler {
                     if let ticket = slot.offer(header) { worker.queue(bits: ticket.bits) }
                 }
             } else if let job = item.takeSwiftActorJob() {
-                run(swiftActor: job, on: worker, thread)
+                run(job, on: worker, thread)
             } else {
                 run(item.job, thread)
             }

@@ -21,6 +21,8 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     private var stopWaiters: [CheckedContinuation<Void, Never>] = []
     /// When to check for overdue code next. `.max` if no check is scheduled.
     let nextOverdueCheck = Atomic<UInt64>(.max)
+    /// Until then, a shutdown waits for all jobs.
+    private(set) var endOfGrace = UInt64.max
     /// When a shutdown stops waiting for the tasks on these workers.
     var taskDeadline = UInt64.max
     /// The tasks of abandoned handlers that have not returned. Relaxed: a shutdown reads it repeatedly.
@@ -213,8 +215,15 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         if mayBlock { runOnOwnThread(DispatchQueue(label: "conclave.code"), code) } else { scheduleAsTask(code) }
     }
 
-    /// - Parameter isCounted: false takes nothing from `ThreadBudget`, and never waits for a thread.
-    func runOnOwnThread(_ queue: DispatchQueue, isCounted: Bool = true, _ code: @escaping @Sendable () -> Void) {
+    /// - Parameters:
+    ///   - isCounted: false takes nothing from `ThreadBudget`, and never waits for a thread.
+    ///   - isReserved: the caller has taken the thread from `ThreadBudget`.
+    func runOnOwnThread(
+        _ queue: DispatchQueue,
+        isCounted: Bool = true,
+        isReserved: Bool = false,
+        _ code: @escaping @Sendable () -> Void
+    ) {
         lock.withLock { updateSeating { $0.beginOwnThread() } }
         let start: @Sendable () -> Void = { [self] in
             DispatchThreads.run(on: queue, mayWait: isCounted) { [self] in
@@ -228,7 +237,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
                 reportIfStopped()
             }
         }
-        if isCounted { whenThreadIsTaken(start) } else { start() }
+        if isCounted, !isReserved { whenThreadIsTaken(start) } else { start() }
     }
 
     // MARK: Shutdown
@@ -237,6 +246,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         await withCheckedContinuation { waiter in
             lock.lock()
             isStopping = true
+            endOfGrace = min(endOfGrace, MonotonicClock.now + CodeDeadline.graceNanoseconds)
             stopWaiters.append(waiter)
             isPollingDue.store(false, ordering: .relaxed)  // no worker polls from now on
             // The workers wake only to exit, so they need no watchdog.
@@ -258,10 +268,9 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         reportIfStopped()
     }
 
-    /// - Parameter leavesJobs: the jobs that still run have had their grace period.
-    func reportIfStopped(leavesJobs: Bool = false) {
+    func reportIfStopped() {
         lock.lock()
-        let hasStopped = isStopping && visitors == 0 && (leavesJobs ? hasOnlyUnawaitedJobs : seating.isVacant)
+        let hasStopped = isStopping && visitors == 0 && (seating.isVacant || hasOnlyUnawaitedJobs)
         let waiters = hasStopped ? exchange(&stopWaiters, with: []) : []
         let poller = hasStopped ? polling.poller.take() : nil
         lock.unlock()

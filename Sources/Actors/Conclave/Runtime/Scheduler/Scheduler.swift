@@ -8,7 +8,7 @@ package protocol Scheduler: TaskExecutor {
     /// Runs a job of a task soon. May be called from any thread, and after `shutdown` too: a task is never lost.
     func schedule(_ job: RunnableJob)
     /// Runs the job of a Swift actor that a handler has called. It must not wait for the code that is calling.
-    func schedule(swiftActor job: RunnableJob, mayBlock: Bool)
+    func schedule(_ call: SwiftActorJob)
     /// Runs code that has no actor's scheduling right, soon. If it may block, it must not delay actors.
     func schedule(mayBlock: Bool, _ code: @escaping @Sendable () -> Void)
     /// The addresses of the incarnations that run on workers, for comparison only.
@@ -32,7 +32,7 @@ extension Scheduler {
 
     package func schedule(mayBlock: Bool, _ code: @escaping @Sendable () -> Void) { scheduleAsTask(code) }
 
-    package func schedule(swiftActor job: RunnableJob, mayBlock: Bool) { schedule(job) }
+    package func schedule(_ call: SwiftActorJob) { schedule(call.job) }
 
     func scheduleAsTask(_ code: @escaping @Sendable () -> Void) { Task.detached(executorPreference: self) { code() } }
 
@@ -45,6 +45,17 @@ extension Scheduler {
     package func enqueue(_ job: consuming ExecutorJob) {
         schedule(RunnableJob(UnownedJob(job), on: self))
     }
+}
+
+/// The job of a Swift actor that was idle until the handler of `caller` called it.
+///
+/// The job of `Task.yield()` is no task either, and so takes the same way.
+package struct SwiftActorJob: Sendable {
+    let job: RunnableJob
+    let caller: ActorCell
+
+    /// The job may end the task, the actor and the system before the scheduler returns.
+    func schedule() { withExtendedLifetime(caller) { $0.system.scheduler.schedule(self) } }
 }
 
 /// A job of a task: its code from one suspension to the next. Or a job of a Swift actor, which runs its callers.

@@ -20,6 +20,7 @@ struct ThreadState: ~Copyable {
     @usableFromInline let isHeld = Atomic<Bool>(false)
     /// When the current task began to lend this thread to the actor in `running`. 0 while no task does.
     let loanStart = Atomic<UInt64>(0)
+    let deferredJob = DeferredJob()
     /// The thread's `conclave_sender_slot`. Null there means that the thread is cut off: see `cutOff`.
     let senderSlot = conclave_own_sender_slot()!
 

@@ -115,7 +115,7 @@ extension DispatchScheduler {
             handOnPolling()
             seat.thread = nil
             seat.worker.pointee.needsCheckIn.store(false, ordering: .relaxed)
-            seat.worker.pointee.runsSwiftActor.store(false, ordering: .relaxed)
+            seat.worker.pointee.swiftActorCaller.store(nil, ordering: .relaxed)
             shareItems(of: seat.worker)
         } else {
             updateSeating { $0.endOwnThread(UInt(bitPattern: thread)) }

@@ -9,7 +9,7 @@ struct WorkItem {
     init(_ job: UnownedJob) { bits = unsafeBitCast(job, to: UInt.self) | Self.jobBit }
     // SAFETY: the ticket retains its slot until `takeSlot`.
     init(_ slot: StandbySlot) { bits = UInt(bitPattern: Unmanaged.passRetained(slot).toOpaque()) | Self.ticketBit }
-    init(swiftActor job: RunnableJob) { bits = NodePool.store(job).address | Self.swiftActorBit }
+    init(_ job: SwiftActorJob) { bits = NodePool.store(job).address | Self.swiftActorBit }
 
     var header: CellPointer? { bits & Self.kindBits == 0 ? CellPointer(bitPattern: bits) : nil }
 
@@ -22,8 +22,8 @@ struct WorkItem {
     }
 
     /// The job, if it is a Swift actor's. Call it once.
-    func takeSwiftActorJob() -> RunnableJob? {
-        bits & Self.swiftActorBit == 0 ? nil : NodePool.take(RunnableJob.self, .at(bits & ~Self.swiftActorBit))
+    func takeSwiftActorJob() -> SwiftActorJob? {
+        bits & Self.swiftActorBit == 0 ? nil : NodePool.take(SwiftActorJob.self, .at(bits & ~Self.swiftActorBit))
     }
 
     /// The task's job. Valid only if this item is of no other kind.

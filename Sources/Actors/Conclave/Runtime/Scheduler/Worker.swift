@@ -17,8 +17,8 @@ struct WorkerState: ~Copyable {
     /// because changing a plain field is an access to the whole struct, which other threads read.
     let wakeCount = Atomic<Int>(0)
     let wakingBatch = Atomic<UInt32>(0)
-    /// Whether the worker runs the job of a Swift actor. Relaxed: a shutdown reads it repeatedly.
-    let runsSwiftActor = Atomic(false)
+    /// The caller of the `SwiftActorJob` that the worker runs, which retains it. Relaxed: `enterJob` publishes it.
+    let swiftActorCaller = Atomic<Unmanaged<ActorCell>?>(nil)
     /// The last batch whose woken actors avoid the next-slot: see `avoidNextSlot`. Atomic like `wakeCount`.
     @usableFromInline let floodingBatch = Atomic<UInt32>(0)
     /// The worker's scheduler. Not retained: a scheduler outlives its workers' threads.

@@ -127,15 +127,13 @@ extension Context {
 
 extension ActorCell {
     /// False if this actor has unlinked, or if the link belonged to an earlier incarnation.
-    fileprivate func has(_ link: Link) -> Bool {
+    func has(_ link: Link) -> Bool {
         relations?.links[ObjectIdentifier(link.other(than: self))]?.contains { $0 === link } == true
     }
 
-    func endsWithPartner(of link: Link) -> Bool { relations?.exitTrap == nil && has(link) }
-
     /// Ends this incarnation ahead of its waiting messages, unless it traps exits.
     func endWithFailedPartner(of link: Link, _ reason: ExitReason) {
-        guard life.phase == .running, endsWithPartner(of: link) else { return }
+        guard life.phase == .running, relations?.exitTrap == nil, has(link) else { return }
         life.requestEnd(reason)
         beginEnding()
     }
