@@ -133,8 +133,7 @@ import Testing
 
     @Test("a child task's call of an idle Swift actor does not wait for a slow sibling", .proves("task-9"))
     func slowSibling() async throws {
-        // On a busy machine, the watchdog's mail could come between a task and its call.
-        let unwatched = ActorSystem("unwatched", watchdog: nil)
+        let unwatched = ActorSystem("unwatched", workers: 2, watchdog: nil)
         let gate = DispatchSemaphore(value: 0)
         try unwatched.spawn { AsyncPuppet() }.act { _ in
             await withDiscardingTaskGroup { group in

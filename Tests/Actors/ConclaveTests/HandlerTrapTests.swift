@@ -61,7 +61,7 @@
                     }
                 }
                 let continuation = try #require(await suspended.first(1).first)
-                // The second handler resumes while the Swift actor runs as a job of the first.
+                // The second handler resumes while the Swift actor runs for the first.
                 first.act { _ in await scene.shared.run { _ in continuation.resume() } }
                 #expect(try await first.ask(timeout: .seconds(45)) { .count($0) } == 2)
                 try await scene.expectRestart(of: second)
@@ -69,7 +69,7 @@
         }
 
         @Test("a handler gets its turn if a child task traps after a stop", .proves("worker-6", "task-13"))
-        func afterTakeover() async {
+        func afterStop() async {
             await #expect(processExitsWith: .success) {
                 let scene = Scene()
                 let actor = try scene.spawn("actor")

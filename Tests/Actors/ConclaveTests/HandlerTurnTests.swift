@@ -67,19 +67,24 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("a child task waits for its sibling's call of an idle Swift actor", .proves("task-13"))
+    @Test("a child task runs while its sibling is inside a Swift actor", .proves("task-9"))
     func siblingInSwiftActor() async throws {
+        let begun = AsyncGate()
         try system.spawn { AsyncPuppet() }.act { _ in
             await withDiscardingTaskGroup { group in
                 group.addTask {
-                    await shared.run { _ in }
-                    await Task.yield()
+                    await begun.wait()
                     gate.signal()
                 }
-                group.addTask { await shared.run { _ in block() } }
+                group.addTask {
+                    await shared.run { _ in
+                        begun.open()
+                        block(seconds: 45)
+                    }
+                }
             }
         }
-        #expect(await journal.first(1, within: 60) == ["timedOut"])
+        #expect(await journal.first(1, within: 60) == ["success"])
         await system.shutdown()
     }
 
@@ -107,13 +112,16 @@ import Testing
     func killedAfterGlobalActor() async throws {
         let actor = try system.spawn { AsyncPuppet() }
         let leave: @Sendable () async -> Void = { journal.note("sibling") }
+        let begun = DispatchSemaphore(value: 0)
+        let awaitSibling: @Sendable () -> Void = { begun.wait() }
         let begin: @Global @Sendable () async -> Void = {
-            // The kill's deadline keeps this task's next job in its place, behind the blocking task.
+            awaitSibling()
             actor.kill()
             await leave()
         }
         let blockTwice: @Sendable () -> Void = {
             journal.note("blocks")
+            begun.signal()
             block(seconds: 45)
             block()
         }
@@ -125,10 +133,7 @@ import Testing
         }
         _ = try await actor.terminated()
         gate.signal()
-        // The sibling comes first if the kill abandons the global actor's own job, as it may on a busy machine.
-        let entries = await journal.first(4, within: 60)
-        let blocking = ["blocks", "success", "timedOut"]
-        #expect(entries == blocking + ["sibling"] || entries == ["sibling"] + blocking)
+        #expect(await journal.first(4, within: 60) == ["blocks", "success", "timedOut", "sibling"])
         await system.shutdown()
     }
 
@@ -151,23 +156,18 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("a stop passes a Swift actor's job, for which child tasks wait", .proves("task-13", "shape-5"))
+    @Test("a stop cancels a handler whose child task blocks in a Swift actor", .proves("shape-5"))
     func stopped() async throws {
         let actor = try system.spawn(options: SpawnOptions(shutdown: .infinite)) { AsyncPuppet() }
         actor.act { _ in
-            await withTaskCancellationHandler {
-                async let _: Void = shared.run { _ in
-                    actor.stop()
-                    block(seconds: 45)
-                    block()
-                }
-                try? await untilCancelled()
-                journal.note("handler")
-            } onCancel: {
-                gate.signal()
+            async let _: Void = shared.run { _ in
+                actor.stop()
+                block(seconds: 45)
             }
+            try? await untilCancelled()
+            gate.signal()
         }
-        #expect(await journal.first(3, within: 60) == ["success", "timedOut", "handler"])
+        #expect(await journal.first(1, within: 60) == ["success"])
         await system.shutdown()
     }
 

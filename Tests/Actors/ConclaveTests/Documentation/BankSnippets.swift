@@ -185,7 +185,8 @@ enum BankGuides {
             return (rates: rates, desk: desk)
         }
         print(try await exchange.desk.ask { .convert(euros: 5, $0) })  // 540
-        let patient = SpawnOptions(restart: .permanent, backoff: RestartBackoff(.milliseconds(100), upTo: .seconds(10)))
+        var patient = SpawnOptions(restart: .permanent, backoff: RestartBackoff(.milliseconds(100), upTo: .seconds(10)))
+        patient.restartsWithoutLimit = true
         try system.spawn("patient-rates", options: patient) { Rates() }
         let reviews = try system.spawn("reviews") {
             DynamicSupervisor(limit: 100) { (account: ActorRef<Account.Message>) in Auditor(account: account) }

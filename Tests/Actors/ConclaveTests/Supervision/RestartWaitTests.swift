@@ -262,4 +262,64 @@ import Testing
         #expect(journal.entries == ["+", "+", "+"])
         await world.shutdown()
     }
+
+    /// The result of an ask before any time has passed.
+    private func askAtOnce(_ actor: ActorRef<Puppet.Message>, in world: SteppedWorld) throws -> [String] {
+        let answers = Journal<String>()
+        try world.system.spawn {
+            Puppet(answers, starting: { $0.ask(actor, { .count($0) }, { .note(describe($0)) }) })
+        }
+        world.settle()
+        return answers.entries
+    }
+
+    @Test(
+        "asks in a discarded mailbox fail before and during the backoff",
+        .proves("restart-18"),
+        arguments: [Mailbox.unbounded, .bounded(10, overflow: .suspendSender), .bounded(2, overflow: .dropOldest)]
+    )
+    func doomedAsks(_ mailbox: Mailbox) async throws {
+        let (world, _, actor) = try start(
+            SpawnOptions(restart: .permanent, backoff: Self.backoff, onRestart: .discardMailbox, mailbox: mailbox)
+        )
+        actor.act { _ in throw Planned() }
+        for _ in 0..<4 { #expect(try askAtOnce(actor, in: world) == ["restarted(failed(Planned()))"]) }
+        world.advance(by: .seconds(1))
+        #expect(try askAtOnce(actor, in: world) == ["1"])
+        await world.shutdown()
+    }
+
+    @Test("asks in a discarded mailbox do not wait for a sibling's backoff", .proves("restart-18"))
+    func doomedAsksInGroup() async throws {
+        let world = SteppedWorld()
+        let (_, children) = try world.system.spawnSupervisor("parent", strategy: .oneForAll) { context in
+            [
+                try context.spawn(options: SpawnOptions(restart: .permanent, backoff: Self.backoff)) { Puppet() },
+                try context.spawn(options: SpawnOptions(restart: .permanent, onRestart: .discardMailbox)) { Puppet() },
+            ]
+        }
+        children[0].act { _ in throw Planned() }
+        world.settle()
+        #expect(try askAtOnce(children[1], in: world) == ["restarted(shutdown)"])
+        world.advance(by: .seconds(1))
+        #expect(try askAtOnce(children[1], in: world) == ["1"])
+        await world.shutdown()
+    }
+
+    @Test("a bounded mailbox discards at most its capacity during a backoff", .proves("restart-18"))
+    func keptPlaces() async throws {
+        let mailbox = Mailbox.bounded(3, overflow: .suspendSender)
+        let (world, _, actor) = try start(
+            SpawnOptions(restart: .permanent, backoff: Self.backoff, onRestart: .discardMailbox, mailbox: mailbox)
+        )
+        actor.act { _ in throw Planned() }
+        let accepted = (0..<10).count { _ in
+            world.settle()
+            return actor.offer(.note("")) == nil
+        }
+        #expect(accepted == 3)
+        world.advance(by: .seconds(1))
+        #expect(try askAtOnce(actor, in: world) == ["1"])
+        await world.shutdown()
+    }
 }

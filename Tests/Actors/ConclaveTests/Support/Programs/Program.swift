@@ -56,6 +56,8 @@ struct Program: Sendable {
     let backlog: (member: Int, count: Int)
     var members: [Member]
     var callers: [Caller] = []
+    /// Nil in a simulation, where no thread can block.
+    var hungChild: HungChild?
 
     /// - Parameter isSimulated: leaves out threads and the main actor, which a simulation cannot run.
     init(seed: UInt64, isSimulated: Bool) {
@@ -76,6 +78,11 @@ struct Program: Sendable {
             let caller = random.below(callers.count)
             callers[caller].steps.insert(fault, at: random.below(callers[caller].steps.count + 1))
         }
+        for index in members.indices where random.below(3) == 0 {
+            members[index].options.backoff = RestartBackoff(.microseconds(200), upTo: .milliseconds(1))
+            members[index].options.restartsWithoutLimit = true
+        }
+        if !isSimulated, random.below(4) == 0 { hungChild = HungChild(&random) }
     }
 
     private static func makeMember(_ random: inout TestRandom) -> Member {
@@ -161,6 +168,7 @@ extension Program: CustomStringConvertible {
             let options = member.options
             var facts: [Any] = [options.restart, options.onRestart, options.onStop, options.runsOn]
             if let limit = member.limit { facts.append("mailbox \(limit.capacity) \(limit.overflow)") }
+            if options.backoff != nil { facts.append("backoff") }
             if options.stopsAfterMail { facts.append("stopsAfterMail") }
             if options.borrowsTaskThreads == true { facts.append("borrowsTaskThreads") }
             for link in member.links { facts.append("links to m\(link)") }
@@ -176,6 +184,7 @@ extension Program: CustomStringConvertible {
                 "caller \(index), \(caller.kind)\(Scope.describe(caller.scopes)): \(steps.joined(separator: " "))"
             )
         }
+        if let hungChild { lines.append("\(hungChild)") }
         lines.append(
             "\(backlog.count) messages wait for m\(backlog.member); shutdown\(finishesMail ? "AfterMail" : "")"
         )
@@ -184,5 +193,5 @@ extension Program: CustomStringConvertible {
 }
 
 extension TestRandom {
-    fileprivate mutating func pick<Value>(_ values: [Value]) -> Value { values[below(values.count)] }
+    mutating func pick<Value>(_ values: [Value]) -> Value { values[below(values.count)] }
 }

@@ -30,6 +30,7 @@ struct ProgramRun: Sendable {
         }
         try await withThrowingTaskGroup { group in
             for caller in program.callers.indices { group.addTask { try await run(caller, targets, scene) } }
+            if let child = program.hungChild { group.addTask { try await checkProgress(beside: child, scene) } }
             try await group.waitForAll()
         }
         await wait("an ask has not ended once") { record.update { $0.openAsks == 0 } }

@@ -1,0 +1,78 @@
+import ConclaveTestSupport
+import Testing
+
+@testable import Conclave
+
+/// Shutdowns beside code that keeps a thread of the system outside of an actor's turn.
+@Suite(.timeLimit(.minutes(2))) struct HungJobTests {
+    enum Place: CaseIterable { case taskExecutor, swiftActor, swiftActorOnOwnThread }
+
+    private let hang = HungCall()
+
+    @Test(
+        "a shutdown does not wait for a killed handler outside of its turn",
+        .proves("stop-13", "task-12"),
+        arguments: Place.allCases,
+        [Duration.milliseconds(100), nil]
+    )
+    func handler(place: Place, watchdog: Duration?) async throws {
+        let system = ActorSystem("hung", workers: 1, watchdog: watchdog, failureOutput: .none)
+        let options = SpawnOptions(runsOn: place == .swiftActorOnOwnThread ? .ownThread : .workers)
+        let actor = try system.spawn(options: options) { AsyncPuppet() }
+        actor.act { _ in
+            if place == .taskExecutor {
+                await withTaskExecutorPreference(system.taskExecutor) { hang() }
+            } else {
+                await Program.SwiftActor().run { _ in hang() }
+            }
+        }
+        await hang.begun()
+        actor.kill()
+        await system.shutdown(within: nil)
+        #expect(await hang.release())
+    }
+
+    @Test(
+        "a shutdown waits for a task on taskExecutor only until its time limit",
+        .proves("stop-13", "task-1"),
+        arguments: [Duration.milliseconds(100), nil]
+    )
+    func hostTask(watchdog: Duration?) async {
+        let system = ActorSystem("hung", workers: 1, watchdog: watchdog)
+        Task.detached(executorPreference: system.taskExecutor) { hang() }
+        await hang.begun()
+        let time = await ContinuousClock().measure { await system.shutdown(within: .milliseconds(600)) }
+        #expect(time > .milliseconds(500))
+        #expect(await hang.release())
+    }
+
+    @Test("a shutdown returns although tasks on taskExecutor yield without end", .proves("stop-13", "task-1"))
+    func busyTasks() async {
+        let system = ActorSystem("busy", workers: 16)
+        let end = ContinuousClock.now + .seconds(45)
+        let tasks = (0..<64).map { _ in
+            Task.detached(executorPreference: system.taskExecutor) {
+                while !Task.isCancelled, .now < end { await Task.yield() }
+                return Task.isCancelled
+            }
+        }
+        await system.shutdown(within: .zero)
+        for task in tasks { task.cancel() }
+        for task in tasks { #expect(await task.value) }
+    }
+
+    @Test(
+        "the watchdog names the actor whose handler blocks inside a Swift actor",
+        .proves("worker-3"),
+        .enabled(if: DispatchScheduler.canObserveThreads, "the kernel has no heavy fence")
+    )
+    func watchdog() async throws {
+        let system = ActorSystem("hung", failureOutput: .none)
+        let names = Journal<String?>()
+        system.onEvent { if case .workerBlocked(let worker) = $0 { names.note(worker.actor) } }
+        try system.spawn("caller") { AsyncPuppet() }.act { _ in await Program.SwiftActor().run { _ in hang() } }
+        #expect(await names.first(1) == ["/caller"])
+        #expect(await hang.release())
+        await system.shutdown()
+    }
+}
