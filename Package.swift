@@ -399,7 +399,7 @@ let package = Package(
             path: "Tests/Programs/PlantedConclave"
         ),
         .target(name: "StepCounter", path: "Tests/Support/StepCounter"),
-        // Test size settings, counts of steps, and random numbers whose seed is printed.
+        // The admission of suites, test size settings, counts of steps, and random numbers whose seed is printed.
         .target(
             name: "ConclaveTestSupport",
             dependencies: ["ConclaveSeededRandom", "StepCounter"],
@@ -459,12 +459,14 @@ let package = Package(
         // `Scripts/test --first` waits for all that this target depends on.
         .testTarget(
             name: "FailoverTests",
-            dependencies: ["Conclave", "ConclaveRaft", "RaftCore", "RaftTestSupport", "SocketTestSupport"],
+            dependencies: [
+                "Conclave", "ConclaveRaft", "ConclaveTestSupport", "RaftCore", "RaftTestSupport", "SocketTestSupport",
+            ],
             path: "Tests/Raft/FailoverTests"
         ),
         .testTarget(
             name: "ScriptedRaftTests",
-            dependencies: ["ConclaveRaft", "ConclaveSimulation", "RaftTestSupport"],
+            dependencies: ["ConclaveRaft", "ConclaveSimulation", "ConclaveTestSupport", "RaftTestSupport"],
             path: "Tests/Faults/ScriptedRaftTests"
         ),
         .testTarget(
@@ -524,10 +526,14 @@ let package = Package(
             ],
             path: "Tests/Commands/ConclaveInspectorTests"
         ),
-        .testTarget(name: "ActorBenchTests", dependencies: ["ConclaveActorBench"], path: "Tests/Demos/ActorBenchTests"),
+        .testTarget(
+            name: "ActorBenchTests",
+            dependencies: ["ConclaveActorBench", "ConclaveTestSupport"],
+            path: "Tests/Demos/ActorBenchTests"
+        ),
         .testTarget(
             name: "ConcurrencyTourTests",
-            dependencies: ["Conclave", "ConclaveConcurrencyTour"],
+            dependencies: ["Conclave", "ConclaveConcurrencyTour", "ConclaveTestSupport"],
             path: "Tests/Demos/ConcurrencyTourTests"
         ),
         .testTarget(
@@ -536,7 +542,7 @@ let package = Package(
                 "ConclaveAgentsDemo", "ConclaveBankDemo", "ConclaveChatServerDemo", "ConclaveClusterDemo",
                 "ConclaveDurableBankDemo", "ConclaveJobServiceDemo", "ConclaveParallelSumDemo",
                 "ConclaveReplicatedAgentDemo", "ConclaveShopDemo", "ConclaveSimulatedBankDemo", "ConclaveWorkQueueDemo",
-                "Conclave", "ConclaveRaft", "RaftCore",
+                "Conclave", "ConclaveRaft", "ConclaveTestSupport", "RaftCore",
             ],
             path: "Tests/Demos/DemoTests"
         ),
