@@ -17,7 +17,7 @@
     #endif
 
     /// Each test runs in a separate process, because some end it.
-    @Suite(.timeLimit(.minutes(3))) struct TrapTests {
+    @Suite(.admitted(.alone), .timeLimit(.minutes(3))) struct TrapTests {
         @Test("an index out of range fails its actor alone", .proves("worker-6"))
         func index() async {
             await #expect(processExitsWith: .success) { try await survive("index out of range") }
@@ -210,36 +210,102 @@
                 #expect(system.threadCount == 0)
             }
         }
-    }
 
-    @Test("a trap in stopping, after a stop in started, also fails the actor that spawned")
-    func stoppedInStart() async {
-        await #expect(processExitsWith: .success) {
-            let system = ActorSystem("passing", trapIsolation: .upTo(8))
-            let ends = Journal<String>()
-            system.onEvent { if case .actorStopped(let path, let reason) = $0 { ends.note("\(path) \(reason)") } }
-            let spawners = [
-                try system.spawn("worker") { Puppet() },
-                try system.spawn("own", options: SpawnOptions(runsOn: .ownThread)) { Puppet() },
-            ]
-            for spawner in spawners {
-                spawner.act { context in
-                    try context.spawn("child") {
-                        Puppet(starting: { $0.stop() }, stopping: { _, _ in trap("overflow") })
+        @Test("a trap in stopping, after a stop in started, also fails the actor that spawned")
+        func stoppedInStart() async {
+            await #expect(processExitsWith: .success) {
+                let system = ActorSystem("passing", trapIsolation: .upTo(8))
+                let ends = Journal<String>()
+                system.onEvent { if case .actorStopped(let path, let reason) = $0 { ends.note("\(path) \(reason)") } }
+                let spawners = [
+                    try system.spawn("worker") { Puppet() },
+                    try system.spawn("own", options: SpawnOptions(runsOn: .ownThread)) { Puppet() },
+                ]
+                for spawner in spawners {
+                    spawner.act { context in
+                        try context.spawn("child") {
+                            Puppet(starting: { $0.stop() }, stopping: { _, _ in trap("overflow") })
+                        }
                     }
                 }
+                let names = ["/worker", "/worker/child", "/own", "/own/child"]
+                // Required, because otherwise the shutdown would wait forever.
+                try #require(Set(await ends.first(4)) == Set(names.map { "\($0) \(trapped)" }))
+                await system.shutdown()
+                #expect(system.threadCount == 0)
             }
-            let names = ["/worker", "/worker/child", "/own", "/own/child"]
-            // Required, because otherwise the shutdown would wait forever.
-            try #require(Set(await ends.first(4)) == Set(names.map { "\($0) \(trapped)" }))
-            await system.shutdown()
-            #expect(system.threadCount == 0)
+            await #expect(processExitsWith: .signal(trapSignal)) {
+                let system = ActorSystem("passing", trapIsolation: .upTo(8))
+                await Task(executorPreference: system.taskExecutor) {
+                    _ = try? system.spawn { Puppet(starting: { $0.stop() }, stopping: { _, _ in trap("overflow") }) }
+                }.value
+            }
         }
-        await #expect(processExitsWith: .signal(trapSignal)) {
-            let system = ActorSystem("passing", trapIsolation: .upTo(8))
-            await Task(executorPreference: system.taskExecutor) {
-                _ = try? system.spawn { Puppet(starting: { $0.stop() }, stopping: { _, _ in trap("overflow") }) }
-            }.value
+
+        @Test("traps in an instrument or a destructor fail the actor whose handler runs there", .proves("worker-6"))
+        func instrument() async {
+            await #expect(processExitsWith: .success) {
+                let system = ActorSystem("instrument", trapIsolation: .upTo(8), instrument: TrappingInstrument())
+                let ends = Journal<String>()
+                system.onEvent { if case .actorStopped(let path, let reason) = $0 { ends.note("\(path) \(reason)") } }
+                let target = try system.spawn("target") { Puppet() }
+                for name in ["begins", "ends"] { try system.spawn(name) { Puppet() }.act { _ in } }
+                try system.spawn("sender") { Puppet() }.act { _ in target.send(.note("")) }
+                // Made in the handler. If it were sent, the sender could be the last to release it.
+                try system.spawn("holder") { Puppet() }.act { _ in withExtendedLifetime(Bomb()) {} }
+                let keeper = try system.spawn("keeper") { [made = Counter()] in
+                    made.up()
+                    let bomb = Bomb()
+                    return Puppet(stopping: { _, _ in withExtendedLifetime(bomb) {} })
+                }
+                keeper.stop()
+                let names = ["begins", "ends", "sender", "holder", "keeper"]
+                #expect(Set(await ends.first(5)) == Set(names.map { "/\($0) \(trapped)" }))
+                // The other actors continue, including the one that only received a message.
+                try await system.spawn("other") { Puppet() }.settle()
+                target.stop()
+                await system.shutdown()
+                #expect(system.threadCount == 0)
+            }
+        }
+
+        @Test("a trap in an instrument loses only the message that it was called for")
+        func instrumentAmidMessages() async {
+            await #expect(processExitsWith: .success) {
+                struct Once: Instrument {
+                    let count = Counter()
+                    func handlerBegins(in actor: ActorInfo, mark: UInt64?) {
+                        guard actor.path == "/actor" else { return }
+                        count.up()
+                        if count.value == 3 { trap("overflow") }
+                    }
+                }
+                let system = ActorSystem("amid", trapIsolation: .upTo(8), instrument: Once())
+                let journal = Journal<Int>()
+                let actor = try system.spawn("actor", options: .permanent) { Puppet() }
+                let sender = try system.spawn { Puppet() }
+                sender.act { _ in for number in 0..<6 { actor.act { _ in journal.note(number) } } }
+                #expect(await journal.first(5) == [0, 1, 3, 4, 5])
+                await system.shutdown()
+            }
+        }
+
+        @Test("a trap in the destructor of a message that no actor received ends the process", .proves("worker-7"))
+        func outsideOfHandlers() async {
+            await #expect(processExitsWith: .signal(trapSignal)) {
+                let system = ActorSystem("letters", trapIsolation: .upTo(8))
+                let actor = try system.spawn { Puppet() }
+                actor.act { context in
+                    context.myself.act { [bomb = Bomb()] _ in withExtendedLifetime(bomb) {} }
+                    context.stop()
+                }
+                _ = await Journal<Int>().first(1)
+            }
+            await #expect(processExitsWith: .signal(trapSignal)) {
+                let system = ActorSystem("last", trapIsolation: .upTo(8), instrument: TrappingInstrument())
+                try system.spawn("last") { Puppet() }.act { $0.stop() }
+                _ = await Journal<Int>().first(1)
+            }
         }
     }
 
@@ -256,72 +322,6 @@
 
     private final class Bomb: Sendable {
         deinit { trap("overflow") }
-    }
-
-    @Test("traps in an instrument or a destructor fail the actor whose handler runs there", .proves("worker-6"))
-    func instrument() async {
-        await #expect(processExitsWith: .success) {
-            let system = ActorSystem("instrument", trapIsolation: .upTo(8), instrument: TrappingInstrument())
-            let ends = Journal<String>()
-            system.onEvent { if case .actorStopped(let path, let reason) = $0 { ends.note("\(path) \(reason)") } }
-            let target = try system.spawn("target") { Puppet() }
-            for name in ["begins", "ends"] { try system.spawn(name) { Puppet() }.act { _ in } }
-            try system.spawn("sender") { Puppet() }.act { _ in target.send(.note("")) }
-            // Made in the handler. If it were sent, the sender could be the last to release it.
-            try system.spawn("holder") { Puppet() }.act { _ in withExtendedLifetime(Bomb()) {} }
-            let keeper = try system.spawn("keeper") { [made = Counter()] in
-                made.up()
-                let bomb = Bomb()
-                return Puppet(stopping: { _, _ in withExtendedLifetime(bomb) {} })
-            }
-            keeper.stop()
-            let names = ["begins", "ends", "sender", "holder", "keeper"]
-            #expect(Set(await ends.first(5)) == Set(names.map { "/\($0) \(trapped)" }))
-            // The other actors continue, including the one that only received a message.
-            try await system.spawn("other") { Puppet() }.settle()
-            target.stop()
-            await system.shutdown()
-            #expect(system.threadCount == 0)
-        }
-    }
-
-    @Test("a trap in an instrument loses only the message that it was called for")
-    func instrumentAmidMessages() async {
-        await #expect(processExitsWith: .success) {
-            struct Once: Instrument {
-                let count = Counter()
-                func handlerBegins(in actor: ActorInfo, mark: UInt64?) {
-                    guard actor.path == "/actor" else { return }
-                    count.up()
-                    if count.value == 3 { trap("overflow") }
-                }
-            }
-            let system = ActorSystem("amid", trapIsolation: .upTo(8), instrument: Once())
-            let journal = Journal<Int>()
-            let actor = try system.spawn("actor", options: .permanent) { Puppet() }
-            let sender = try system.spawn { Puppet() }
-            sender.act { _ in for number in 0..<6 { actor.act { _ in journal.note(number) } } }
-            #expect(await journal.first(5) == [0, 1, 3, 4, 5])
-            await system.shutdown()
-        }
-    }
-
-    @Test("a trap in the destructor of a message that no actor received ends the process", .proves("worker-7"))
-    func outsideOfHandlers() async {
-        await #expect(processExitsWith: .signal(trapSignal)) {
-            let system = ActorSystem("letters", trapIsolation: .upTo(8))
-            let actor = try system.spawn { Puppet() }
-            actor.act { context in
-                context.myself.act { [bomb = Bomb()] _ in withExtendedLifetime(bomb) {} }
-                context.stop()
-            }
-            _ = await Journal<Int>().first(1)
-        }
-        await #expect(processExitsWith: .signal(trapSignal)) {
-            let system = ActorSystem("last", trapIsolation: .upTo(8), instrument: TrappingInstrument())
-            try system.spawn("last") { Puppet() }.act { $0.stop() }
-            _ = await Journal<Int>().first(1)
-        }
     }
 
     private struct AsyncTrapper: AsyncBehavior {
