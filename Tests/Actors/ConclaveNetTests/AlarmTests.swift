@@ -1,11 +1,12 @@
 #if os(Linux)
+    import ConclaveTestSupport
     import Dispatch
     import Testing
 
     @testable import Conclave
     @testable import ConclaveNet
 
-    @Suite("Timers and the watchdog of a system with sockets", .timeLimit(.minutes(2)))
+    @Suite("Timers and the watchdog of a system with sockets", .admitted(.alone), .timeLimit(.minutes(2)))
     struct AlarmTests {
         private static let hangLimit = Duration.seconds(45)
 

@@ -4,7 +4,7 @@ import Testing
 
 func contents(_ queue: borrowing ByteQueue) -> [UInt8] { Array(queue.bytes) }
 
-@Suite("Byte queue")
+@Suite("Byte queue", .admitted(.alone))
 struct ByteQueueTests {
     @Test("bytes leave in the order of arrival, in pieces of any size")
     func order() {

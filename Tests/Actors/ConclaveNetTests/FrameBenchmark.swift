@@ -7,7 +7,7 @@ import ConclaveTestSupport
 import Foundation
 import Testing
 
-@Suite("Frame benchmark", .serialized)
+@Suite("Frame benchmark", .admitted(.alone))
 struct FrameBenchmark {
     @Test(
         "frames in place and copied",

@@ -2,7 +2,7 @@ import ConclaveNet
 import ConclaveTestSupport
 import Testing
 
-@Suite("Frames")
+@Suite("Frames", .admitted(.alone))
 struct FrameCodecTests {
     static func encoded(_ payloads: [[UInt8]], codec: FrameCodec = FrameCodec()) -> [UInt8] {
         var buffer = SendBuffer()

@@ -2,7 +2,7 @@ import ConclaveNet
 import ConclaveTestSupport
 import Testing
 
-@Suite("Greetings of links")
+@Suite("Greetings of links", .admitted(.alone))
 struct GreetingTests {
     private static let tooBusy = LinkRefusal(9, "too busy")
     private static let hello = Greeting([1, 2, 3], refusals: [tooBusy])

@@ -2,7 +2,7 @@ import ConclaveNet
 import ConclaveTestSupport
 import Testing
 
-@Suite("Host names")
+@Suite("Host names", .admitted(.alone))
 struct HostAddressTests {
     private let failure = UnresolvedName(host: "a.test", reason: "no such name")
 

@@ -7,7 +7,7 @@
     import Testing
 
     /// In a separate process, because it counts the threads and descriptors of the whole process.
-    @Suite(.timeLimit(.minutes(3))) struct IdleListenerTests {
+    @Suite(.admitted(.alone), .timeLimit(.minutes(3))) struct IdleListenerTests {
         @Test("300 idle systems that listen keep no thread, and still answer", .proves("task-9"))
         func manySystems() async {
             await #expect(processExitsWith: .success) {

@@ -3,7 +3,7 @@ import Testing
 
 @testable import ConclaveNet
 
-@Suite("Pieces, marks and the window of a link")
+@Suite("Pieces, marks and the window of a link", .admitted(.alone))
 struct LinkSenderTests {
     private static let codec = FrameCodec().speaking(.v6)
     private static let patience = Duration.milliseconds(600)

@@ -1,9 +1,10 @@
+import ConclaveTestSupport
 import Synchronization
 import Testing
 
 /// The tests that open sockets run one after the other, because many at once are slower on two processors. Tests that
 /// count descriptors or memory run in a process of their own.
-@Suite("Loopback", .serialized, .timeLimit(.minutes(2)))
+@Suite("Loopback", .admitted(.alone), .timeLimit(.minutes(2)))
 enum Loopback {}
 
 /// Counts tokens that have not been released yet.

@@ -2,7 +2,7 @@ import ConclaveNet
 import ConclaveTestSupport
 import Testing
 
-@Suite("Secrets") struct SecretTests {
+@Suite("Secrets", .admitted(.alone)) struct SecretTests {
     private func hex(_ bytes: [UInt8]) -> String { bytes.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined() }
     private func bytes(_ byte: UInt8, _ count: Int) -> [UInt8] { [UInt8](repeating: byte, count: count) }
     private func bytes(_ text: String) -> [UInt8] { Array(text.utf8) }
@@ -61,7 +61,7 @@ import Testing
     }
 }
 
-@Suite("The exchange of proofs") struct SecretExchangeTests {
+@Suite("The exchange of proofs", .admitted(.alone)) struct SecretExchangeTests {
     private func side(_ side: SecretExchange.Side, secret: String = "s", to name: String = "1") -> SecretExchange {
         SecretExchange(side, .init(Secret(secret.utf8), acceptingSide: name)) { .random(in: .min ... .max) }
     }

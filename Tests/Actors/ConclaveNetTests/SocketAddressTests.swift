@@ -1,7 +1,8 @@
 import ConclaveNet
+import ConclaveTestSupport
 import Testing
 
-@Suite("Socket addresses")
+@Suite("Socket addresses", .admitted(.alone))
 struct SocketAddressTests {
     @Test(
         "an address reads as it is written",

@@ -48,7 +48,7 @@ private final class Wire: ByteStream, SocketWatch {
     func shutdown() {}
 }
 
-@Suite("An encrypted connection") struct TLSConnectionTests {
+@Suite("An encrypted connection", .admitted(.alone)) struct TLSConnectionTests {
     private let wire = Wire()
     private let io: ConnectionIO
     private let pair: TLSPair

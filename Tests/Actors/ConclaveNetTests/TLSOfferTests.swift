@@ -1,8 +1,9 @@
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveNet
 
-@Suite("Whether a link offers TLS") struct TLSOfferTests {
+@Suite("Whether a link offers TLS", .admitted(.alone)) struct TLSOfferTests {
     private let declines: [LinkFailure] = [.refusedByPeer(.encryptionMissing), .encryption(.unanswered)]
 
     @Test("a link that requires encryption never falls back")

@@ -69,7 +69,7 @@ final class TLSPair {
     }
 }
 
-@Suite("TLS in memory") struct TLSSessionTests {
+@Suite("TLS in memory", .admitted(.alone)) struct TLSSessionTests {
     private let text = Array("a stored value".utf8)
 
     @Test("bytes arrive intact in both directions, however they are split", arguments: testSeeds(count: 12))

@@ -9,7 +9,7 @@ import Testing
 ///
 /// Each actor repeats only one call. Otherwise, a call that synchronises with the thread that abandons the code would
 /// hide the races of the other calls from the thread sanitizer.
-@Suite(.timeLimit(.minutes(30))) struct AbandonmentStressTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(30))) struct AbandonmentStressTests {
     @Test("code can be abandoned during any call, and its actor continues")
     func duringCalls() async throws {
         let end = ContinuousClock.now + stressDuration(0)

@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Dispatch
 import Testing
 
-@Suite struct ActorTests {
+@Suite(.admitted(.alone)) struct ActorTests {
     @Test("messages from one sender are received in the order sent")
     func answers() async throws {
         let system = ActorSystem("bank")

@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 /// Calls every public function that takes an actor or a system, after or during its end.
-@Suite(.timeLimit(.minutes(2))) struct AfterTheEndTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(2))) struct AfterTheEndTests {
     private struct Opened: OpenBehavior {
         enum Message: Sendable { case ask(Reply<Int>) }
         mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {

@@ -4,7 +4,7 @@ import Dispatch
 import Testing
 
 /// Actions that return a value, and agents with names.
-@Suite(.timeLimit(.minutes(1))) struct AgentAskTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct AgentAskTests {
     private let system = ActorSystem("agents", failureOutput: .none)
 
     @Test("ask changes the state and returns a value in one step", .proves("agent-12"))

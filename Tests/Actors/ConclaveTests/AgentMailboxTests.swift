@@ -4,7 +4,7 @@ import Dispatch
 import Testing
 
 /// Actions wait in the agent's mailbox, so all rules of a mailbox apply to them.
-@Suite(.timeLimit(.minutes(1))) struct AgentMailboxTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct AgentMailboxTests {
     private let system = ActorSystem("agents", failureOutput: .none)
 
     @Test(

@@ -4,7 +4,7 @@ import Dispatch
 import Testing
 
 /// What `snapshot` returns if nothing has read the agent before.
-@Suite(.timeLimit(.minutes(1))) struct AgentSnapshotTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct AgentSnapshotTests {
     /// Returns an idle agent that has run 100 actions.
     private static func filled(_ agent: Agent<[Int]>) async throws -> Agent<[Int]> {
         for number in 0..<100 { agent.send { $0.append(number) } }

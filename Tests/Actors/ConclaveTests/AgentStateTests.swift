@@ -4,7 +4,7 @@ import Dispatch
 import Testing
 
 /// Reading, validating and watching the state of an agent.
-@Suite(.timeLimit(.minutes(1))) struct AgentStateTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct AgentStateTests {
     private let system = ActorSystem("agents", failureOutput: .none)
 
     /// Counts how often a change had to duplicate its storage.

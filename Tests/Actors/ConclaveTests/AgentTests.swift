@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Dispatch
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct AgentTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct AgentTests {
     @Test("an agent runs one action at a time, in the order sent", .proves("agent-1"))
     func order() async throws {
         let system = ActorSystem("agents")

@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 /// Each kind of failure of an ask, once from a task and once from an actor.
-@Suite(.timeLimit(.minutes(1))) struct AskContractTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct AskContractTests {
     /// A server that is asked by a task and by an actor.
     private struct Scene {
         let world = SteppedWorld(restartIntensity: RestartIntensity(10, per: .seconds(5)))

@@ -4,7 +4,7 @@ import Testing
 @testable import Conclave
 
 /// Each actor keeps its own waits, so several threads can find the same cycle.
-@Suite(.timeLimit(.minutes(3))) struct AskCycleRaceTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(3))) struct AskCycleRaceTests {
     @Test("exactly one ask fails if several threads close a cycle together", .proves("ask-9"), arguments: [2, 3, 5])
     func racingCycle(size: Int) async throws {
         let system = ActorSystem("ring", workers: size)

@@ -25,7 +25,7 @@ private func outcome(_ body: () async throws -> Int) async -> String {
 }
 
 /// Handlers that await each other. Virtual time does not pass, so no ask here ends by a timeout unless a test says so.
-@Suite(.timeLimit(.minutes(1))) struct AskCycleTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct AskCycleTests {
     private let world = SteppedWorld()
     private let results = Journal<String>()
     private let a: Awaiting

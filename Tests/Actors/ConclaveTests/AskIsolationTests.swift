@@ -4,7 +4,7 @@ import Dispatch
 import Testing
 
 /// With default settings, an asking task and the handler are independent of each other.
-@Suite(.timeLimit(.minutes(2))) struct AskIsolationTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(2))) struct AskIsolationTests {
     /// Starts a task that first makes many quick asks. An actor's past must not change how it is asked.
     private static func caller<Value: Sendable>(
         of actor: ActorRef<Puppet.Message>,

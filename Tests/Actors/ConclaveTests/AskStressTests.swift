@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 /// Replies that race with the asker's spin, its suspension, its timeout and its cancellation.
-@Suite(.timeLimit(.minutes(30))) struct AskStressTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(30))) struct AskStressTests {
     private enum Question {
         case echo(Int, work: Int, Reply<Int>)
         case keep(Reply<Int>, then: @Sendable () -> Void)

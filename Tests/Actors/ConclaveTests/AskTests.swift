@@ -1,7 +1,8 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct AskTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct AskTests {
     @Test("an ask without a reply fails after its timeout, and a late reply is discarded")
     func timeout() async throws {
         let world = SteppedWorld()

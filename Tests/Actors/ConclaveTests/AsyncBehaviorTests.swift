@@ -18,7 +18,7 @@ private func inSystem(
     #expect(system.threadCount == 0)
 }
 
-@Suite(.timeLimit(.minutes(2))) struct AsyncBehaviorTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(2))) struct AsyncBehaviorTests {
     @Test("while an asynchronous handler awaits, the actor's messages wait, in order", .proves("shape-5"))
     func notReentrant() async throws {
         try await inSystem { system in

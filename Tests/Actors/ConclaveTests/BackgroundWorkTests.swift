@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct BackgroundWorkTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct BackgroundWorkTests {
     @Test("the result of background work, or its error, comes back as a message", .proves("timer-9"))
     func results() async throws {
         let system = ActorSystem("work")

@@ -5,7 +5,7 @@ import Testing
 
 @testable import Conclave
 
-@Suite(.timeLimit(.minutes(3))) struct BacklogTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(3))) struct BacklogTests {
     /// Notes each number. The padding selects the size of its nodes.
     private struct Recorder<Padding: Sendable>: Behavior {
         typealias Message = (number: Int, padding: Padding)

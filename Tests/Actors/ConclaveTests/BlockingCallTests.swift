@@ -4,7 +4,7 @@ import Foundation
 import Testing
 
 /// Calls that wait, made by an actor's code. An optimised build must print the messages too.
-@Suite(.timeLimit(.minutes(2))) struct BlockingCallTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(2))) struct BlockingCallTests {
     @Test("a blocking action can wait for agents and actors, but not for its own agent", .proves("agent-11"))
     func inBlockingAction() async {
         await #expect(processExitsWith: .success) {

@@ -4,7 +4,7 @@ import Dispatch
 import Testing
 
 /// Without a watchdog: only announced blocking counts.
-@Suite(.timeLimit(.minutes(2))) struct BlockingTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(2))) struct BlockingTests {
     @Test("context.blocking starts a replacement worker first", .proves("worker-2"))
     func replacement() async throws {
         let system = ActorSystem("blocking", workers: 1, watchdog: nil)

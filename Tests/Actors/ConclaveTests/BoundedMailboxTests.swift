@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct BoundedMailboxTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct BoundedMailboxTests {
     /// A world with one actor with this mailbox, the messages that it receives, and the events.
     private struct Scene {
         let world: SteppedWorld

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Conclave
 
-@Suite struct BoundedQueueTests {
+@Suite(.admitted(.alone)) struct BoundedQueueTests {
     @Test("a bounded queue behaves like a plain array under random operations")
     func reference() {
         var random = TestRandom.seeded()

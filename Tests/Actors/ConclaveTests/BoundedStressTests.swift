@@ -4,7 +4,7 @@ import Foundation
 import Testing
 
 /// Bounded mailboxes under random load.
-@Suite(.timeLimit(.minutes(30))) struct BoundedStressTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(30))) struct BoundedStressTests {
     @Test("each message to a bounded mailbox is received, returned or a dead letter")
     func everything() async throws {
         var random = TestRandom.seeded()

@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 /// The rules about a running handler, for each way in which an actor can be busy with a message.
-@Suite(.timeLimit(.minutes(1))) struct BusyActorTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct BusyActorTests {
     enum Way: CaseIterable {
         case running, awaiting, holding
 

@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 /// Calls of a cancelled task that would not have to wait, and what a caller leaves behind when it gives up.
-@Suite(.timeLimit(.minutes(1))) struct CancellationTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct CancellationTests {
     private func whileCancelled(_ body: @escaping @Sendable () async -> Void) async {
         await Task {
             withUnsafeCurrentTask { $0?.cancel() }

@@ -4,7 +4,7 @@ import Dispatch
 import Testing
 
 /// Cancels tasks that wait for an actor or a system.
-@Suite(.timeLimit(.minutes(1))) struct CancelledWaitTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct CancelledWaitTests {
     /// The result of `body` in a task that is cancelled before it begins or while it waits.
     private func outcome(cancelledBefore: Bool, _ body: @escaping @Sendable () async throws -> Void) async -> String {
         let begun = Journal<Int>()

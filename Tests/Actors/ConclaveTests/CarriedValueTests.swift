@@ -28,7 +28,7 @@ private enum Trace {
     }
 }
 
-@Suite(.timeLimit(.minutes(1))) struct CarriedValueTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct CarriedValueTests {
     private let world = SteppedWorld(instrument: Trace.Carrier())
     private let seen = Journal<String>()
     private static let mailboxes = [Mailbox.unbounded, .bounded(10, overflow: .suspendSender)]

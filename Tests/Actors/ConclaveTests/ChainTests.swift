@@ -5,7 +5,7 @@ import Testing
 
 /// Long chains of objects that own each other must be released without recursion. Each test runs in a separate process,
 /// because a stack overflow ends it.
-@Suite(.timeLimit(.minutes(3))) struct ChainTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(3))) struct ChainTests {
     private static var length: Int { testSize(quick: 20_000, full: 100_000) }
 
     /// Asks another `Asker` before it replies.

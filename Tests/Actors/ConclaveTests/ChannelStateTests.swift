@@ -3,7 +3,7 @@ import Testing
 
 @testable import Conclave
 
-@Suite struct ChannelStateTests {
+@Suite(.admitted(.alone)) struct ChannelStateTests {
     private typealias State = ChannelState<Int, String, String>
 
     private var front = Ring<Int>()

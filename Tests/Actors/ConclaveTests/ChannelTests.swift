@@ -3,7 +3,7 @@ import Testing
 
 @testable import Conclave
 
-@Suite(.timeLimit(.minutes(1))) struct ChannelTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct ChannelTests {
     @Test("each value is received once, and values of one sender in the order sent", .proves("channel-1"))
     func manyToMany() async throws {
         let channel = Channel<(sender: Int, number: Int)>(capacity: 7)

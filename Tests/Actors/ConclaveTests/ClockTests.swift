@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct ClockTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct ClockTests {
     @Test("instants can be compared, moved and subtracted without overflow")
     func arithmetic() async {
         let system = ActorSystem("clock")

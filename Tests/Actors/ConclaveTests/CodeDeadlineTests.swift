@@ -3,7 +3,7 @@ import Testing
 
 @testable import Conclave
 
-@Suite struct CodeDeadlineTests {
+@Suite(.admitted(.alone)) struct CodeDeadlineTests {
     private static let second: UInt64 = 1_000_000_000
 
     /// Three threads each post one order. The actor takes mail, handles it and restarts. Each step is atomic.

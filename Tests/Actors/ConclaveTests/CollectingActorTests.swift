@@ -1,7 +1,8 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct CollectingActorTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct CollectingActorTests {
     @Test("an actor that runs after the ready ones waits for all their messages")
     func runsLast() async throws {
         let system = ActorSystem("collecting", workers: 1, watchdog: nil)

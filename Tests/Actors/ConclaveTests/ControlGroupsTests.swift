@@ -4,7 +4,7 @@ import Testing
 
 @testable import Conclave
 
-@Suite struct ControlGroupsTests {
+@Suite(.admitted(.alone)) struct ControlGroupsTests {
     private static let version1 = """
         30 25 0:26 / /cg rw - tmpfs tmpfs rw,mode=755
         32 30 0:29 / /cg/cpuset rw,relatime - cgroup cgroup rw,cpuset

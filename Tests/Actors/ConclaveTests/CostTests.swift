@@ -6,7 +6,11 @@ import Testing
 /// The cost of an operation on one actor must not grow with the number of related actors or messages.
 ///
 /// These tests count steps and read no clock. `Steps` lists the work that they cannot see.
-@Suite(.timeLimit(.minutes(3)), .enabled(if: Steps.areCounted, "this build or system cannot count steps"))
+@Suite(
+    .admitted(.alone),
+    .timeLimit(.minutes(3)),
+    .enabled(if: Steps.areCounted, "this build or system cannot count steps")
+)
 struct CostTests {
     private static let sizes = (few: 200, many: 1_600)
     /// Linear work grows 8 times, and quadratic work 64 times. The margin is for heaps, binary searches and

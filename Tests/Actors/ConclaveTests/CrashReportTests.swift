@@ -1,9 +1,10 @@
 #if os(Linux)
+    import ConclaveTestSupport
     import Foundation
     import Testing
 
     /// A trap that is not isolated must end a process as usual. Each test runs a program.
-    @Suite(.timeLimit(.minutes(2))) struct CrashReportTests {
+    @Suite(.admitted(.alone), .timeLimit(.minutes(2))) struct CrashReportTests {
         private struct Outcome {
             var signal: Int32?
             var report: String

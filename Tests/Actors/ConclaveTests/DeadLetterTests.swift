@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct DeadLetterTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct DeadLetterTests {
     private func letters(in world: SteppedWorld) -> Journal<DeadLetter> {
         let journal = Journal<DeadLetter>()
         world.system.onEvent { if case .deadLetter(let letter) = $0 { journal.note(letter) } }

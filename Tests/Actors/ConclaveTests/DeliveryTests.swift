@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct DeliveryTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct DeliveryTests {
     @Test("messages of each of eight senders arrive in the order sent", .proves("mail-1"))
     func orderOfEachSender() async throws {
         struct Numbered: Behavior {

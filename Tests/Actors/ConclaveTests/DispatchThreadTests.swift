@@ -6,7 +6,7 @@ import Testing
 @testable import Conclave
 
 /// How actors share Dispatch's threads with their host. In separate processes, because the limits are per process.
-@Suite(.timeLimit(.minutes(3))) struct DispatchThreadTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(3))) struct DispatchThreadTests {
     @Test("the main actor runs beside 270 systems with timers", .proves("task-9"))
     func mainActor() async {
         await #expect(processExitsWith: .success) {

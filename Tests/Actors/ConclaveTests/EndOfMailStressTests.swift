@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(30))) struct EndOfMailStressTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(30))) struct EndOfMailStressTests {
     @Test("a message for which sendWhenRoom succeeds is received despite stopAfterMail", arguments: [false, true])
     func race(isBounded: Bool) async throws {
         let end = ContinuousClock.now + stressDuration(testSize(quick: 0.4, full: 2)) / 2

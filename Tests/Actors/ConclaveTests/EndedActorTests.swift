@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 /// What ends together with an actor.
-@Suite(.timeLimit(.minutes(1))) struct EndedActorTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct EndedActorTests {
     private struct Keeper: Behavior {
         let replies: Journal<Reply<Int>>
         func receive(_ reply: consuming Reply<Int>, _ context: borrowing Context<Reply<Int>>) { replies.note(reply) }

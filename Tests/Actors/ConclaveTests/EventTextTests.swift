@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite struct EventTextTests {
+@Suite(.admitted(.alone)) struct EventTextTests {
     @Test("events print as sentences", .proves("observe-3"))
     func sentences() async throws {
         let texts: [(SystemEvent, String)] = [

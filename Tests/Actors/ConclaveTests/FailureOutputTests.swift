@@ -4,7 +4,7 @@ import Testing
 
 @testable import Conclave
 
-@Suite(.timeLimit(.minutes(2))) struct FailureOutputTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(2))) struct FailureOutputTests {
     /// An exit test observes only what is printed before its body returns, and the log prints on another thread.
     private static func waitForOutput() { while !FailureLog.shared.finish() {} }
 

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Conclave
 
-@Suite(.timeLimit(.minutes(1))) struct FairSelectTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct FairSelectTests {
     @Test("the channel that was served least recently is tried first")
     func order() {
         let turns = SelectTurns(lastTurns: [7, 0, 3, 0])

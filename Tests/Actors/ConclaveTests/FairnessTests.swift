@@ -4,7 +4,7 @@ import Dispatch
 import Testing
 
 /// An actor must not hold a worker longer than its batch while another is ready.
-@Suite(.timeLimit(.minutes(1))) struct FairnessTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct FairnessTests {
     @Test(
         "an actor holds its worker for at most one batch while others are ready",
         .proves("mail-5"),

@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 /// Messages that `started` sends to its own actor (OTP's `handle_continue`).
-@Suite(.timeLimit(.minutes(1))) struct FirstMessageTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct FirstMessageTests {
     @Test(
         "messages that started sends to its own actor come before waiting messages",
         .proves("start-2"),

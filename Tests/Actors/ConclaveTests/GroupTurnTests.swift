@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct GroupTurnTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct GroupTurnTests {
     @Test("members take turns in the order they joined, while others join and leave", .proves("name-7"))
     func turns() async throws {
         let world = SteppedWorld()

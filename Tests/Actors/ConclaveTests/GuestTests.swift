@@ -4,7 +4,7 @@ import Foundation
 import Testing
 
 /// What the library leaves to its host. In separate processes, because these resources belong to the whole process.
-@Suite(.timeLimit(.minutes(2))) struct GuestTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(2))) struct GuestTests {
     @Test("asks do not set the hook of Swift's global executor", .proves("task-9"))
     func hook() async {
         await #expect(processExitsWith: .success) {

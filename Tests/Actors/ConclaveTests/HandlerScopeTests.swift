@@ -5,7 +5,7 @@ import Testing
 @testable import Conclave
 
 /// A handler may prefer another executor, and is still its actor's code.
-@Suite(.timeLimit(.minutes(2))) struct HandlerScopeTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(2))) struct HandlerScopeTests {
     enum Preference: CaseIterable { case global, workers }
 
     private let system = ActorSystem("scopes", workers: 2, failureOutput: .none)

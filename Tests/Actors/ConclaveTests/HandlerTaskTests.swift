@@ -5,7 +5,7 @@ import Testing
 @testable import Conclave
 
 /// Code belongs to a handler because of its task, whichever thread runs it.
-@Suite(.timeLimit(.minutes(1))) struct HandlerTaskTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct HandlerTaskTests {
     private let system = ActorSystem("tasks", failureOutput: .none)
     private let shared = Program.SwiftActor()
     private let journal = Journal<String>()

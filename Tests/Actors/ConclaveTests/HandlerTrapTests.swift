@@ -5,7 +5,7 @@
     import Testing
 
     /// A trap in asynchronous code fails the actor whose task it is. Each test runs in a separate process.
-    @Suite(.timeLimit(.minutes(3))) struct HandlerTrapTests {
+    @Suite(.admitted(.alone), .timeLimit(.minutes(3))) struct HandlerTrapTests {
         private struct TrapsInStart: AsyncBehavior {
             func started(_ context: borrowing Context<Void>) async throws { fatalError("planned") }
             func receive(_ message: consuming Void, _ context: borrowing Context<Void>) async {}

@@ -5,7 +5,7 @@ import Testing
 @testable import Conclave
 
 /// A handler and its child tasks take turns, however long one of them runs.
-@Suite(.timeLimit(.minutes(2))) struct HandlerTurnTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(2))) struct HandlerTurnTests {
     enum Suspension: CaseIterable { case swiftActor, mainActor, otherExecutor, yield, sleep }
 
     @globalActor actor Global { static let shared = Global() }

@@ -1,7 +1,8 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(5))) struct HeldMailboxStressTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(5))) struct HeldMailboxStressTests {
     private struct Successor: Behavior {
         func receive(_ request: consuming (Int, Reply<Int>), _ context: borrowing Context<(Int, Reply<Int>)>) {
             request.1(request.0 + 1)

@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 /// Asks whose answer is the next message of the actor that asked.
-@Suite(.timeLimit(.minutes(1))) struct HeldMailboxTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct HeldMailboxTests {
     private let world = SteppedWorld()
     private let journal = Journal<String>()
     private let replies = Journal<Reply<Int>>()

@@ -4,7 +4,7 @@ import Dispatch
 import Testing
 
 /// Hooks that await or throw.
-@Suite(.timeLimit(.minutes(1))) struct HookTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct HookTests {
     private struct Cart: AsyncBehavior {
         typealias Act = @Sendable (borrowing Context<String>) async throws -> Void
         let journal: Journal<String>

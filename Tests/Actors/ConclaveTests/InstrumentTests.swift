@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Synchronization
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct InstrumentTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct InstrumentTests {
     /// Notes each call. The mark of a message is its number.
     private struct Recorder: Instrument {
         let journal = Journal<String>()

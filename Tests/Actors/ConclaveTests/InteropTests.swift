@@ -10,7 +10,7 @@ import Testing
 #endif
 
 /// Actors together with Swift's own tasks and actors.
-@Suite(.timeLimit(.minutes(2))) struct InteropTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(2))) struct InteropTests {
     @Test("a task on the system's executor can ask actors and await the replies", .proves("task-1"))
     func task() async throws {
         let system = ActorSystem("interop")

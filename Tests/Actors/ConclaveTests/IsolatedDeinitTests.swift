@@ -5,7 +5,7 @@ import Testing
 @testable import Conclave
 
 /// Swift 6.2's runtime corrupts its heap if an `isolated deinit` runs outside a task while a task-local value is bound.
-@Suite(.timeLimit(.minutes(1))) struct IsolatedDeinitTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct IsolatedDeinitTests {
     private static let local = TaskLocal<Int?>(wrappedValue: nil)
 
     private struct Carrier: ActorInstrument {

@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 /// Keyed actors that hold replies or ask each other.
-@Suite(.timeLimit(.minutes(1))) struct KeyedAskTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct KeyedAskTests {
     private typealias Keyed = ActorRef<KeyedMessage<Int, Holder.Message>>
 
     /// Keeps replies in an object, where no search of its state could find them.

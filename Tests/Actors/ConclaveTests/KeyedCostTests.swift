@@ -4,7 +4,11 @@ import Testing
 @testable import Conclave
 
 /// Actors without a key must not pay for keyed actors.
-@Suite(.timeLimit(.minutes(1)), .enabled(if: Steps.areCounted, "this build or system cannot count steps"))
+@Suite(
+    .admitted(.alone),
+    .timeLimit(.minutes(1)),
+    .enabled(if: Steps.areCounted, "this build or system cannot count steps")
+)
 struct KeyedCostTests {
     private typealias Keyed = ActorRef<KeyedMessage<Int, AsyncPuppet.Message>>
 

@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct KeyedEndTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct KeyedEndTests {
     @Test(
         "messages behind the end of a keyed actor reach the next one, in order",
         .proves("key-1"),

@@ -1,9 +1,10 @@
 import Conclave
+import ConclaveTestSupport
 import Dispatch
 import Testing
 
 /// Keyed actors with unusual state, failing loads and slow hooks.
-@Suite(.timeLimit(.minutes(1))) struct KeyedFaultTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct KeyedFaultTests {
     private let world = SteppedWorld()
     private let journal = Journal<String>()
 

@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 /// Keyed actors that end by themselves while their parent lets them finish their mail.
-@Suite(.timeLimit(.minutes(1))) struct KeyedLastMailTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct KeyedLastMailTests {
     private let world = SteppedWorld()
     private let journal = Journal<String>()
 

@@ -4,7 +4,7 @@ import Dispatch
 import Testing
 
 /// The ways in which a `Reply` reaches a keyed actor, and what long asks cost the other keys.
-@Suite(.timeLimit(.minutes(1))) struct KeyedReplyTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct KeyedReplyTests {
     private typealias Keyed = ActorRef<KeyedMessage<Int, Puppet.Message>>
 
     private let world = SteppedWorld()

@@ -5,7 +5,7 @@ import Synchronization
 import Testing
 
 /// Keyed actors that load and save state.
-@Suite(.timeLimit(.minutes(1))) struct KeyedStateTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct KeyedStateTests {
     private typealias Puppets = ActorRef<KeyedMessage<Int, Puppet.Message>>
 
     private let world = SteppedWorld()

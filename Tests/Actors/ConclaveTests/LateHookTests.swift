@@ -3,7 +3,7 @@ import Testing
 
 @testable import Conclave
 
-@Suite struct LateHookTests {
+@Suite(.admitted(.alone)) struct LateHookTests {
     @Test("a stopping hook that begins after its deadline gets the whole timeout", .proves("stop-4"))
     func lateHook() async throws {
         let world = SteppedWorld()

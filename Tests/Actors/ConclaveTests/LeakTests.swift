@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(5))) struct LeakTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(5))) struct LeakTests {
     // In a separate process, because other tests use systems and nodes too.
     @Test("after shutdown no actor, node, timer, thread or system is left")
     func counters() async {

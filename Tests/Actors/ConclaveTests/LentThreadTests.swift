@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 /// Asks of tasks on the system's executor, which lend their thread to an actor with `borrowsTaskThreads`.
-@Suite(.timeLimit(.minutes(2))) struct LentThreadTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(2))) struct LentThreadTests {
     private static func onExecutor<Result: Sendable>(
         of system: ActorSystem,
         _ body: @escaping @Sendable () async throws -> Result

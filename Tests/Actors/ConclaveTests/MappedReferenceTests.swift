@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct MappedReferenceTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct MappedReferenceTests {
     private let journal = Journal<String>()
 
     @Test("messages through a reference and through its mappings arrive in the order sent", .proves("ask-14"))

@@ -10,7 +10,7 @@ import Testing
     import Darwin
 #endif
 
-@Suite struct MemoryTests {
+@Suite(.admitted(.alone)) struct MemoryTests {
     @Test("actors that start and stop do not increase the memory in use")
     func spawnStop() async {
         #if os(Linux)

@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct MirrorTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct MirrorTests {
     private let world = SteppedWorld()
 
     /// Whether `Mirror` shows a stored property of a class, which another thread may be changing.

@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct MonitorTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct MonitorTests {
     @Test("a monitor reports the end of its target once, with the reason")
     func down() async throws {
         let world = SteppedWorld()

@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct NamedTimerTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct NamedTimerTests {
     private let world = SteppedWorld()
     private let journal = Journal<String>()
 

@@ -1,12 +1,13 @@
 // Imports what most programs import beside this library: an ambiguous name would not compile.
 
 import Conclave
+import ConclaveTestSupport
 import Dispatch
 import Foundation
 import Synchronization
 import Testing
 
-@Suite struct NamesTests {
+@Suite(.admitted(.alone)) struct NamesTests {
     @Test("no public name is also in Foundation, Dispatch or Synchronization")
     func unambiguous() {
         let types: [Any.Type] = [

@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct OpenBehaviorTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct OpenBehaviorTests {
     private struct Account: OpenBehavior {
         enum Message { case deposit(Int), total(Reply<Int>) }
         var total = 0

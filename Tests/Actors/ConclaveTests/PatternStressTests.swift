@@ -4,7 +4,7 @@ import Testing
 @testable import Conclave
 
 /// Pools, keyed actors and channels under load from many tasks.
-@Suite(.timeLimit(.minutes(30))) struct PatternStressTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(30))) struct PatternStressTests {
     /// The three tests share the suite's time.
     private let end = ContinuousClock.now + stressDuration(testSize(quick: 0.6, full: 3)) / 3
 

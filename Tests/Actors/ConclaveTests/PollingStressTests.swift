@@ -4,7 +4,7 @@ import Dispatch
 import Testing
 
 /// The wake-up protocol of workers that wait for events.
-@Suite(.timeLimit(.minutes(30))) struct PollingStressTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(30))) struct PollingStressTests {
     /// Each step waits for the one before, so a single lost wake-up stops the test.
     @Test("events, messages, jobs and blocked handlers lose no wake-up", arguments: [1, 2, 4])
     func wakeUps(_ workers: Int) async throws {

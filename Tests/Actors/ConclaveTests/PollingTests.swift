@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Dispatch
 import Synchronization
 import Testing
@@ -18,7 +19,7 @@ private final class Flag: Sendable {
 private func currentThread() -> UInt { UInt(bitPattern: pthread_self().hashValue) }
 
 /// Workers that wait for events from outside.
-@Suite(.timeLimit(.minutes(2))) struct PollingTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(2))) struct PollingTests {
     @Test("the worker that waits for an event runs the actor that it wakes")
     func sameThread() async throws {
         // The watchdog would let another worker take over if this one got no processor for 20 ms.

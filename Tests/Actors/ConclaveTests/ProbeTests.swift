@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct ProbeTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct ProbeTests {
     @Test("a probe returns messages in order, waits for the next one, and takes each once", .proves("observe-9"))
     func messages() async throws {
         let system = ActorSystem("probe")

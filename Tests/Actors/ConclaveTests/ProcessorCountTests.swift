@@ -8,7 +8,7 @@ import ConclaveSystem
 
     @testable import Conclave
 
-    @Suite struct ProcessorCountTests {
+    @Suite(.admitted(.alone)) struct ProcessorCountTests {
         /// `sched_getaffinity` or `sched_setaffinity`, which Swift does not import.
         private typealias Affinity = @convention(c) (pid_t, Int, UnsafeMutableRawPointer) -> Int32
 

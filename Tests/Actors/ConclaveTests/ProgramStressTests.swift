@@ -5,7 +5,7 @@ import Testing
 @testable import ConclaveActorSimulation
 
 /// Seeded programs that combine all kinds of actors, mailboxes, links, restarts, stops and callers: see `Program`.
-@Suite struct ProgramStressTests {
+@Suite(.admitted(.alone)) struct ProgramStressTests {
     @Test("generated programs keep the contract in a simulation", .proves("mail-1", "mail-4", "ask-8", "stop-8"))
     func simulatedPrograms() throws {
         for seed in testSeeds(count: testSize(quick: 100, full: 1000)) {

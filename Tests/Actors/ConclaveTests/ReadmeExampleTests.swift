@@ -62,7 +62,7 @@ private enum Readme {
     }
 }
 
-@Suite struct ReadmeExampleTests {
+@Suite(.admitted(.alone)) struct ReadmeExampleTests {
     private func check(_ heading: String, _ run: ((Any) -> Void) async throws -> Void) async throws {
         let example = try ReadmeExample(heading)
         var printed: [String] = []

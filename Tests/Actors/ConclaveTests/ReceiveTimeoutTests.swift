@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct ReceiveTimeoutTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct ReceiveTimeoutTests {
     private func idler(_ options: SpawnOptions = SpawnOptions()) throws -> (
         SteppedWorld, Journal<String>, ActorRef<Puppet.Message>
     ) {

@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Dispatch
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct RegistryTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct RegistryTests {
     @Test("a name belongs to one actor, which is found by name and message type", .proves("name-1"))
     func lookup() async throws {
         let system = ActorSystem("registry")
@@ -141,7 +141,7 @@ import Testing
     }
 }
 
-@Suite(.timeLimit(.minutes(1))) struct GroupTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct GroupTests {
     @Test("a broadcast reaches all members in the order they joined", .proves("name-4"))
     func broadcast() async throws {
         let world = SteppedWorld()

@@ -4,7 +4,7 @@ import Dispatch
 import Foundation
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct ReplyTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct ReplyTests {
     private struct Refused: Error, Equatable { let amount: Int }
 
     private struct Purse: Behavior {

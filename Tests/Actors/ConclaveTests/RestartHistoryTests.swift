@@ -3,7 +3,7 @@ import Testing
 
 @testable import Conclave
 
-@Suite struct RestartHistoryTests {
+@Suite(.admitted(.alone)) struct RestartHistoryTests {
     private let second: UInt64 = 1_000_000_000
 
     /// Whether each restart at these times in nanoseconds is allowed, with a new history.

@@ -6,7 +6,7 @@ import Testing
 @testable import Conclave
 
 /// The callers of an asynchronous actor with a backlog are resumed by a task, and must not notice that.
-@Suite(.timeLimit(.minutes(3))) struct ResumeQueueTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(3))) struct ResumeQueueTests {
     /// A task never spins for an actor with a bounded mailbox.
     private static var withoutSpin: SpawnOptions { SpawnOptions(mailbox: .bounded(10, overflow: .rejectNewest)) }
 

@@ -1,8 +1,9 @@
 import Conclave
+import ConclaveTestSupport
 import Dispatch
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct SchedulerTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct SchedulerTests {
     @Test("as many actors run at the same time as there are workers", arguments: [2, 3, 8])
     func parallelism(_ workers: Int) async throws {
         let system = ActorSystem("parallel", workers: workers)

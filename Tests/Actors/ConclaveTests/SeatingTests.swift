@@ -1,8 +1,9 @@
+import ConclaveTestSupport
 import Testing
 
 @testable import Conclave
 
-@Suite struct SeatingTests {
+@Suite(.admitted(.alone)) struct SeatingTests {
     /// The threads of a scheduler. Each step is one section under the scheduler's lock.
     private struct World: Hashable {
         enum Thread {

@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct SelectTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct SelectTests {
     private enum Event: Hashable {
         case number(Int)
         case word(String)

@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct SelectTimeoutTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct SelectTimeoutTests {
     private let world = SteppedWorld()
     private let channel = Channel<Int>(capacity: 1)
 

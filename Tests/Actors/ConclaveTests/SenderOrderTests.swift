@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 /// One sender's order, if it mixes the ways to send.
-@Suite(.timeLimit(.minutes(1))) struct SenderOrderTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct SenderOrderTests {
     private enum Note: Sendable { case text(String), request(String, Reply<Void>) }
 
     private struct Notebook: OpenBehavior {

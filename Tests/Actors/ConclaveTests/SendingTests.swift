@@ -9,7 +9,7 @@ private final class Node {
     init(_ value: Int) { self.value = value }
 }
 
-@Suite(.timeLimit(.minutes(2))) struct SendingTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(2))) struct SendingTests {
     private struct Keeper: Behavior {
         enum Message {
             case graph(Node)

@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct ServiceTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct ServiceTests {
     @Test("run() shuts the system down when its task is cancelled, and then returns", .proves("stop-17"))
     func cancellation() async throws {
         let system = ActorSystem("service")

@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 /// The hooks, handlers and references of an actor.
-@Suite(.timeLimit(.minutes(1))) struct ShapeTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct ShapeTests {
     @Test("hooks have defaults and run in order: started, batchEnded, stopping", .proves("shape-8"))
     func hooks() async throws {
         let world = SteppedWorld()

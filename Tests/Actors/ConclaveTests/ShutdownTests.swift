@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Dispatch
 import Testing
 
-@Suite(.timeLimit(.minutes(2))) struct ShutdownTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(2))) struct ShutdownTests {
     /// Sends a message to itself as long as it lives.
     private struct Busy: Behavior {
         enum Message { case again }

@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Dispatch
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct SnapshotTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct SnapshotTests {
     /// Takes a snapshot of a stepped world. Runs the actors after the inquiries were sent.
     private func snapshot(_ world: SteppedWorld, runs: Bool = true) async -> SystemSnapshot {
         let ready = world.scheduler.becameReady

@@ -8,7 +8,7 @@ import Testing
     import Glibc
 #endif
 
-@Suite(.serialized, .timeLimit(.minutes(1))) struct SpinLockTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct SpinLockTests {
     private final class Shared: @unchecked Sendable {
         // SAFETY: `count` is only accessed under `lock`.
         let lock = SpinLock()

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Conclave
 
-@Suite struct SpinTests {
+@Suite(.admitted(.alone)) struct SpinTests {
     private func spins(in waits: Int, _ backoff: inout SpinBackoff, hasPaid: Bool) -> [Int] {
         (0..<waits).filter { _ in
             guard backoff.allowsSpin() else { return false }

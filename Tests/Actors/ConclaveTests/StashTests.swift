@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct StashTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct StashTests {
     /// Stashes messages until it is opened.
     private struct Gate: Behavior {
         enum Message: Sendable { case word(String), open, openTwice, fail, count(Reply<Int>) }
@@ -223,7 +223,7 @@ import Testing
     }
 }
 
-@Suite(.timeLimit(.minutes(1))) struct BecomingTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct BecomingTests {
     private enum Door: Sendable { case open, close, ring(String), fail, remove }
 
     @Test("Becoming can change its function with each message; a restart resets it", .proves("timer-7"))

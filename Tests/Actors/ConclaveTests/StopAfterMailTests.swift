@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 /// Stops that finish the mail, and what the log says about those that do not.
-@Suite(.timeLimit(.minutes(1))) struct StopAfterMailTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct StopAfterMailTests {
     /// Writes its rows at the end of a batch.
     private struct Store: Behavior {
         let written: Journal<Int>

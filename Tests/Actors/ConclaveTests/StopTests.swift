@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct StopTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct StopTests {
     @Test(
         "an asynchronous handler may finish after a stop if its actor says so",
         .proves("shape-6"),

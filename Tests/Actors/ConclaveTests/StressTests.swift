@@ -6,7 +6,7 @@ import Synchronization
 import Testing
 
 /// Actors under random load.
-@Suite(.timeLimit(.minutes(30))) struct StressTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(30))) struct StressTests {
     @Test("under load each message is received once or a dead letter, in order", .proves("mail-1", "mail-4"))
     func everything() async throws {
         let duration = stressDuration(testSize(quick: 0.1, full: 0.5))

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Conclave
 
-@Suite struct StuckJobDecisionTests {
+@Suite(.admitted(.alone)) struct StuckJobDecisionTests {
     @Test("an attempt is interrupted only between its begin and its end")
     func phases() {
         var phase = AttemptPhase.assigned
@@ -32,7 +32,7 @@ import Testing
     }
 }
 
-@Suite(.timeLimit(.minutes(1))) struct StuckJobTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct StuckJobTests {
     private enum Work: Sendable {
         /// Returns how many jobs the worker has begun.
         case count

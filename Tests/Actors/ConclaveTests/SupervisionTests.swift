@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct SupervisionTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct SupervisionTests {
     // MARK: Restarts
 
     @Test(

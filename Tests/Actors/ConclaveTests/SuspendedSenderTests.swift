@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct SuspendedSenderTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct SuspendedSenderTests {
     private func full(_ overflow: Mailbox.Overflow = .suspendSender) throws -> (
         SteppedWorld, Journal<String>, ActorRef<Puppet.Message>
     ) {

@@ -1,9 +1,10 @@
+import ConclaveTestSupport
 import Foundation
 import Testing
 
 @testable import ConclaveSystem
 
-@Suite("System calls") struct SystemCallTests {
+@Suite("System calls", .admitted(.alone)) struct SystemCallTests {
     private func failing(with code: Int32) -> Int32 {
         errno = code
         return -1

@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 /// Actors that run now on a worker, now on the thread of a task that asks them.
-@Suite(.timeLimit(.minutes(30))) struct TaskThreadStressTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(30))) struct TaskThreadStressTests {
     /// How many tasks send to the actors.
     private static let senders = 8
 

@@ -5,7 +5,11 @@ import Testing
 @testable import Conclave
 
 /// Asks of tasks on Swift's global executor, which lend their thread to an actor with `borrowsTaskThreads`.
-@Suite(.timeLimit(.minutes(2)), .enabled(if: ActorSystem.processorCount > 1, "this machine has one processor"))
+@Suite(
+    .admitted(.alone),
+    .timeLimit(.minutes(2)),
+    .enabled(if: ActorSystem.processorCount > 1, "this machine has one processor")
+)
 struct TaskThreadTests {
     /// Whether the actor answers on the thread of the calling task.
     private nonisolated(nonsending) static func isInline(_ actor: ActorRef<Puppet.Message>) async throws -> Bool {
@@ -260,7 +264,7 @@ struct TaskThreadTests {
     }
 }
 
-@Suite struct LoanTests {
+@Suite(.admitted(.alone)) struct LoanTests {
     @Test("each loan is reported once, as soon as it is over its limit")
     func reports() {
         var detector = LoanDetector()

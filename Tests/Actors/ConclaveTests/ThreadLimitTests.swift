@@ -9,7 +9,7 @@
     @testable import Conclave
 
     /// Each test has a process of its own. Root has neither limit, so that process becomes another user.
-    @Suite(.timeLimit(.minutes(1))) struct ThreadLimitTests {
+    @Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct ThreadLimitTests {
         /// False in a user namespace that has no other user than root.
         private static let canChangeUser =
             getuid() == 0 && FileSystem.text(of: "/proc/self/uid_map").contains("4294967295")

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Conclave
 
-@Suite struct TimerHeapTests {
+@Suite(.admitted(.alone)) struct TimerHeapTests {
     @Test("the heap behaves like a sorted list under random operations")
     func againstModel() {
         var random = TestRandom.seeded()

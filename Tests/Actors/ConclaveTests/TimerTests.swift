@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct TimerTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct TimerTests {
     @Test("a timer fires once and not before its time", .proves("timer-1"))
     func once() async throws {
         let world = SteppedWorld()

@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct TopicTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct TopicTests {
     @Test("each subscriber gets every event it wants, in the order published", .proves("name-5"))
     func order() async throws {
         let system = ActorSystem("topics")
@@ -129,7 +129,7 @@ import Testing
     }
 }
 
-@Suite(.timeLimit(.minutes(1))) struct EventStreamTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct EventStreamTests {
     @Test("restarts, failures, dead letters and overflows are published and counted", .proves("observe-1"))
     func counts() async throws {
         let system = ActorSystem("events")

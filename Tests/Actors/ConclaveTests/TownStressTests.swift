@@ -4,7 +4,7 @@ import Foundation
 import Testing
 
 /// Relations between actors under random load.
-@Suite(.timeLimit(.minutes(30))) struct TownStressTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(30))) struct TownStressTests {
     @Test("nothing is left of links, groups, pools and other relations after random load")
     func everything() async throws {
         var random = TestRandom.seeded()

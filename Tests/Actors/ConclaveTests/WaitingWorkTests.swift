@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 /// What becomes of work that waits outside of a mailbox when its actor ends.
-@Suite(.timeLimit(.minutes(1))) struct WaitingWorkTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct WaitingWorkTests {
     @Test("shutdownAfterMail runs a pool's waiting jobs", .proves("pool-9", "stop-8"), arguments: [false, true])
     func pool(hangs: Bool) async throws {
         let system = ActorSystem("pool", failureOutput: .none)

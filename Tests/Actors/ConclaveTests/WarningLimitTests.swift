@@ -1,7 +1,8 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
-@Suite struct WarningLimitTests {
+@Suite(.admitted(.alone)) struct WarningLimitTests {
     @Test("a warning is allowed at once, and then an interval after the last allowed one")
     func interval() {
         var limit = WarningLimit()

@@ -1,8 +1,9 @@
+import ConclaveTestSupport
 import Testing
 
 @testable import Conclave
 
-@Suite struct WatchdogAlarmTests {
+@Suite(.admitted(.alone)) struct WatchdogAlarmTests {
     /// How many checks are cancelled in ten seconds, if the system wakes and parks at this interval.
     private func cancellations(everyMicroseconds interval: Int) -> Int {
         var watch = DispatchScheduler.Watch(patience: .milliseconds(100))

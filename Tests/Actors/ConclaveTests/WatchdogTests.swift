@@ -6,7 +6,7 @@ import Testing
 
 @testable import Conclave
 
-@Suite(.timeLimit(.minutes(2))) struct WatchdogTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(2))) struct WatchdogTests {
     /// The events about blocked workers, in order.
     private func blockedWorkers(of system: ActorSystem) -> Journal<BlockedWorker> {
         let journal = Journal<BlockedWorker>()

@@ -4,7 +4,7 @@ import Testing
 
 @testable import Conclave
 
-@Suite struct PoolQueueTests {
+@Suite(.admitted(.alone)) struct PoolQueueTests {
     @Test("a job goes to a worker that has asked, and waits while all are busy", .proves("pool-1"))
     func pull() {
         var queue = PoolQueue<String>(workers: 2, limit: 2)
@@ -62,7 +62,7 @@ private func text(_ result: Result<Int, any Error>) -> String {
     }
 }
 
-@Suite(.timeLimit(.minutes(1))) struct WorkerPoolTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct WorkerPoolTests {
     /// A worker's job in these tests.
     private enum Work: Sendable {
         case answer(Int)

@@ -47,7 +47,7 @@ private func exploreBug(
 }
 
 /// Programs for clusters with one bug each, which `explore` must find without options.
-@Suite struct ExploredClusterTests {
+@Suite(.admitted(.computing)) struct ExploredClusterTests {
     private struct Purse: DurableBehavior {
         static let kind = "purse"
         enum Message: Codable { case deposit(Int, Reply<Int>) }

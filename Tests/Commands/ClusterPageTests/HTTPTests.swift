@@ -7,7 +7,7 @@ import Testing
 
 @testable import ConclaveStoreNode
 
-@Suite("The page's HTTP")
+@Suite("The page's HTTP", .admitted(.computing))
 struct HTTPTests {
     private let open = Router(faultTargets: 3)
     private let locked = Router(password: Secret("se:cret".utf8), faultTargets: 3)

@@ -7,7 +7,7 @@ import Testing
 @testable import ConclaveRaft
 @testable import ConclaveStoreNode
 
-@Suite("What the page asks of the servers")
+@Suite("What the page asks of the servers", .admitted(.realTime))
 struct InspectionTests {
     @Test("the runs of a log are the starts of its latest 16 terms")
     func runs() {

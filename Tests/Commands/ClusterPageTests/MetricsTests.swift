@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 import Foundation
 import RaftCore
 import Testing
@@ -5,7 +6,7 @@ import Testing
 @testable import ConclaveRaft
 @testable import ConclaveStoreNode
 
-@Suite("The store's metrics") struct MetricsTests {
+@Suite("The store's metrics", .admitted(.computing)) struct MetricsTests {
     private func lines(_ fields: String) throws -> [Substring] {
         let core = RaftCore(id: NodeID(1), voters: [NodeID(1)], seed: 1)
         let raft = String(decoding: try JSONEncoder().encode(ConsensusInspection(core, applied: .zero)), as: UTF8.self)

@@ -1,5 +1,6 @@
 import ConclaveNet
 import ConclaveRaftLog
+import ConclaveTestSupport
 import Foundation
 import RaftTestSupport
 import Testing
@@ -8,7 +9,7 @@ import Testing
 @testable import ConclaveLauncher
 @testable import ConclaveStoreNode
 
-@Suite("Options for hosts and secrets") final class AccessOptionsTests {
+@Suite("Options for hosts and secrets", .admitted(.realTime)) final class AccessOptionsTests {
     private let file = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
 
     init() throws { try Data("sesame\r\n".utf8).write(to: URL(filePath: file)) }

@@ -1,5 +1,6 @@
 import ConclaveCluster
 import ConclaveLauncher
+import ConclaveTestSupport
 import Foundation
 import Testing
 
@@ -21,7 +22,8 @@ private struct Note: DurableBehavior {
     }
 }
 
-@Suite("An actor cluster's directory", .timeLimit(.minutes(5))) final class ActorDirectoryTests: Sendable {
+@Suite("An actor cluster's directory", .admitted(.realTime), .timeLimit(.minutes(5)))
+final class ActorDirectoryTests: Sendable {
     private let root = FileManager.default.temporaryDirectory.path + "/notes-\(UUID())"
     private let patience = Duration.seconds(120)
 

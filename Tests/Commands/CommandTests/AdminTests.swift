@@ -13,7 +13,7 @@ import Testing
 @testable import ConclaveCommand
 @testable import ConclaveProgram
 
-@Suite("Verbs for operators", .timeLimit(.minutes(1)), .serialized)
+@Suite("Verbs for operators", .admitted(.realTime), .timeLimit(.minutes(1)))
 struct AdminTests {
     /// The objects of a verb's `--json` output, by the value of one member.
     private func objects(_ outcome: VerbOutcome) throws -> [[String: String]] {

@@ -1,5 +1,6 @@
 import ConclaveNet
 import ConclaveRaftLog
+import ConclaveTestSupport
 import Foundation
 import RaftCore
 import RaftTestSupport
@@ -12,7 +13,7 @@ import Testing
 @testable import ConclaveRaft
 @testable import ConclaveStoreNode
 
-@Suite("Backups", .timeLimit(.minutes(2))) final class BackupTests {
+@Suite("Backups", .admitted(.realTime), .timeLimit(.minutes(2))) final class BackupTests {
     private struct Crash: Error {}
 
     private let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"

@@ -16,7 +16,7 @@ import Testing
 @testable import ConclaveCommand
 @testable import ConclaveStoreNode
 
-@Suite("Blocked output", .timeLimit(.minutes(1)), .serialized)
+@Suite("Blocked output", .admitted(.realTime), .timeLimit(.minutes(1)))
 struct BlockedOutputTests {
     @Test("P41: a server whose output is blocked still elects, commits and answers")
     func blockedOutput() async throws { try await withPauselessClock(serveWithBlockedOutput) }

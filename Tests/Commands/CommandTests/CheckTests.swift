@@ -8,7 +8,7 @@ import Testing
 @testable import ConclaveProgram
 @testable import ConclaveTorture
 
-@Suite("conclave check")
+@Suite("conclave check", .admitted(.realTime))
 struct CheckTests {
     private static let sections = """
         {"conclave-history":1,"model":"register"}

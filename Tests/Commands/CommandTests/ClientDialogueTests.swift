@@ -1,5 +1,6 @@
 import ConclaveNet
 import ConclaveRaft
+import ConclaveTestSupport
 import RaftTestSupport
 import Testing
 
@@ -24,7 +25,7 @@ extension RawClient {
     }
 }
 
-@Suite("Authentication, subscriptions and CLIENT over sockets", .timeLimit(.minutes(2)))
+@Suite("Authentication, subscriptions and CLIENT over sockets", .admitted(.realTime), .timeLimit(.minutes(2)))
 struct ClientDialogueTests {
     private static func withPassword(within time: Duration, _ body: @escaping @Sendable (String) throws -> Void)
         async throws

@@ -1,13 +1,14 @@
 import ConclaveKeyValue
 import ConclaveNet
 import ConclaveRaft
+import ConclaveTestSupport
 import RaftCore
 import RaftTestSupport
 import Testing
 
 @testable import ConclaveCommand
 
-@Suite("Client connections", .timeLimit(.minutes(2)))
+@Suite("Client connections", .admitted(.realTime), .timeLimit(.minutes(2)))
 struct ClientSocketTests {
     /// Runs `body`, which blocks, against one server.
     static func withServer(

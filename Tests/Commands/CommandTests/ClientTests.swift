@@ -1,6 +1,7 @@
 import ConclaveKeyValue
 import ConclaveNet
 import ConclaveSystem
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveAdmin
@@ -13,7 +14,7 @@ import Testing
     import Darwin
 #endif
 
-@Suite("The client in the box")
+@Suite("The client in the box", .admitted(.realTime))
 struct ClientTests {
     /// Sends one command. The server's reply is already waiting, and its end is closed after that.
     private func ask(answer: String) throws -> Result<RESPReply, CommandFailure> {

@@ -103,7 +103,7 @@ private struct PretendedMachine {
     }
 }
 
-@Suite("The launcher under random events")
+@Suite("The launcher under random events", .admitted(.computing))
 struct ClusterLauncherFuzzTests {
     @Test("no server runs twice, only own processes are signalled, and a stop always ends")
     func randomEvents() {

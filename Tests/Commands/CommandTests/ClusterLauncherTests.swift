@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
@@ -8,7 +9,7 @@ import Testing
 @testable import ConclaveStoreNode
 @testable import ConclaveText
 
-@Suite("The launcher's decisions")
+@Suite("The launcher's decisions", .admitted(.computing))
 struct ClusterLauncherTests {
     private let one = NodeID(1)
     private let two = NodeID(2)

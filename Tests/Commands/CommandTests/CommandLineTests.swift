@@ -11,7 +11,7 @@ import Testing
 @testable import ConclaveSimulator
 @testable import ConclaveStoreNode
 
-@Suite("The command line")
+@Suite("The command line", .admitted(.computing))
 struct CommandLineTests {
     @Test(
         "each verb is parsed with its options",

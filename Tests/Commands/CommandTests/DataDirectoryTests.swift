@@ -1,6 +1,7 @@
 import ConclaveNet
 import ConclaveRaft
 import ConclaveRaftLog
+import ConclaveTestSupport
 import Foundation
 import RaftCore
 import Testing
@@ -10,7 +11,7 @@ import Testing
 @testable import ConclaveProgram
 @testable import ConclaveStoreNode
 
-@Suite("The cluster's directory")
+@Suite("The cluster's directory", .admitted(.realTime))
 struct DataDirectoryTests {
     /// Runs the body with the path of a directory that does not exist yet.
     private func withFreshPath(_ body: (String) throws -> Void) rethrows {

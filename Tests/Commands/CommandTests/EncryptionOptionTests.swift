@@ -3,6 +3,7 @@ import ConclaveNet
 import ConclaveProgram
 import ConclaveRaft
 import ConclaveRaftLog
+import ConclaveTestSupport
 import Foundation
 import RaftCore
 import Synchronization
@@ -13,7 +14,7 @@ import Testing
 @testable import ConclaveStoreNode
 @testable import ConclaveTorture
 
-@Suite("The option --encryption") final class EncryptionOptionTests {
+@Suite("The option --encryption", .admitted(.realTime)) final class EncryptionOptionTests {
     private let folder = FileManager.default.temporaryDirectory.appending(path: "conclave-\(UUID().uuidString)")
 
     init() throws {

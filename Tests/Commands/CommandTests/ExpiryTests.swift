@@ -1,8 +1,9 @@
 import ConclaveRaft
+import ConclaveTestSupport
 import RaftTestSupport
 import Testing
 
-@Suite("Expiry in a cluster", .timeLimit(.minutes(2)))
+@Suite("Expiry in a cluster", .admitted(.realTime), .timeLimit(.minutes(2)))
 struct ExpiryTests {
     @Test("a key expires at every server without traffic, even if the leader stops")
     func withoutTraffic() async throws {

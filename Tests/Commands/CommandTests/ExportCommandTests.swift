@@ -87,7 +87,7 @@ private final class ScriptedInspector: Sendable {
     }
 }
 
-@Suite("conclave inspect export")
+@Suite("conclave inspect export", .admitted(.realTime))
 struct ExportCommandTests {
     @Test("text that a spreadsheet would change gets an apostrophe, and other text none", .proves("export-3"))
     func texts() {

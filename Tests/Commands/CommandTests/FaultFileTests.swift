@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import ConclaveText
 import Testing
 
-@Suite("Plans and scenarios as people save them")
+@Suite("Plans and scenarios as people save them", .admitted(.realTime))
 struct FaultFileTests {
     private static let plan = "# my faults\n1500 ms kill 1\n2000 ms pause 2 3000 ms # long"
     private static let scenario = "# title\n> cluster 3 seed=17 milliseconds=2000\n> at 1250 kill 2\n> run\n1: 2"

@@ -8,7 +8,7 @@ import Testing
 @testable import ConclaveCommand
 @testable import ConclaveHarness
 
-@Suite("The fault proxy", .timeLimit(.minutes(2)))
+@Suite("The fault proxy", .admitted(.realTime), .timeLimit(.minutes(2)))
 struct FaultProxyTests {
     private static let link = Link(from: NodeID(1), to: NodeID(2))
 

@@ -1,11 +1,12 @@
 import ConclaveFaultLanguage
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
 @testable import ConclaveLauncher
 @testable import ConclaveStoreNode
 
-@Suite("The page's requests for faults")
+@Suite("The page's requests for faults", .admitted(.realTime))
 struct FaultQueueTests {
     private var queue = FaultQueue()
     private var facts = FaultQueue.Facts(

@@ -1,10 +1,11 @@
 import ConclaveProgram
 import ConclaveSimulation
+import ConclaveTestSupport
 import ConclaveText
 import ConclaveTorture
 import Testing
 
-@Suite("Histories as people save them")
+@Suite("Histories as people save them", .admitted(.realTime))
 struct HistoryReadingTests {
     private static let own = """
         {"conclave-history":1,"model":"register"}

@@ -1,10 +1,11 @@
 import ConclaveInspector
+import ConclaveTestSupport
 import Foundation
 import Testing
 
 @testable import ConclaveCommand
 
-@Suite("conclave inspect: links") struct InspectLinksTests {
+@Suite("conclave inspect: links", .admitted(.realTime)) struct InspectLinksTests {
     private func lines(_ links: [String], _ rest: String = "") throws -> [String] {
         let servers = links.enumerated().map { place, link in
             #"{"id":\#(place + 1),"isVoter":true,"isActive":true,"isConnected":true,"messagesSent":0,"#

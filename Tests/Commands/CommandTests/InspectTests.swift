@@ -8,7 +8,7 @@ import Testing
 @testable import ConclaveCommand
 @testable import ConclaveLauncher
 
-@Suite("conclave inspect")
+@Suite("conclave inspect", .admitted(.realTime))
 struct InspectTests {
     private struct Idle: Behavior {
         func receive(_ message: consuming Int, _ context: borrowing Context<Int>) {}

@@ -1,13 +1,14 @@
 import ConclaveAdmin
 import ConclaveInspector
 import ConclaveProgram
+import ConclaveTestSupport
 import Foundation
 import Testing
 
 @testable import ConclaveCommand
 @testable import ConclaveLauncher
 
-@Suite("conclave inspect: actors, proxies and exit codes")
+@Suite("conclave inspect: actors, proxies and exit codes", .admitted(.realTime))
 struct InspectViewTests {
     private func options(_ words: String...) throws -> InspectOptions {
         try InspectOptions(ScannedArguments(words, verb: .inspect))

@@ -1,6 +1,7 @@
 import ConclaveProgram
 import ConclaveRaft
 import ConclaveRaftLog
+import ConclaveTestSupport
 import Foundation
 import RaftCore
 import Testing
@@ -8,7 +9,7 @@ import Testing
 @testable import ConclaveLauncher
 @testable import ConclaveStoreNode
 
-@Suite("The launcher's advice about lost data") final class LauncherAdviceTests {
+@Suite("The launcher's advice about lost data", .admitted(.realTime)) final class LauncherAdviceTests {
     private let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
     private let files = FileManager.default
 

@@ -1,12 +1,13 @@
 import ConclaveNet
 import ConclaveRaft
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
 @testable import ConclaveCommand
 @testable import ConclaveStoreNode
 
-@Suite("What a server says about its links")
+@Suite("What a server says about its links", .admitted(.realTime))
 struct LinkNewsTests {
     private let peer = NodeID(2)
 

@@ -33,7 +33,7 @@ private final class OwnThreads: TaskExecutor {
     }
 }
 
-@Suite("conclave inspect migrate")
+@Suite("conclave inspect migrate", .admitted(.realTime))
 struct MigrateCommandTests {
     private let directory = FileManager.default.temporaryDirectory.appending(path: "migrate-\(UUID())").path
     private let patience = Duration.seconds(120)

@@ -1,5 +1,6 @@
 import ConclaveRaft
 import ConclaveRaftLog
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
@@ -9,7 +10,7 @@ import Testing
 @testable import ConclaveStoreNode
 
 /// What `conclave node` does about a directory without data (rule P28).
-@Suite("A server without data") struct NodeDataTests {
+@Suite("A server without data", .admitted(.realTime)) struct NodeDataTests {
     private func options(_ words: String) throws -> NodeOptions {
         let arguments = "node --id 1 --client-port 2 --data d \(words)".split(separator: " ").map(String.init)
         guard case .node(let options) = try CommandLineRequest(arguments: arguments) else {

@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
@@ -7,7 +8,7 @@ import Testing
 @testable import ConclaveStoreNode
 @testable import ConclaveText
 
-@Suite("What the launcher prints")
+@Suite("What the launcher prints", .admitted(.realTime))
 struct OutputTests {
     @Test("the JSON lines have the documented format")
     func jsonLines() {

@@ -1,9 +1,10 @@
 import ConclaveSimulation
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveSimulator
 
-@Suite("The verdict on a plan") struct PlanVerdictTests {
+@Suite("The verdict on a plan", .admitted(.realTime)) struct PlanVerdictTests {
     private func run(_ plan: String, _ workload: WorkloadKind, tellsStory: Bool) throws -> RaftRunReport {
         var options = RaftRunOptions()
         options.use(workload)

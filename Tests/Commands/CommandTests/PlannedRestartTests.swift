@@ -2,13 +2,14 @@ import ConclaveKeyValue
 import ConclaveNet
 import ConclaveRaft
 import ConclaveSystem
+import ConclaveTestSupport
 import RaftCore
 import RaftTestSupport
 import Testing
 
 @testable import ConclaveAdmin
 
-@Suite("Planned restarts", .timeLimit(.minutes(1))) struct PlannedRestartTests {
+@Suite("Planned restarts", .admitted(.realTime), .timeLimit(.minutes(1))) struct PlannedRestartTests {
     @Test("a leader that stops transfers its role first")
     func handOver() async throws {
         let cluster = try TestCluster.ofStore(3)

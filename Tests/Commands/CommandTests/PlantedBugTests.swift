@@ -1,5 +1,6 @@
 import ConclavePlantedBugs
 import ConclaveSimulation
+import ConclaveTestSupport
 import Foundation
 import RaftCore
 import Synchronization
@@ -10,7 +11,7 @@ import Testing
 @testable import ConclaveSimulator
 
 /// Tests the output of `conclave sim`. To plant all bugs, run `conclave sim --planted` in a release build.
-@Suite struct PlantedBugTests {
+@Suite(.admitted(.realTime)) struct PlantedBugTests {
     @Test("a planted bug is caught within its bound, and its scenario fails in the same way")
     func trial() throws {
         let trial = try #require(PlantedTrial.all.first { $0.bug == .countsTooFew })

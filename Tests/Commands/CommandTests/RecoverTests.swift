@@ -1,5 +1,6 @@
 import ConclaveRaft
 import ConclaveRaftLog
+import ConclaveTestSupport
 import Foundation
 import RaftCore
 import Testing
@@ -8,7 +9,7 @@ import Testing
 @testable import ConclaveLauncher
 @testable import ConclaveProgram
 
-@Suite("Recovering a cluster") struct RecoverTests {
+@Suite("Recovering a cluster", .admitted(.realTime)) struct RecoverTests {
     private struct Crash: Error {}
 
     /// Makes the directory of a cluster of three servers, of which the third one has data.

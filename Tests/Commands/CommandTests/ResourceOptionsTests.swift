@@ -10,7 +10,7 @@ import Testing
 @testable import ConclaveProgram
 @testable import ConclaveStoreNode
 
-@Suite("What a server may use")
+@Suite("What a server may use", .admitted(.realTime))
 struct ResourceOptionsTests {
     private static let options = "--memory 400mb --snapshot-bytes 16MB --snapshot-entries 5000 --max-clients 50"
 
@@ -104,7 +104,7 @@ struct ResourceOptionsTests {
     }
 }
 
-@Suite("How much memory there is")
+@Suite("How much memory there is", .admitted(.realTime))
 struct AvailableMemoryTests {
     @Test("servers share the memory of the machine or their container")
     func shares() {

@@ -2,6 +2,7 @@ import Conclave
 import ConclaveKeyValue
 import ConclaveRaft
 import ConclaveRaftLog
+import ConclaveTestSupport
 import Dispatch
 import Foundation
 import RaftCore
@@ -10,7 +11,7 @@ import Testing
 @testable import ConclaveCommand
 @testable import ConclaveStoreNode
 
-@Suite("A server's log", .timeLimit(.minutes(1)))
+@Suite("A server's log", .admitted(.realTime), .timeLimit(.minutes(1)))
 struct ServerLogTests {
     /// Runs a server whose disk stops working, until it has logged that. The disk then works again.
     private static func hangDisk(of id: NodeID) async throws {

@@ -4,7 +4,7 @@ import ConclaveText
 import Foundation
 import Testing
 
-@Suite("The reader of text files")
+@Suite("The reader of text files", .admitted(.realTime))
 struct TextLinesTests {
     /// Each line with its number, and then the error if there is one.
     private func read(_ bytes: [UInt8], chunk: Int, _ limits: TextLimits = .faults) -> [String] {

@@ -2,6 +2,7 @@ import ConclaveKeyValue
 import ConclaveRaft
 import ConclaveRaftLog
 import ConclaveSimulation
+import ConclaveTestSupport
 import Foundation
 import RaftCore
 import Testing
@@ -13,7 +14,7 @@ import Testing
 @testable import ConclaveTorture
 
 /// `Scripts/torture` tests whole runs.
-@Suite("The decisions of conclave torture")
+@Suite("The decisions of conclave torture", .admitted(.realTime))
 struct TortureTests {
     @Test("a plan follows from its seed, has all kinds, and its faults do not overlap")
     func plans() {

@@ -1,6 +1,7 @@
 import ConclaveKeyValue
 import ConclaveNet
 import ConclaveProgram
+import ConclaveTestSupport
 import ConclaveText
 import Testing
 
@@ -9,7 +10,7 @@ import Testing
 @testable import ConclaveLauncher
 @testable import ConclaveStoreNode
 
-@Suite("Options and secrets as people type them")
+@Suite("Options and secrets as people type them", .admitted(.realTime))
 struct TypedOptionsTests {
     private static let node = "node --id 1 --client-port 9 --data d --peers"
 

@@ -1,5 +1,6 @@
 import ConclaveHTTP
 import ConclaveSimulation
+import ConclaveTestSupport
 import Synchronization
 import Testing
 
@@ -32,7 +33,7 @@ private struct Counter: Behavior {
     func receive(_ message: consuming Int, _ context: borrowing Context<Int>) {}
 }
 
-@Suite("The inspector's tree")
+@Suite("The inspector's tree", .admitted(.computing))
 struct ActorTreeTests {
     private let simulation = Simulation(seed: 1)
     private let system: ActorSystem

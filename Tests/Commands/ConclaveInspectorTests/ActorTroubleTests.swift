@@ -20,7 +20,7 @@ private struct Clerk: AsyncBehavior {
     }
 }
 
-@Suite("The inspector and actors in trouble")
+@Suite("The inspector and actors in trouble", .admitted(.computing))
 struct ActorTroubleTests {
     private let simulation = Simulation(seed: 1)
     private let system: ActorSystem

@@ -40,7 +40,7 @@ private struct Lenient: Build, Sendable {
     }
 }
 
-@Suite("The inspector of a build whose type differs from the stored states")
+@Suite("The inspector of a build whose type differs from the stored states", .admitted(.computing))
 struct ChangedTypeTests {
     private let simulation = Simulation(seed: 1)
 

@@ -85,7 +85,7 @@ private struct Mail: DurableJob {
 
 private let price = Decimal(1999) / 100
 
-@Suite("The inspector's durable actors")
+@Suite("The inspector's durable actors", .admitted(.computing))
 struct DurableInspectionTests {
     private final class Post: Sendable { let isOpen = Atomic(false) }
 

@@ -7,7 +7,7 @@ import Testing
 @testable import ConclaveHTTP
 @testable import ConclaveInspector
 
-@Suite("Exports of one moment")
+@Suite("Exports of one moment", .admitted(.computing))
 struct ExportTests {
     private static let plain = "/api/export?kind=till&moment=1"
     private static let keyCount = DurableRepairs.partLines + 1

@@ -2,6 +2,7 @@
 
 import ConclaveCluster
 import ConclaveSimulation
+import ConclaveTestSupport
 import Synchronization
 import Testing
 
@@ -62,7 +63,7 @@ private func listUnpaid(on cluster: ActorCluster, show: ([String: Order]) -> Voi
     }
 }
 
-@Suite("The article 'Following changes'")
+@Suite("The article 'Following changes'", .admitted(.computing))
 struct FollowingChangesTests {
     @Test("a shipped order moves to the archive, and leaves the warehouse and the list")
     func article() throws {

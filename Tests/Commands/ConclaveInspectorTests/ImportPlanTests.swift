@@ -8,7 +8,7 @@ import Testing
 @testable import ConclaveClusterState
 @testable import ConclaveInspector
 
-@Suite("The plans of imports")
+@Suite("The plans of imports", .admitted(.computing))
 struct ImportPlanTests {
     private let world: RepairWorld
 

@@ -16,7 +16,7 @@ import Testing
 #endif
 
 /// Each test talks only to an inspector that it has started on loopback.
-@Suite("The inspector's port")
+@Suite("The inspector's port", .admitted(.realTime))
 struct InspectorSocketTests {
     private let system = ActorSystem.pauseless("inspected")
 

@@ -23,7 +23,7 @@ private struct NewVoucher: DurableBehavior {
 }
 
 /// One server that has raised the version of three vouchers.
-@Suite struct MigrationRouteTests {
+@Suite(.admitted(.computing)) struct MigrationRouteTests {
     private let route = "/api/migrate?kind=voucher&request=r"
     private let viewer: Viewer
     private let servers: SimulatedActorCluster<InspectedProgram>

@@ -3,7 +3,7 @@ import ConclaveNet
 import ConclaveTestSupport
 import Testing
 
-@Suite("The inspector's public address")
+@Suite("The inspector's public address", .admitted(.computing))
 struct PublicAddressTests {
     @Test("an address takes the form in which browsers name it")
     func forms() {

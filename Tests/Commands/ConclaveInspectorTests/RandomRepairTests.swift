@@ -6,7 +6,7 @@ import Testing
 @testable import ConclaveCluster
 @testable import ConclaveClusterState
 
-@Suite("Random repairs")
+@Suite("Random repairs", .admitted(.computing))
 struct RandomRepairTests {
     @Test("beside turns and crashes, a repair changes exactly its plan, or nothing", .proves("durable-30"))
     func planOrNothing() throws {

@@ -5,7 +5,7 @@ import Testing
 @testable import ConclaveCluster
 @testable import ConclaveClusterState
 
-@Suite("What repairs read")
+@Suite("What repairs read", .admitted(.computing))
 struct RepairFormatTests {
     private func damaged(_ sample: [UInt8], _ random: inout TestRandom) -> [UInt8] {
         var bytes = sample

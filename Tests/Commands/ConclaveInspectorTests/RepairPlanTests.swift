@@ -17,7 +17,7 @@ extension DurableRepairs {
     }
 }
 
-@Suite("The plans of repairs")
+@Suite("The plans of repairs", .admitted(.computing))
 struct RepairPlanTests {
     /// It sends to tills, also when no server hosts them.
     private struct Payer: DurableBehavior {

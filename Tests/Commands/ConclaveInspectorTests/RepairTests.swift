@@ -8,7 +8,7 @@ import Testing
 @testable import ConclaveClusterState
 @testable import ConclaveInspector
 
-@Suite("Repairs")
+@Suite("Repairs", .admitted(.computing))
 struct RepairTests {
     private let world: RepairWorld
 

@@ -5,7 +5,7 @@ import Testing
 @testable import ConclaveCluster
 @testable import ConclaveClusterState
 
-@Suite("The values in an operator's JSON")
+@Suite("The values in an operator's JSON", .admitted(.computing))
 struct RepairValueTests {
     private struct Sample: DurableBehavior {
         static let kind = "sample"

@@ -5,7 +5,7 @@ import Testing
 @testable import ConclaveCluster
 
 /// Real files. The lease is long, so that a busy machine changes nothing.
-@Suite("Restoring at the start")
+@Suite("Restoring at the start", .admitted(.realTime))
 struct RestoreTests {
     private let root = FileManager.default.temporaryDirectory.appendingPathComponent("restore-\(UUID())").path
     private let patience = Duration.seconds(120)

@@ -63,7 +63,7 @@ private func provokeFailures(in system: ActorSystem) async throws {
     while !FailureLog.shared.finish() {}
 }
 
-@Suite("What an operator sees of a running cluster")
+@Suite("What an operator sees of a running cluster", .admitted(.realTime))
 struct RunningClusterTests {
     #if os(Linux) || os(macOS)
         @Test("without a log, the failures of turns, jobs and the node are printed", .proves("observe-11"))

@@ -62,7 +62,7 @@ private struct Charge: DurableJob {
     func message(for outcome: JobOutcome<Done>) -> Order.Message { Order.Message(action: .read) }
 }
 
-@Suite("Finding keys, and the situation of one")
+@Suite("Finding keys, and the situation of one", .admitted(.computing))
 struct SearchTests {
     private let simulation = Simulation(seed: 1)
     private let cluster: ActorCluster

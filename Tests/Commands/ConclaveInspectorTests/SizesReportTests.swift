@@ -17,7 +17,7 @@ private struct Note: DurableBehavior {
     }
 }
 
-@Suite("The inspector and sizes") struct SizesReportTests {
+@Suite("The inspector and sizes", .admitted(.computing)) struct SizesReportTests {
     @Test("the status names the largest key, and the metrics have only its size", .proves("size-1"))
     func reported() throws {
         let simulation = Simulation(seed: 1)

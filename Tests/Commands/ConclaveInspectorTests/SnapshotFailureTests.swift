@@ -1,11 +1,12 @@
 import ConclaveSimulation
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveCluster
 @testable import ConclaveInspector
 @testable import ConclaveRaft
 
-@Suite("The inspector and a failed snapshot") struct SnapshotFailureTests {
+@Suite("The inspector and a failed snapshot", .admitted(.computing)) struct SnapshotFailureTests {
     @Test("the status has the cause, and a metric has the fact")
     func reported() throws {
         let simulation = Simulation(seed: 1)

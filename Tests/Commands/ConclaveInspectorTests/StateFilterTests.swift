@@ -26,7 +26,7 @@ private struct Sample: Codable {
     var fee = Money()
 }
 
-@Suite("Conditions on stored states")
+@Suite("Conditions on stored states", .admitted(.computing))
 struct StateFilterTests {
     private func matches(_ text: String) throws -> Bool? {
         let condition = try StateCondition(text)

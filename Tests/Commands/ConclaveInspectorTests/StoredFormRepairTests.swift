@@ -5,7 +5,7 @@ import Testing
 @testable import ConclaveCluster
 @testable import ConclaveClusterState
 
-@Suite("Repairs of states with fields that the type does not know")
+@Suite("Repairs of states with fields that the type does not know", .admitted(.computing))
 struct StoredFormRepairTests {
     /// A later build of `Till`. It has a list in place of the set, so that a test chooses the stored order.
     private struct LaterTill: Codable {

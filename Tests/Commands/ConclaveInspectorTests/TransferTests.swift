@@ -6,7 +6,7 @@ import Testing
 @testable import ConclaveCluster
 @testable import ConclaveClusterState
 
-@Suite("Exports and imports")
+@Suite("Exports and imports", .admitted(.computing))
 struct TransferTests {
     private let lines = (1...DurableRepairs.partLines + 20).map { RepairWorld.line($0, total: $0) }
 

@@ -1,4 +1,5 @@
 import ConclaveHTTP
+import ConclaveTestSupport
 import Foundation
 import Synchronization
 import Testing
@@ -65,7 +66,7 @@ import Testing
         return try JSONDecoder().decode(KeyReport.self, from: Data((response.body ?? "").utf8))
     }
 
-    @Suite("The inspector and traps")
+    @Suite("The inspector and traps", .admitted(.realTime))
     struct TrapInspectionTests {
         @Test("a value that traps is shown as stored, and traps once and within a limit")
         func values() async {

@@ -1,9 +1,10 @@
 // Runs the benchmark program with tiny sizes, as a user would, so that it cannot rot.
 
+import ConclaveTestSupport
 import Foundation
 import Testing
 
-@Suite struct ActorBenchTests {
+@Suite(.admitted(.alone)) struct ActorBenchTests {
     private struct Line: Decodable {
         var bench: String
         var impl: String

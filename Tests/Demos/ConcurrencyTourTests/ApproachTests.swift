@@ -1,10 +1,11 @@
 // Every approach does the three jobs correctly.
 
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveConcurrencyTour
 
-@Suite("Approaches", .timeLimit(.minutes(1)))
+@Suite("Approaches", .admitted(.alone), .timeLimit(.minutes(1)))
 struct ApproachTests {
     @Test("each approach does its jobs correctly", arguments: Approach.all.map(\.name))
     func jobs(name: String) async throws {

@@ -1,12 +1,13 @@
 // The bakery lock under stress, with its memory fences and without them.
 
+import ConclaveTestSupport
 import Foundation
 import Synchronization
 import Testing
 
 @testable import ConclaveConcurrencyTour
 
-@Suite("Bakery lock")
+@Suite("Bakery lock", .admitted(.alone))
 struct BakeryLockTests {
     /// Two threads increment a number under the lock. Returns how many increments were lost.
     private func lostIncrements(_ lock: BakeryLock, count: Int) throws -> Int {

@@ -1,10 +1,11 @@
 // Measurements whose result does not depend on the speed of the machine.
 
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveConcurrencyTour
 
-@Suite("Measurements")
+@Suite("Measurements", .admitted(.alone))
 struct MeasurementTests {
     private let size = Size(numbers: 0, transfers: 100_000, conversations: 0)
 

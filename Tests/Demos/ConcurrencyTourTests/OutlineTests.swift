@@ -1,11 +1,12 @@
 // The tour's outline, its options and its page.
 
+import ConclaveTestSupport
 import Foundation
 import Testing
 
 @testable import ConclaveConcurrencyTour
 
-@Suite("The outline and the page", .timeLimit(.minutes(1)))
+@Suite("The outline and the page", .admitted(.alone), .timeLimit(.minutes(1)))
 struct OutlineTests {
     @Test("each approach and each question belongs to a heading of the tour")
     func headings() {

@@ -1,8 +1,9 @@
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveConcurrencyTour
 
-@Suite("Promises", .timeLimit(.minutes(1)))
+@Suite("Promises", .admitted(.alone), .timeLimit(.minutes(1)))
 struct PromiseTests {
     private struct Failure: Error {}
 

@@ -1,10 +1,11 @@
 // Every question has an answer with numbers.
 
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveConcurrencyTour
 
-@Suite("Questions", .serialized)
+@Suite("Questions", .admitted(.alone))
 struct QuestionTests {
     @Test("each question is measured and answered", arguments: Question.all.map(\.name))
     func answer(name: String) async throws {

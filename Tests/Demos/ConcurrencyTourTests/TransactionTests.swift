@@ -1,11 +1,12 @@
 // Transactional memory: each promise of its documentation.
 
+import ConclaveTestSupport
 import Synchronization
 import Testing
 
 @testable import ConclaveConcurrencyTour
 
-@Suite("Transactions")
+@Suite("Transactions", .admitted(.alone))
 struct TransactionTests {
     let memory = TransactionalMemory()
 

@@ -1,9 +1,10 @@
 // Runs each demo as a user would, and checks what it prints, so that none can rot.
 
+import ConclaveTestSupport
 import Foundation
 import Testing
 
-@Suite(.serialized, .timeLimit(.minutes(5))) struct DemoTests {
+@Suite(.admitted(.realTime), .timeLimit(.minutes(5))) struct DemoTests {
     @Test("Bank: accounts restart after a crash, and the bank ends after too many")
     func bank() throws {
         let run = try Run("demo-bank")

@@ -2,6 +2,7 @@
 
 import Conclave
 import ConclaveRaft
+import ConclaveTestSupport
 import Foundation
 import RaftCore
 import Testing
@@ -80,7 +81,7 @@ private final class Nodes {
     func stop() async { for node in running.values { await node.system.shutdown() } }
 }
 
-@Suite(.timeLimit(.minutes(5))) struct ReplicatedAgentUpgradeTests {
+@Suite(.admitted(.realTime), .timeLimit(.minutes(5))) struct ReplicatedAgentUpgradeTests {
     private let dryRun = NewLibrary.Lend(book: "Ulysses", reader: "Bob", dryRun: true)
 
     @Test("a rolling upgrade neither splits the replicas nor stops the old nodes")

@@ -1,6 +1,7 @@
 import ConclaveFaultLanguage
 import ConclaveSeededRandom
 import ConclaveSimulation
+import ConclaveTestSupport
 import ConclaveText
 import Foundation
 import RaftCore
@@ -12,7 +13,7 @@ private let n1 = NodeID(1)
 private let n2 = NodeID(2)
 private let n3 = NodeID(3)
 
-@Suite("One language for faults")
+@Suite("One language for faults", .admitted(.computing))
 struct FaultLanguageTests {
     private func fault(_ text: String, _ dialect: Fault.Dialect = .plan) throws -> Fault {
         try #require(Fault(text.commandWords, dialect), "\(text)")

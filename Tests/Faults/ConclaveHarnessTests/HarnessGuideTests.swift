@@ -2,11 +2,12 @@
 
 import ConclaveHarness
 import ConclaveSimulation
+import ConclaveTestSupport
 import Testing
 
 @testable import HarnessedServer
 
-@Suite("The guide to testing on processes", .timeLimit(.minutes(5)))
+@Suite("The guide to testing on processes", .admitted(.realTime), .timeLimit(.minutes(5)))
 struct HarnessGuideTests {
     let program = "HarnessedServer"
 

@@ -15,7 +15,7 @@ private let n3 = NodeID(3)
 /// Only stops a hang.
 private let long = Duration.seconds(120)
 
-@Suite("A cluster of real processes", .timeLimit(.minutes(5)))
+@Suite("A cluster of real processes", .admitted(.realTime), .timeLimit(.minutes(5)))
 struct ProcessClusterTests {
     private struct Mistake: Error {}
 

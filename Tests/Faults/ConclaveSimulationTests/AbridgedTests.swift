@@ -1,8 +1,9 @@
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveLinearizability
 
-@Suite struct AbridgedTests {
+@Suite(.admitted(.computing)) struct AbridgedTests {
     @Test("a report shows a register's values without the word Optional")
     func optionals() {
         #expect(abridged(RegisterModel.Answer.value("7")) == #"value("7")"#)

@@ -3,7 +3,7 @@ import Testing
 
 @testable import ConclaveLinearizability
 
-@Suite struct CheckerComparisonTests {
+@Suite(.admitted(.computing)) struct CheckerComparisonTests {
     @Test("each search agrees with the reference on small histories of each model")
     func agreesWithReference() {
         var random = TestRandom.seeded()

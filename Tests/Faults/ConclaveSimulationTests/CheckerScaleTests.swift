@@ -5,7 +5,7 @@ import Testing
 @testable import ConclaveLinearizability
 
 /// Limits on steps and on configurations stand in for time and memory.
-@Suite struct CheckerScaleTests {
+@Suite(.admitted(.computing)) struct CheckerScaleTests {
     private func sequential<Model>(key: String = "k", from start: Int = 0, _ calls: [(Model.Call, Model.Answer)])
         -> [RecordedOperation<Model>]
     {

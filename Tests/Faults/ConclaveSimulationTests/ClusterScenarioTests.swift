@@ -5,7 +5,7 @@ import ConclaveText
 import RaftCore
 import Testing
 
-@Suite struct ClusterScenarioTests {
+@Suite(.admitted(.computing)) struct ClusterScenarioTests {
     @Test("a failing run shrinks to a short scenario whose text fails in the same way")
     func shrinks() throws {
         var options = RaftRunOptions()

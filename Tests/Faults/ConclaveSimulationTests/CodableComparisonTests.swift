@@ -1,11 +1,12 @@
 import ConclaveRaft
+import ConclaveTestSupport
 import Foundation
 import RaftCore
 import Testing
 
 @testable import ConclaveSimulation
 
-@Suite("Replicas of a CodableStateMachine without a hash") struct CodableComparisonTests {
+@Suite("Replicas of a CodableStateMachine without a hash", .admitted(.computing)) struct CodableComparisonTests {
     private protocol Contents: Codable, Sendable {
         init(_ node: NodeID)
         mutating func add(_ number: Int)

@@ -4,7 +4,7 @@ import Foundation
 import Testing
 
 /// The promises of the actor library, checked over many seeds. `Scripts/simulate-actors` runs 10,000.
-@Suite struct ContractTests {
+@Suite(.admitted(.computing)) struct ContractTests {
     @Test("delivery, life cycles, restarts and asks keep their contract over many seeds")
     func contractHolds() throws {
         let seeds = testSeeds(count: testSize(quick: 50, full: 200))

@@ -6,7 +6,7 @@ import RaftCore
 import Testing
 
 /// The examples of the documentation.
-@Suite struct DocumentationSnippets {
+@Suite(.admitted(.computing)) struct DocumentationSnippets {
     private struct Saver: Behavior {
         enum Message { case minute, total(Reply<Int>) }
         var saved = 0

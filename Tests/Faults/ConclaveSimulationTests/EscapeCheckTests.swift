@@ -1,10 +1,11 @@
 import ConclaveSimulation
+import ConclaveTestSupport
 import Foundation
 import Testing
 
 #if os(Linux)
     /// `Scripts/static-runtime` checks a program that links the Swift runtime statically.
-    @Suite struct EscapeCheckTests {
+    @Suite(.admitted(.realTime)) struct EscapeCheckTests {
         private typealias Hook = @convention(thin) (UnownedJob, @convention(thin) (UnownedJob) -> Void) -> Void
 
         private static var hook: UnsafeMutablePointer<Hook?> {

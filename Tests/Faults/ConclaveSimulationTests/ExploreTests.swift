@@ -105,7 +105,7 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
     try #require(throws: ExplorationFailure.self) { try Simulation.explore(seeds: seeds, body) }
 }
 
-@Suite struct ExploredOrderTests {
+@Suite(.admitted(.computing)) struct ExploredOrderTests {
     /// What the journal has at the end, in all runs.
     private func texts(seeds: Int = 150, _ start: @escaping @Sendable (Office) -> Void) throws -> Set<String> {
         var texts: Set<String> = []
@@ -241,7 +241,7 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
     }
 }
 
-@Suite struct ExploredVerdictTests {
+@Suite(.admitted(.computing)) struct ExploredVerdictTests {
     private static func poll(_ simulation: Simulation) throws {
         let office = try Office(simulation)
         let isDone = Shared(false)
@@ -404,7 +404,7 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
     }
 }
 
-@Suite struct ExplorationReportTests {
+@Suite(.admitted(.computing)) struct ExplorationReportTests {
     private static func race(_ simulation: Simulation) throws {
         let office = try Office(simulation)
         office.one.perform { for text in ["a", "b"] { office.journal.send(.add(text)) } }

@@ -56,7 +56,7 @@ extension String {
 }
 
 /// Small programs with one bug each, which `explore` must find without options.
-@Suite struct ExploredBugTests {
+@Suite(.admitted(.computing)) struct ExploredBugTests {
     // MARK: Two sends of one handler
 
     private struct Books: Behavior {

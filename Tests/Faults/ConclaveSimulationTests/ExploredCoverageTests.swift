@@ -1,5 +1,6 @@
 import Conclave
 import ConclaveActorSimulation
+import ConclaveTestSupport
 import Testing
 
 private struct Store: Behavior {
@@ -36,7 +37,7 @@ private struct Cache: Behavior {
     }
 }
 
-@Suite struct ExploredCoverageTests {
+@Suite(.admitted(.computing)) struct ExploredCoverageTests {
     private func ask(_ fallback: Cache.Fallback, timeout: Duration) throws(ExplorationFailure) {
         try Simulation.explore(seeds: 300) { simulation in
             let system = try simulation.machine("app") { _ in }.system

@@ -1,10 +1,11 @@
 import Conclave
 import ConclaveActorSimulation
+import ConclaveTestSupport
 import Synchronization
 import Testing
 
 /// The library's own patterns, with interruptions inside of their actors.
-@Suite struct ExploredPatternTests {
+@Suite(.admitted(.computing)) struct ExploredPatternTests {
     private final class Totals: Sendable { let saved = Mutex<[Int: Int]>([:]) }
 
     /// Saves its total when it ends, and loads it when it starts.

@@ -1,9 +1,10 @@
 import Conclave
 import ConclaveActorSimulation
+import ConclaveTestSupport
 import Testing
 
 /// Bugs with monitors, tasks, timers and replicas, which `explore` must find without options.
-@Suite struct ExploredProtocolTests {
+@Suite(.admitted(.computing)) struct ExploredProtocolTests {
     // MARK: A monitor that comes after the child's end
 
     private struct OneJob: Behavior {

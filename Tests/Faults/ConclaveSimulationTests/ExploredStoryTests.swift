@@ -50,7 +50,7 @@ private struct Waiter: AsyncBehavior {
     }
 }
 
-@Suite struct ExploredStoryTests {
+@Suite(.admitted(.realTime)) struct ExploredStoryTests {
     private static func overdraw(_ simulation: Simulation) throws {
         let machine = try simulation.machine("bank") { _ in }
         let system = machine.system
@@ -129,7 +129,7 @@ private struct Waiter: AsyncBehavior {
     }
 }
 
-@Suite struct ExploredRealTimeTests {
+@Suite(.admitted(.realTime)) struct ExploredRealTimeTests {
     /// Returns how often the body has run.
     @discardableResult
     private func explore(

@@ -1,10 +1,11 @@
 import Conclave
 import ConclaveActorSimulation
 import ConclaveFaultSites
+import ConclaveTestSupport
 import Foundation
 import Testing
 
-@Suite struct FaultSiteTests {
+@Suite(.admitted(.realTime)) struct FaultSiteTests {
     private static var firing: [PlantedBug] { PlantedBug.allCases.filter(\.fires) }
 
     @Test("only the planted bug fires, and only until its scope ends")

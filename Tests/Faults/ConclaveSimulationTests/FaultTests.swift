@@ -4,7 +4,7 @@ import ConclaveSimulation
 import ConclaveTestSupport
 import Testing
 
-@Suite struct FaultTests {
+@Suite(.admitted(.computing)) struct FaultTests {
     /// Counts the seconds.
     private struct Counter: Behavior {
         enum Message { case tick, count(Reply<Int>) }

@@ -2,7 +2,7 @@ import ConclaveSimulation
 import ConclaveTestSupport
 import Testing
 
-@Suite("An interval between snapshots that follows their size") struct GrowingIntervalTests {
+@Suite("An interval between snapshots that follows their size", .admitted(.computing)) struct GrowingIntervalTests {
     @Test("servers agree under all faults")
     func faults() throws {
         var options = RaftRunOptions()

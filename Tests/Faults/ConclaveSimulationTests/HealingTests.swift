@@ -5,7 +5,7 @@ import Testing
 @testable import ConclaveActorSimulation
 @testable import ConclaveSimulation
 
-@Suite struct HealingTests {
+@Suite(.admitted(.computing)) struct HealingTests {
     @Test("a run passes if no server is up when the faults are repaired")
     func allServersDown() throws {
         // All servers are down, with disk failures pending that must not outlast the repair.

@@ -2,7 +2,7 @@ import ConclaveSimulation
 import ConclaveTestSupport
 import Testing
 
-@Suite struct HistoryFileTests {
+@Suite(.admitted(.computing)) struct HistoryFileTests {
     @Test("a history survives writing and parsing, with values of any bytes")
     func roundTrip() throws {
         var random = TestRandom.seeded()

@@ -1,4 +1,5 @@
 import ConclaveSimulation
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
@@ -51,7 +52,7 @@ private func snapshot(at index: UInt64, term: UInt64 = 1, voters: [UInt64] = [1,
 }
 
 /// Each checker accepts correct steps and reports violations.
-@Suite struct InvariantTests {
+@Suite(.admitted(.computing)) struct InvariantTests {
     @Test("election safety: two leaders in one term are a violation")
     func electionSafety() {
         var checker = ElectionSafetyChecker()

@@ -2,11 +2,12 @@ import Conclave
 import ConclaveRaft
 import ConclaveRaftLog
 import ConclaveSimulation
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
 /// Real time, random numbers and sockets in a simulation are noticed.
-@Suite struct IsolationTests {
+@Suite(.admitted(.computing)) struct IsolationTests {
     /// Sends each message to a random actor, drawn with the system's generator.
     private struct Gossip: Behavior {
         var others: [ActorRef<Int>] = []

@@ -4,7 +4,7 @@ import ConclaveTestSupport
 import Synchronization
 import Testing
 
-@Suite struct KeyedActorsTests {
+@Suite(.admitted(.computing)) struct KeyedActorsTests {
     /// Saves its total when it ends and loads it when it starts.
     private struct Account: Behavior {
         enum Message {

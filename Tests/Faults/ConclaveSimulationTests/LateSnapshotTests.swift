@@ -20,7 +20,7 @@ private struct Counter: DurableBehavior {
     }
 }
 
-@Suite("Snapshots that are written after further entries") struct LateSnapshotTests {
+@Suite("Snapshots that are written after further entries", .admitted(.computing)) struct LateSnapshotTests {
     @Test("the store agrees with its models")
     func store() throws {
         var options = RaftRunOptions()

@@ -12,7 +12,7 @@ import Testing
 @testable import ConclaveSimulation
 @testable import RaftCore
 
-@Suite struct LeaseReadTests {
+@Suite(.admitted(.computing)) struct LeaseReadTests {
     /// Three servers, the first of which leads. By default its clock is as slow as leases allow.
     private struct Cluster: Sendable {
         let simulation: Simulation

@@ -2,7 +2,7 @@ import ConclaveSimulation
 import ConclaveTestSupport
 import Testing
 
-@Suite struct LinearizabilityOracleTests {
+@Suite(.admitted(.computing)) struct LinearizabilityOracleTests {
     @Test("the search agrees with the definition on many small histories")
     func agreesWithDefinition() {
         var random = TestRandom.seeded()

@@ -2,7 +2,7 @@ import ConclaveSimulation
 import ConclaveTestSupport
 import Testing
 
-@Suite struct LinearizabilityTests {
+@Suite(.admitted(.computing)) struct LinearizabilityTests {
     private typealias Operation = RecordedOperation<RegisterModel>
 
     private func operation(

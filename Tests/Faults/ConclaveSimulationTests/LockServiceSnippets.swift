@@ -4,6 +4,7 @@
 import ClockTestSupport
 import ConclaveRaft
 import ConclaveSimulation
+import ConclaveTestSupport
 import Foundation
 import Testing
 
@@ -136,7 +137,7 @@ private func runThreeNodes() async throws {
     for system in systems { await system.shutdown() }
 }
 
-@Suite(.timeLimit(.minutes(2))) struct LockServiceSnippets {
+@Suite(.admitted(.realTime), .timeLimit(.minutes(2))) struct LockServiceSnippets {
     @Test("three nodes grant a lock once, also after one has stopped")
     func threeNodes() async throws { try await withPauselessClock(runThreeNodes) }
 

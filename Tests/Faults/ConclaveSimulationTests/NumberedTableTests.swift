@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import RaftCore
 import Testing
 
-@Suite struct NumberedTableTests {
+@Suite(.admitted(.computing)) struct NumberedTableTests {
     @Test("a numbered table behaves like a dictionary")
     func sameAsDictionary() {
         var random = TestRandom(seed: 1)

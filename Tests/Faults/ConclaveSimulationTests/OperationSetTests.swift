@@ -1,7 +1,7 @@
 import ConclaveTestSupport
 import Testing
 
-@Suite struct OperationSetTests {
+@Suite(.admitted(.computing)) struct OperationSetTests {
     @Test("an operation set behaves like a set, and equal sets are equal values")
     func behavesAsASet() {
         var random = TestRandom.seeded()

@@ -1,10 +1,11 @@
 import ConclaveRaft
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
 @testable import ConclaveSimulation
 
-@Suite("Operators' requests in a trace")
+@Suite("Operators' requests in a trace", .admitted(.computing))
 struct OperatorTextTests {
     @Test("the text of a change has each step, and that of a transfer its target")
     func commands() {

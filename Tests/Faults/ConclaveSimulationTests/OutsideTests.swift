@@ -1,12 +1,13 @@
 import Conclave
 import ConclaveRaft
 import ConclaveSimulation
+import ConclaveTestSupport
 import Dispatch
 import Foundation
 import RaftCore
 import Testing
 
-@Suite struct OutsideTests {
+@Suite(.admitted(.realTime)) struct OutsideTests {
     enum Detour { case none, task, detachedTask, sleepingTask, queue, timer }
 
     /// Answers through another thread.

@@ -115,7 +115,7 @@ private struct Probed: StateMachine {
 
 private struct ExportFailed: Error {}
 
-@Suite struct OwnMachineTests {
+@Suite(.admitted(.computing)) struct OwnMachineTests {
     private let simulation = Simulation(seed: 1)
 
     private static func cluster<Machine: Counting>(

@@ -122,7 +122,7 @@ private func checkLetters(seed: UInt64) throws {
     }
 }
 
-@Suite struct OwnStateSnippets {
+@Suite(.admitted(.computing)) struct OwnStateSnippets {
     @Test("the leader's actor sends every accepted letter, despite faults", .proves("machine-8"))
     func letters() throws {
         for seed in testSeeds(count: testSize(quick: 2, full: 20)) { try checkLetters(seed: seed) }

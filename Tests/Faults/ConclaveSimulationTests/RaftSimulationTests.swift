@@ -4,7 +4,7 @@ import ConclaveText
 import Foundation
 import Testing
 
-@Suite struct RaftSimulationTests {
+@Suite(.admitted(.computing)) struct RaftSimulationTests {
     @Test(
         "a cluster is correct under faults and makes progress after them",
         arguments: [(3, FaultProfile.calm), (3, .net), (3, .disk), (3, .all), (5, .all)]

@@ -1,5 +1,6 @@
 import ConclavePlantedBugs
 import ConclaveRaft
+import ConclaveTestSupport
 import Synchronization
 import Testing
 
@@ -9,7 +10,7 @@ import Testing
 
 /// `RaftWatch` passes everything that a server does to the right checkers. `InvariantTests` tests the checkers
 /// themselves.
-@Suite struct RaftWatchTests {
+@Suite(.admitted(.computing)) struct RaftWatchTests {
     private final class Complaint: Sendable {
         private let text = Mutex<String?>(nil)
         var checker: String? { text.withLock { $0.map { String($0.prefix { $0 != ":" }) } } }

@@ -40,7 +40,7 @@ private enum Readme {
     }
 }
 
-@Suite struct ReadmeStoryTests {
+@Suite(.admitted(.computing)) struct ReadmeStoryTests {
     @Test("the README's test with faults is compiled here, and prints its story", .proves("shape-2"))
     func story() throws {
         let example = try ReadmeExample("A test with injected faults")

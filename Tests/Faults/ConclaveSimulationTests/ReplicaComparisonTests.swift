@@ -1,11 +1,12 @@
 import ConclavePlantedBugs
 import ConclaveRaft
 import ConclaveSimulation
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
 /// State machines that are not deterministic, each for another reason.
-@Suite struct ReplicaComparisonTests {
+@Suite(.admitted(.computing)) struct ReplicaComparisonTests {
     private enum Flaw { case none, chance, dictionaryOrder, batchSize, snapshot }
 
     /// Counts words.

@@ -1,6 +1,7 @@
 import Conclave
 import ConclaveActorSimulation
 import ConclaveRaft
+import ConclaveTestSupport
 import RaftCore
 import Synchronization
 import Testing
@@ -105,7 +106,7 @@ private final class Store {
     }
 }
 
-@Suite("Clients that share a request") struct SharedRequestTests {
+@Suite("Clients that share a request", .admitted(.computing)) struct SharedRequestTests {
     @Test("the writes of many clients become one entry, and each gets its own replies")
     func writes() throws {
         let store = try Store(clients: 20)

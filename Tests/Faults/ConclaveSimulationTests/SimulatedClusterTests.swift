@@ -1,8 +1,9 @@
 import ConclaveRaft
 import ConclaveSimulation
+import ConclaveTestSupport
 import Testing
 
-@Suite struct SimulatedClusterTests {
+@Suite(.admitted(.computing)) struct SimulatedClusterTests {
     private struct Counter: StateMachine {
         var count = 0
         mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> Int {

@@ -3,7 +3,7 @@ import ConclaveActorSimulation
 import ConclaveTestSupport
 import Testing
 
-@Suite struct SimulatedSelectTests {
+@Suite(.admitted(.computing)) struct SimulatedSelectTests {
     /// Two senders send 20 numbers each, at the very times at which the receiver times out. A timeout is noted as -1.
     private static func events(in simulation: Simulation) throws -> [Int] {
         let clock = try simulation.machine("one") { _ in }.system.clock

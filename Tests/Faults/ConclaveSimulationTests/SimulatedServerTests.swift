@@ -1,12 +1,13 @@
 import ConclaveRaft
 import ConclaveRaftLog
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
 @testable import ConclaveActorSimulation
 @testable import ConclaveSimulation
 
-@Suite struct SimulatedServerTests {
+@Suite(.admitted(.computing)) struct SimulatedServerTests {
     @Test("a server is restarted whichever read of its disk fails during the start")
     func failedStarts() throws {
         let simulation = Simulation(seed: 1)

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Dispatch
 import Foundation
 import Synchronization
@@ -7,7 +8,7 @@ import Testing
 @testable import ConclaveActorSimulation
 @testable import ConclaveSimulation
 
-@Suite struct SimulationTests {
+@Suite(.admitted(.realTime)) struct SimulationTests {
     /// Adds up numbers, and forwards some of them.
     private struct Adder: Behavior {
         enum Message {

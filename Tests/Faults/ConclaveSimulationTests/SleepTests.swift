@@ -1,7 +1,8 @@
 import ConclaveActorSimulation
+import ConclaveTestSupport
 import Testing
 
-@Suite struct SleepTests {
+@Suite(.admitted(.computing)) struct SleepTests {
     @Test("a sleep ends when its task is cancelled")
     func cancellation() throws {
         let simulation = Simulation(seed: 1)

@@ -7,7 +7,7 @@ import Testing
 
 @testable import ConclaveSimulator
 
-@Suite("The store in a simulated cluster") struct StoreSimulationTests {
+@Suite("The store in a simulated cluster", .admitted(.computing)) struct StoreSimulationTests {
     private func options(_ profile: FaultProfile, seconds: Int) -> RaftRunOptions {
         var options = RaftRunOptions()
         options.workload = StoreWorkload.self

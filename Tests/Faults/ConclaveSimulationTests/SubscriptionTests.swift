@@ -28,7 +28,7 @@ private struct Subscription: DurableBehavior {
     }
 }
 
-@Suite struct SubscriptionTests {
+@Suite(.admitted(.computing)) struct SubscriptionTests {
     @Test("a subscription gets twelve monthly bills, although its card fails", .proves("timer-12"))
     func twelveBills() throws {
         try Simulation.explore(seeds: exampleSeeds(2)) { simulation in

@@ -54,7 +54,7 @@ private struct CarefulTeller: AsyncBehavior {
     }
 }
 
-@Suite struct TestingActorsTests {
+@Suite(.admitted(.realTime)) struct TestingActorsTests {
     @Test func depositsAddUp() async throws {
         try await withPauselessClock {
             let system = ActorSystem("test")

@@ -41,7 +41,7 @@ private nonisolated final class FakeCard: Sendable {
     func pay(key: String, cents: Int) { charges.withLock { $0[key] = cents } }
 }
 
-@Suite struct TestingClustersTests {
+@Suite(.admitted(.computing)) struct TestingClustersTests {
     @Test func saleIsPaid() throws {
         try Simulation.explore(seeds: exampleSeeds(5)) { simulation in
             let card = FakeCard()

@@ -1,10 +1,11 @@
 import ConclaveRaft
 import ConclaveRaftLog
 import ConclaveSimulation
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
-@Suite("Clusters on thin links")
+@Suite("Clusters on thin links", .admitted(.computing))
 struct ThinLinkTests {
     /// Counts the bytes of its commands, except those that start with 0. Its snapshot has that size.
     private struct Heap: StateMachine {

@@ -3,7 +3,7 @@ import ConclaveSimulation
 import ConclaveTestSupport
 import Testing
 
-@Suite struct VirtualTimeTests {
+@Suite(.admitted(.realTime)) struct VirtualTimeTests {
     private struct Sleeper: AsyncBehavior {
         enum Message { case sleep(Duration, Reply<Duration>) }
 

@@ -1,9 +1,10 @@
+import ConclaveTestSupport
 import ConclaveText
 import Testing
 
 @testable import ConclaveSimulation
 
-@Suite("Simulated clusters with wrong clocks") struct WrongClockRunTests {
+@Suite("Simulated clusters with wrong clocks", .admitted(.computing)) struct WrongClockRunTests {
     private static let text = """
         500 ms  wrong-clock 2 86400 s
         600 ms  transfer 2

@@ -1,4 +1,5 @@
 import ConclaveRaftLog
+import ConclaveTestSupport
 import RaftCore
 import RaftTestSupport
 import Testing
@@ -6,7 +7,7 @@ import Testing
 @testable import ConclaveRaft
 @testable import ConclaveSimulation
 
-@Suite("Deletions on full disks") struct FullDiskDeletionTests {
+@Suite("Deletions on full disks", .admitted(.computing)) struct FullDiskDeletionTests {
     private let cluster: CountingCluster
     private let leader: NodeID
     private let segmentBytes = RaftStorage.memory().logOptions.segmentSizeBytes

@@ -1,4 +1,5 @@
 import ConclaveRaftLog
+import ConclaveTestSupport
 import RaftCore
 import RaftTestSupport
 import Synchronization
@@ -7,7 +8,7 @@ import Testing
 @testable import ConclaveRaft
 @testable import ConclaveSimulation
 
-@Suite("A follower that has fallen behind with a full disk") struct FullFollowerTests {
+@Suite("A follower that has fallen behind with a full disk", .admitted(.computing)) struct FullFollowerTests {
     private let cluster: CountingCluster
     private let full: NodeID
     private let other: NodeID

@@ -1,4 +1,5 @@
 import ConclaveRaftLog
+import ConclaveTestSupport
 import RaftCore
 import Synchronization
 import Testing
@@ -22,7 +23,7 @@ extension CountingCluster {
     }
 }
 
-@Suite("Health") struct HealthTests {
+@Suite("Health", .admitted(.computing)) struct HealthTests {
     private let cluster: CountingCluster
     private let leader: NodeID
     private let followers: [NodeID]

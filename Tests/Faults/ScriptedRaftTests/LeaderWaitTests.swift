@@ -1,5 +1,6 @@
 import Conclave
 import ConclaveNet
+import ConclaveTestSupport
 import RaftCore
 import RaftTestSupport
 import Synchronization
@@ -54,7 +55,7 @@ private final class LateLinks: Transport {
     }
 }
 
-@Suite("How long a request waits")
+@Suite("How long a request waits", .admitted(.computing))
 struct LeaderWaitTests {
     private final class Results: Sendable {
         private let results = Mutex<[Result<Int, RaftError>]>([])

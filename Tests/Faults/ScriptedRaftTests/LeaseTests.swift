@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
@@ -5,7 +6,7 @@ import Testing
 @testable import ConclaveSimulation
 
 /// Leases must stay safe if the process is paused between two reads of the clock.
-@Suite("Leases") struct LeaseTests {
+@Suite("Leases", .admitted(.computing)) struct LeaseTests {
     private func cluster() throws -> CountingCluster {
         try CountingCluster.scripted { $0.timing.leaseDriftPercent = 10 }
     }

@@ -1,10 +1,11 @@
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
 @testable import ConclaveRaft
 @testable import ConclaveSimulation
 
-@Suite("A change of the voters needs a live majority") struct LiveMajorityTests {
+@Suite("A change of the voters needs a live majority", .admitted(.computing)) struct LiveMajorityTests {
     private let cluster: CountingCluster
     private let leader: NodeID
     private let healthy: NodeID

@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
@@ -50,7 +51,7 @@ private func gap(_ member: UInt64, needed: UInt32 = 1, found: UInt32?) -> Counti
     .failure(.notAdmitted(VersionGap(member: NodeID(member), needed: needed, found: found)))
 }
 
-@Suite("Rolling upgrades of a state machine") struct RollingUpgradeTests {
+@Suite("Rolling upgrades of a state machine", .admitted(.computing)) struct RollingUpgradeTests {
     private let cluster: CountingCluster
     private let log = ServerLog()
 

@@ -1,6 +1,7 @@
 import Conclave
 import ConclaveNet
 import ConclaveRaftLog
+import ConclaveTestSupport
 import RaftCore
 import RaftTestSupport
 import Synchronization
@@ -9,7 +10,7 @@ import Testing
 @testable import ConclaveRaft
 @testable import ConclaveSimulation
 
-@Suite("Sending snapshots") struct SnapshotTransferTests {
+@Suite("Sending snapshots", .admitted(.computing)) struct SnapshotTransferTests {
     @Test("a follower catches up by snapshot even if the leader often takes new ones")
     func newerSnapshots() throws {
         let cluster = try CountingCluster.scripted { options in

@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 import RaftCore
 import Synchronization
 import Testing
@@ -43,7 +44,7 @@ private final class Wall: Sendable {
     }
 }
 
-@Suite("Wrong clocks") struct WrongClockTests {
+@Suite("Wrong clocks", .admitted(.computing)) struct WrongClockTests {
     private let cluster: CountingCluster
     private let log = ServerLog()
     private let wall = Wall()

@@ -1,9 +1,10 @@
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
 @testable import ConclaveRaft
 
-@Suite("Requests about the cluster that are passed on")
+@Suite("Requests about the cluster that are passed on", .admitted(.computing))
 struct AdministrationTests {
     /// A follower of server 2.
     private func follower() -> RaftCore {

@@ -7,7 +7,7 @@ import Testing
 
 @testable import ConclaveRaft
 
-@Suite("The cost of backups and restores", .timeLimit(.minutes(3))) final class BackupCostTests {
+@Suite("The cost of backups and restores", .admitted(.realTime), .timeLimit(.minutes(3))) final class BackupCostTests {
     private struct Unwanted: Error {}
 
     private static let valueBytes = 256 << 10

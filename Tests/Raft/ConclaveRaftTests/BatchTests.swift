@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import RaftCore
 import SocketTestSupport
 import Testing
@@ -42,7 +43,7 @@ private struct DraftingMachine: StateMachine {
     static func decode(response: [UInt8]) throws -> Int { Int(String(decoding: response, as: UTF8.self)) ?? 0 }
 }
 
-@Suite("Batches of commands", .timeLimit(.minutes(1))) struct BatchTests {
+@Suite("Batches of commands", .admitted(.realTime), .timeLimit(.minutes(1))) struct BatchTests {
     @Test("batchEnded runs before queries and snapshots, and less than once per command")
     func batches() async throws {
         let system = ActorSystem.pauseless("batches")

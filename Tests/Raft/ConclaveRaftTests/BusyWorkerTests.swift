@@ -1,11 +1,12 @@
 import Conclave
 import ConclaveRaft
+import ConclaveTestSupport
 import Dispatch
 import RaftCore
 import RaftTestSupport
 import Testing
 
-@Suite("Busy workers", .timeLimit(.minutes(1))) struct BusyWorkerTests {
+@Suite("Busy workers", .admitted(.alone), .timeLimit(.minutes(1))) struct BusyWorkerTests {
     /// Keeps its worker until the test ends.
     private struct Hog: Behavior {
         let release: DispatchSemaphore

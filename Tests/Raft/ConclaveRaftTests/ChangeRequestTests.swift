@@ -1,9 +1,10 @@
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
 @testable import ConclaveRaft
 
-@Suite("A client's change of the membership") struct ChangeRequestTests {
+@Suite("A client's change of the membership", .admitted(.computing)) struct ChangeRequestTests {
     private typealias Step = ChangeRequest.Step
     private let add = AdminCommand.add(MemberRecord(NodeID(4)))
 

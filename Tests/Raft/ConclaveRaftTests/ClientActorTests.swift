@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import RaftCore
 import SocketTestSupport
 import Synchronization
@@ -83,7 +84,7 @@ private struct Depths: StateMachine {
     static func decode(response: [UInt8]) -> Int?? { responses[Int(response[0])] }
 }
 
-@Suite(.timeLimit(.minutes(1))) struct ClientActorTests {
+@Suite(.admitted(.realTime), .timeLimit(.minutes(1))) struct ClientActorTests {
     @Test("the commands and queries of one batch reach the server in one message")
     func oneMessage() throws {
         let client = try SteppedClient()

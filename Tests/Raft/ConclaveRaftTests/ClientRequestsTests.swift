@@ -1,8 +1,9 @@
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveRaft
 
-@Suite struct ClientRequestsTests {
+@Suite(.admitted(.computing)) struct ClientRequestsTests {
     private static let session = SessionID(rawValue: 7)
 
     /// A client with a session that has submitted `count` commands.

@@ -1,6 +1,7 @@
 // Clocks that jump must not affect the replicated state.
 
 import Conclave
+import ConclaveTestSupport
 import RaftCore
 import RaftTestSupport
 import Synchronization
@@ -8,7 +9,7 @@ import Testing
 
 @testable import ConclaveRaft
 
-@Suite("Clocks", .timeLimit(.minutes(1)), .serialized)
+@Suite("Clocks", .admitted(.realTime), .timeLimit(.minutes(1)))
 struct ClockTests {
     /// The machine's clock with an offset.
     private final class SkewedClock: TimeSource {

@@ -1,11 +1,12 @@
 import ConclaveRaftLog
+import ConclaveTestSupport
 import RaftCore
 import RaftTestSupport
 import Testing
 
 @testable import ConclaveRaft
 
-@Suite("Three servers", .timeLimit(.minutes(1)), .serialized)
+@Suite("Three servers", .admitted(.realTime), .timeLimit(.minutes(1)))
 struct ClusterTests {
     @Test("a command from any server is applied once, and all servers can read it at once")
     func proposeAndRead() async throws {

@@ -10,7 +10,7 @@ import Testing
 
 @testable import ConclaveRaft
 
-@Suite("Disks that fail", .timeLimit(.minutes(2)), .serialized)
+@Suite("Disks that fail", .admitted(.realTime), .timeLimit(.minutes(2)))
 struct DiskRuleTests {
     private static let fault = DiskError.Cause.system(code: 5, message: "Input/output error")
 

@@ -9,7 +9,7 @@ import Testing
 
 @testable import ConclaveRaft
 
-@Suite("A server's disk", .timeLimit(.minutes(1)), .serialized)
+@Suite("A server's disk", .admitted(.realTime), .timeLimit(.minutes(1)))
 struct DiskSpaceTests {
     private final class Counter: Sendable {
         let value = Atomic<Int>(0)

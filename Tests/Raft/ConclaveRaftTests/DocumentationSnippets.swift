@@ -2,6 +2,7 @@
 
 import ClockTestSupport
 import ConclaveRaft
+import ConclaveTestSupport
 import Foundation
 import Testing
 
@@ -73,7 +74,7 @@ private func startNode(
     )
 }
 
-@Suite(.timeLimit(.minutes(1))) struct DocumentationSnippets {
+@Suite(.admitted(.realTime), .timeLimit(.minutes(1))) struct DocumentationSnippets {
     @Test("a machine with its own encoding runs on three nodes, and a fourth joins")
     func gettingStarted() async throws { try await withPauselessClock(runGettingStarted) }
 

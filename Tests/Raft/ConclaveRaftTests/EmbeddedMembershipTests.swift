@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import RaftCore
 import RaftTestSupport
 import SocketTestSupport
@@ -7,7 +8,7 @@ import Testing
 @testable import ConclaveRaft
 
 /// Membership changes through the public interface, with three founders and a fourth node.
-@Suite("Embedded members", .timeLimit(.minutes(1)), .serialized) struct EmbeddedMembershipTests {
+@Suite("Embedded members", .admitted(.realTime), .timeLimit(.minutes(1))) struct EmbeddedMembershipTests {
     enum Way: CaseIterable { case memory, tcp }
 
     private final class Cluster {

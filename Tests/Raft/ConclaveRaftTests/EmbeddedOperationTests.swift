@@ -2,12 +2,13 @@
 
 import Conclave
 import ConclaveRaft
+import ConclaveTestSupport
 import Foundation
 import RaftTestSupport
 import SocketTestSupport
 import Testing
 
-@Suite("Operating embedded nodes", .timeLimit(.minutes(2)), .serialized) final class EmbeddedOperationTests {
+@Suite("Operating embedded nodes", .admitted(.realTime), .timeLimit(.minutes(2))) final class EmbeddedOperationTests {
     private typealias Node = RaftNode<CountingMachine>
 
     private let one = NodeID(1)

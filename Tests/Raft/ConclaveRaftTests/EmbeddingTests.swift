@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import RaftCore
 import RaftTestSupport
 import SocketTestSupport
@@ -47,7 +48,7 @@ private final class Embedded {
     var leader: NodeID? { nodes.values.first { $0.status.role == .leader }?.status.id }
 }
 
-@Suite(.timeLimit(.minutes(1))) struct EmbeddingTests {
+@Suite(.admitted(.realTime), .timeLimit(.minutes(1))) struct EmbeddingTests {
     @Test("commands of a client are applied exactly once while leaders fail and restart")
     func exactlyOnce() async throws {
         let cluster = try Embedded()

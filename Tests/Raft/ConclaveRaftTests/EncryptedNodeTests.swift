@@ -1,11 +1,12 @@
 // Uses only the public API.
 
 import ConclaveRaft
+import ConclaveTestSupport
 import SocketTestSupport
 import Synchronization
 import Testing
 
-@Suite("Embedded nodes with encryption", .timeLimit(.minutes(2)), .serialized) struct EncryptedNodeTests {
+@Suite("Embedded nodes with encryption", .admitted(.realTime), .timeLimit(.minutes(2))) struct EncryptedNodeTests {
     private struct Total: CodableStateMachine {
         var total = 0
 

@@ -1,6 +1,7 @@
 import Conclave
 import ConclaveNet
 import ConclaveRaftLog
+import ConclaveTestSupport
 import RaftCore
 import RaftTestSupport
 import Synchronization
@@ -8,7 +9,7 @@ import Testing
 
 @testable import ConclaveRaft
 
-@Suite("The end of a server", .timeLimit(.minutes(1)), .serialized)
+@Suite("The end of a server", .admitted(.realTime), .timeLimit(.minutes(1)))
 struct FailureTests {
     private static let diskFault = DiskError.Cause.system(code: 5, message: "Input/output error")
 

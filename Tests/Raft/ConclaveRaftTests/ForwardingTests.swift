@@ -6,7 +6,7 @@ import Testing
 
 @testable import ConclaveRaft
 
-@Suite("Commands that are passed on", .timeLimit(.minutes(1)), .serialized)
+@Suite("Commands that are passed on", .admitted(.realTime), .timeLimit(.minutes(1)))
 struct ForwardingTests {
     /// The messages that a test observes.
     private final class Seen<Value: Sendable>: Sendable {

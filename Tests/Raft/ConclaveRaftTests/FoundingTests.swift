@@ -1,12 +1,13 @@
 // Which servers found a cluster.
 
+import ConclaveTestSupport
 import RaftCore
 import RaftTestSupport
 import Testing
 
 @testable import ConclaveRaft
 
-@Suite("Founding", .timeLimit(.minutes(1)), .serialized)
+@Suite("Founding", .admitted(.realTime), .timeLimit(.minutes(1)))
 struct FoundingTests {
     /// Waits until each server has noticed twice more that it cannot found the cluster, or until one leads.
     private func waitInVain(_ ids: [NodeID], _ cluster: TestCluster<CountingMachine>) async {

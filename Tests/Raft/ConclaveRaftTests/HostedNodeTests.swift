@@ -1,12 +1,13 @@
 import ConclaveRaft
 import ConclaveRaftLog
+import ConclaveTestSupport
 import Foundation
 import RaftCore
 import SocketTestSupport
 import Synchronization
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct HostedNodeTests {
+@Suite(.admitted(.realTime), .timeLimit(.minutes(1))) struct HostedNodeTests {
     private struct Sum: CodableStateMachine {
         enum Command: Codable { case add(Double), broken(Unreadable) }
         var sum = 0.0

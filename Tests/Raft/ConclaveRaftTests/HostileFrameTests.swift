@@ -1,6 +1,7 @@
 import Conclave
 import ConclaveNet
 import ConclaveRaftLog
+import ConclaveTestSupport
 import RaftCore
 import RaftTestSupport
 import SocketTestSupport
@@ -40,7 +41,7 @@ extension TestCluster<CountingMachine> {
 }
 
 /// Servers that receive frames which no server sends. Without authentication, no single frame may disable the cluster.
-@Suite("Hostile frames", .timeLimit(.minutes(2)), .serialized)
+@Suite("Hostile frames", .admitted(.realTime), .timeLimit(.minutes(2)))
 struct HostileFrameTests {
     private func vote(in term: UInt64) -> RaftMessage.Kind {
         .voteRequest(last: LogPosition(index: .zero, term: .zero), isTransfer: true)

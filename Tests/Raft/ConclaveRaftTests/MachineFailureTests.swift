@@ -161,7 +161,8 @@ private final class Tally: StateMachine {
     }
 }
 
-@Suite("State machines that fail or are slow", .timeLimit(.minutes(2))) struct MachineFailureTests {
+@Suite("State machines that fail or are slow", .admitted(.realTime), .timeLimit(.minutes(2)))
+struct MachineFailureTests {
     private let disk = MemoryDisk()
     private let patience = Duration.seconds(60)
 

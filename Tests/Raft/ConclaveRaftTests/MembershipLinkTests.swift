@@ -1,12 +1,13 @@
 import Conclave
 import ConclaveNet
+import ConclaveTestSupport
 import RaftCore
 import Synchronization
 import Testing
 
 @testable import ConclaveRaft
 
-@Suite("Where members are looked for")
+@Suite("Where members are looked for", .admitted(.computing))
 struct MembershipLinkTests {
     /// Records the peers of the transport.
     private final class Links: Transport {

@@ -1,10 +1,11 @@
+import ConclaveTestSupport
 import RaftCore
 import RaftTestSupport
 import Testing
 
 @testable import ConclaveRaft
 
-@Suite("Members come and go", .timeLimit(.minutes(2)), .serialized)
+@Suite("Members come and go", .admitted(.realTime), .timeLimit(.minutes(2)))
 struct MembershipTests {
     /// Nil if the request was successful, else its error.
     private func done(_ error: AdminError?) -> Bool {

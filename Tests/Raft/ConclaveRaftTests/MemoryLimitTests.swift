@@ -1,6 +1,7 @@
 // A server at its memory limit: what it refuses, and what still works.
 
 import ConclaveRaftLog
+import ConclaveTestSupport
 import Dispatch
 import RaftCore
 import RaftTestSupport
@@ -8,7 +9,7 @@ import Testing
 
 @testable import ConclaveRaft
 
-@Suite("A server's memory limit", .timeLimit(.minutes(1)), .serialized)
+@Suite("A server's memory limit", .admitted(.realTime), .timeLimit(.minutes(1)))
 struct MemoryLimitTests {
     private static let limit = MemoryLimit(totalBytes: MemoryLimit.minimumBytes)
     private static let large = [UInt8](repeating: 1, count: 200_000)

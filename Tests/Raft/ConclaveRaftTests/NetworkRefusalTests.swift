@@ -1,12 +1,13 @@
 import Conclave
 import ConclaveNet
+import ConclaveTestSupport
 import RaftCore
 import Synchronization
 import Testing
 
 @testable import ConclaveRaft
 
-@Suite("Refusals in memory")
+@Suite("Refusals in memory", .admitted(.realTime))
 struct NetworkRefusalTests {
     /// Refuses all nodes, or none.
     private struct Door: TransportSink {

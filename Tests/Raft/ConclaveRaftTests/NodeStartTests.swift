@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveTestSupport
 import Foundation
 import RaftCore
 import RaftTestSupport
@@ -21,7 +22,7 @@ private struct ForgetfulMachine: StateMachine {
     func answer(_ query: UInt8) -> Int { 0 }
 }
 
-@Suite("Nodes that do not start, or do not talk", .timeLimit(.minutes(1)), .serialized) struct NodeStartTests {
+@Suite("Nodes that do not start, or do not talk", .admitted(.realTime), .timeLimit(.minutes(1))) struct NodeStartTests {
     private let one = NodeID(1)
 
     private func options(_ id: NodeID, of members: Set<NodeID>) -> RaftNodeOptions {

@@ -1,5 +1,6 @@
 import Conclave
 import ConclaveRaft
+import ConclaveTestSupport
 import RaftCore
 import SocketTestSupport
 import Synchronization
@@ -27,7 +28,8 @@ private struct Versioned: CodableStateMachine {
     func answer(_ query: Int) -> Int { 0 }
 }
 
-@Suite("Time and progress of embedded nodes", .timeLimit(.minutes(2)), .serialized) final class ObservingNodeTests {
+@Suite("Time and progress of embedded nodes", .admitted(.realTime), .timeLimit(.minutes(2)))
+final class ObservingNodeTests {
     private let one = NodeID(1)
     private let two = NodeID(2)
     private let three = NodeID(3)

@@ -1,5 +1,6 @@
 import ConclaveNet
 import ConclaveRaftLog
+import ConclaveTestSupport
 import RaftCore
 import RaftTestSupport
 import Synchronization
@@ -7,7 +8,7 @@ import Testing
 
 @testable import ConclaveRaft
 
-@Suite("What a client may conclude", .timeLimit(.minutes(1)), .serialized)
+@Suite("What a client may conclude", .admitted(.realTime), .timeLimit(.minutes(1)))
 struct OutcomeTests {
     @Test("P37: a follower never forwards a forwarded command again")
     func forwardedOnce() async throws {

@@ -4,7 +4,7 @@ import Testing
 
 @testable import ConclaveRaft
 
-@Suite("Commands that wait")
+@Suite("Commands that wait", .admitted(.computing))
 struct PendingProposalsTests {
     private typealias Pending = PendingProposals<Int>
 

@@ -1,6 +1,7 @@
 // A server whose log was damaged while it was stopped, in a cluster that needs it.
 
 import ConclaveRaftLog
+import ConclaveTestSupport
 import RaftCore
 import RaftTestSupport
 import Synchronization
@@ -8,7 +9,7 @@ import Testing
 
 @testable import ConclaveRaft
 
-@Suite("Quarantine", .timeLimit(.minutes(1)), .serialized)
+@Suite("Quarantine", .admitted(.realTime), .timeLimit(.minutes(1)))
 struct QuarantineTests {
     /// The payloads before, at and after the damage.
     private static let marked: [UInt8] = [9, 0xd0, 0x0d, 0xfe, 0xed, 0xfa, 0xce, 0x5e]

@@ -1,4 +1,5 @@
 import ConclaveRaftLog
+import ConclaveTestSupport
 import RaftCore
 import RaftTestSupport
 import Synchronization
@@ -6,7 +7,7 @@ import Testing
 
 @testable import ConclaveRaft
 
-@Suite("Giving space back", .timeLimit(.minutes(1))) struct ReclamationTests {
+@Suite("Giving space back", .admitted(.realTime), .timeLimit(.minutes(1))) struct ReclamationTests {
     enum Obstacle: CaseIterable { case lowDisk, failedSegment, failedSnapshot }
 
     @Test("an idle server frees a large segment despite an obstacle", arguments: Obstacle.allCases)

@@ -1,10 +1,11 @@
 import ConclaveRaftLog
+import ConclaveTestSupport
 import Synchronization
 import Testing
 
 @testable import ConclaveRaft
 
-@Suite("Requests to the leader")
+@Suite("Requests to the leader", .admitted(.computing))
 struct RemoteRequestsTests {
     /// Otherwise a client could get the response to another command or the value of another key.
     @Test("an answer to a request from before a restart matches no new request")

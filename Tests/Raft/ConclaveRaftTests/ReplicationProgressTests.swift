@@ -3,7 +3,7 @@ import Testing
 
 @testable import ConclaveRaft
 
-@Suite("The leader's report of its progress")
+@Suite("The leader's report of its progress", .admitted(.computing))
 struct ReplicationProgressTests {
     @Test("random bytes are refused, or are encoded again unchanged")
     func garbage() {

@@ -4,7 +4,7 @@ import Testing
 
 @testable import ConclaveRaft
 
-@Suite struct SessionTableTests {
+@Suite(.admitted(.computing)) struct SessionTableTests {
     private static func label(_ session: SessionID, _ sequence: UInt64, from first: UInt64 = 1) -> SessionCommand {
         SessionCommand(session: session, sequence: sequence, firstUnanswered: first)
     }
@@ -184,7 +184,7 @@ import Testing
     }
 }
 
-@Suite struct ProposalHeaderTests {
+@Suite(.admitted(.computing)) struct ProposalHeaderTests {
     private static let purposes: [ProposalPurpose] = [
         .command, .registerSession, .keepSessionAlive(SessionID(rawValue: 5)), .endSession(SessionID(rawValue: 6)),
         .sessionCommand(SessionCommand(session: SessionID(rawValue: 7), sequence: 9, firstUnanswered: 8)),

@@ -1,10 +1,11 @@
+import ConclaveTestSupport
 import RaftCore
 import RaftTestSupport
 import Testing
 
 @testable import ConclaveRaft
 
-@Suite("Sessions", .timeLimit(.minutes(1)), .serialized)
+@Suite("Sessions", .admitted(.realTime), .timeLimit(.minutes(1)))
 struct SessionTests {
     @Test("P37: a session's command that is sent to every server is applied once")
     func everyServer() async throws {

@@ -7,7 +7,7 @@ import Testing
 @testable import Conclave
 @testable import ConclaveRaft
 
-@Suite("Warnings before a node's limits", .timeLimit(.minutes(1))) struct SizeWarningTests {
+@Suite("Warnings before a node's limits", .admitted(.realTime), .timeLimit(.minutes(1))) struct SizeWarningTests {
     /// Claims as much memory as the last command says.
     private struct Ballast: CodableStateMachine {
         var memoryBytes = 0

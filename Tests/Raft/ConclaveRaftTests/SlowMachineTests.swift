@@ -1,6 +1,7 @@
 import Conclave
 import ConclaveNet
 import ConclaveRaftLog
+import ConclaveTestSupport
 import Dispatch
 import RaftCore
 import Synchronization
@@ -39,7 +40,7 @@ private struct StoppedMachine: StateMachine {
     static func decode(response: [UInt8]) throws -> Int { Int(String(decoding: response, as: UTF8.self)) ?? 0 }
 }
 
-@Suite("Machines slower than the log", .timeLimit(.minutes(1))) struct SlowMachineTests {
+@Suite("Machines slower than the log", .admitted(.realTime), .timeLimit(.minutes(1))) struct SlowMachineTests {
     private final class Results: Sendable {
         let all = Mutex<[Result<Int, RaftError>]>([])
         var overloaded: Int { all.withLock { $0.count { $0 == .failure(.overloaded) } } }

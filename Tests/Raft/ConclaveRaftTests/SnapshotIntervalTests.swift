@@ -5,7 +5,7 @@ import Testing
 
 @testable import ConclaveRaft
 
-@Suite("Snapshots of a large state", .timeLimit(.minutes(3))) struct SnapshotIntervalTests {
+@Suite("Snapshots of a large state", .admitted(.realTime), .timeLimit(.minutes(3))) struct SnapshotIntervalTests {
     private static let valueBytes = 32 << 10
     private static let stateBytes = 200 * valueBytes
 

@@ -1,6 +1,7 @@
 import Conclave
 import ConclaveNet
 import ConclaveRaftLog
+import ConclaveTestSupport
 import RaftCore
 import RaftTestSupport
 import Synchronization
@@ -8,7 +9,7 @@ import Testing
 
 @testable import ConclaveRaft
 
-@Suite("Snapshots", .timeLimit(.minutes(1)), .serialized)
+@Suite("Snapshots", .admitted(.realTime), .timeLimit(.minutes(1)))
 struct SnapshotTests {
     /// A cluster that takes a snapshot every hundred entries and keeps nearly no older entries.
     private static func cluster(_ count: Int) throws -> TestCluster<CountingMachine> {

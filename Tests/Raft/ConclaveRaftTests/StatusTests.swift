@@ -1,9 +1,10 @@
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
 @testable import ConclaveRaft
 
-@Suite("Status") struct StatusTests {
+@Suite("Status", .admitted(.computing)) struct StatusTests {
     @Test("the status never shows an applied entry that is not committed and in the log")
     func order() {
         let board = StatusBoard(RaftStatus(id: NodeID(1), configuration: .unknown))

@@ -1,4 +1,5 @@
 import ConclaveSeededRandom
+import ConclaveTestSupport
 import Foundation
 import Testing
 
@@ -49,7 +50,7 @@ private struct Renamed: Codable {
     }
 }
 
-@Suite("Decoding JSON in full") struct WholeDecodingTests {
+@Suite("Decoding JSON in full", .admitted(.computing)) struct WholeDecodingTests {
     @Test("a value decodes as it does with Foundation")
     func roundTrip() throws {
         #expect(try MachineJSON.decodeWhole(Everything.self, MachineJSON.encode(Everything())) == Everything())

@@ -5,7 +5,7 @@ import Testing
 
 @testable import ConclaveRaft
 
-@Suite("Messages between servers")
+@Suite("Messages between servers", .admitted(.computing))
 struct WireCodecTests {
     private static let entries = [
         LogEntry(term: Term(3), index: LogIndex(8), kind: .noop),

@@ -1,12 +1,13 @@
 import Conclave
 import ConclaveRaft
+import ConclaveTestSupport
 import RaftCore
 import RaftTestSupport
 import SocketTestSupport
 import Testing
 
 // The time limit only stops a hang.
-@Suite("Three servers on TCP lose their leader", .timeLimit(.minutes(5)))
+@Suite("Three servers on TCP lose their leader", .admitted(.realTime), .timeLimit(.minutes(5)))
 struct FailoverTests {
     private let unlimited = Duration.seconds(3600)
 

@@ -1,4 +1,5 @@
 import ConclavePlantedBugs
+import ConclaveTestSupport
 import RaftScenario
 import Testing
 
@@ -6,7 +7,7 @@ import Testing
 
 /// Changes servers by hand, to see that the checker of `World` reports it. `SimulationTests` does the same with planted
 /// bugs.
-@Suite struct CheckerTests {
+@Suite(.admitted(.computing)) struct CheckerTests {
     /// Three servers with committed entries. `n1` leads.
     private func world(faultInjection: FaultInjection = FaultInjection()) throws -> World {
         var world = World(servers: 3, faultInjection: faultInjection)

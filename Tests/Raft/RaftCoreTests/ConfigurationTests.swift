@@ -6,7 +6,7 @@ import Testing
 /// The number of random inputs per test, besides those in `Oracles`.
 let randomHistories = _isDebugAssertConfiguration() ? 4000 : 100_000
 
-@Suite struct ConfigurationTests {
+@Suite(.admitted(.computing)) struct ConfigurationTests {
     /// A random configuration of servers 1 to 7.
     private func configuration(_ random: inout TestRandom) -> Configuration {
         let all = (1...UInt64(7)).map { NodeID($0) }

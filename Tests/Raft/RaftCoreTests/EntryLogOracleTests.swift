@@ -3,7 +3,7 @@ import Testing
 
 @testable import RaftCore
 
-@Suite struct EntryLogOracleTests {
+@Suite(.admitted(.computing)) struct EntryLogOracleTests {
     /// A naive log: a dictionary of entries.
     private struct Model {
         var start = LogPosition.start

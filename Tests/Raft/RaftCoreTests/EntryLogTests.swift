@@ -3,7 +3,7 @@ import Testing
 
 @testable import RaftCore
 
-@Suite struct EntryLogTests {
+@Suite(.admitted(.computing)) struct EntryLogTests {
     @Test("P13: the search for the last position of a term agrees with a linear scan")
     func lastPosition() {
         var random = TestRandom(seed: 3)

@@ -9,7 +9,7 @@ import Testing
 
 /// Runs the files in `Scenarios`. To update their output, run `CONCLAVE_REWRITE=1 swift test --filter ScenarioTests`
 /// and check the difference before you commit it.
-@Suite struct ScenarioTests {
+@Suite(.admitted(.realTime)) struct ScenarioTests {
     /// A scenario file. The list of tests shows its title.
     struct File: CustomTestStringConvertible, Sendable {
         let url: URL

@@ -10,7 +10,7 @@ import Testing
 /// writes.
 ///
 /// `CONCLAVE_SEEDS=5000 swift test --filter RaftCoreTests.SimulationTests` runs more seeds.
-@Suite struct SimulationTests {
+@Suite(.admitted(.alone)) struct SimulationTests {
     static let steps = 2500
 
     static let seeds = testSeeds(from: 1, count: testSize(quick: 8, full: 20))

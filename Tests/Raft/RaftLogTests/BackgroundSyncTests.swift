@@ -5,7 +5,7 @@ import Foundation
 import RaftCore
 import Testing
 
-@Suite("Syncing in the background") struct BackgroundSyncTests {
+@Suite("Syncing in the background", .admitted(.realTime)) struct BackgroundSyncTests {
     private final class CountingDisk: ForwardingDisk, @unchecked Sendable {
         var syncs = 0
         var writtenBytes = 0

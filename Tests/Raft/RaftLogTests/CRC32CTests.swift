@@ -2,7 +2,7 @@ import ConclaveRaftLog
 import ConclaveTestSupport
 import Testing
 
-@Suite("CRC-32C")
+@Suite("CRC-32C", .admitted(.computing))
 struct CRC32CTests {
     /// From RFC 3720, appendix B.4, and the check value of the CRC catalogues.
     static let vectors: [(bytes: [UInt8], checksum: UInt32)] = [

@@ -1,10 +1,11 @@
+import ConclaveTestSupport
 import Foundation
 import RaftCore
 import Testing
 
 @testable import ConclaveRaftLog
 
-@Suite("Files that disappear under a log") final class DeletedFilesTests {
+@Suite("Files that disappear under a log", .admitted(.realTime)) final class DeletedFilesTests {
     private let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
     private let log: WriteAheadLog
     private var segment: String { "\(path)/data/\(SegmentHeader.fileName(1))" }

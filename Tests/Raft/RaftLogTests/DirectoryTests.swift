@@ -1,11 +1,12 @@
 import ConclaveSystem
+import ConclaveTestSupport
 import Foundation
 import RaftCore
 import Testing
 
 @testable import ConclaveRaftLog
 
-@Suite("The lock and the modes of a directory") final class DirectoryTests {
+@Suite("The lock and the modes of a directory", .admitted(.realTime)) final class DirectoryTests {
     private let root = TemporaryDirectory()
 
     private var path: String { root.path }

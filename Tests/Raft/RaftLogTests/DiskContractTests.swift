@@ -14,7 +14,7 @@ final class TemporaryDirectory {
     deinit { try? FileManager.default.removeItem(atPath: path) }
 }
 
-@Suite("Disk contract")
+@Suite("Disk contract", .admitted(.realTime))
 struct DiskContractTests {
     enum Implementation: String, CaseIterable, CustomTestStringConvertible {
         case posix, memory

@@ -4,7 +4,7 @@ import Foundation
 import RaftCore
 import Testing
 
-@Suite("Formats")
+@Suite("Formats", .admitted(.computing))
 struct FormatTests {
     /// A segment in format 1: server n1, three entries in two batches. The rest of the header's page is zero.
     private static let format1 = (

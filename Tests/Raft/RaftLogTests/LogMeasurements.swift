@@ -13,7 +13,7 @@ private final class IdleDisk: ForwardingDisk, @unchecked Sendable {
 
 @Suite(
     "Log measurements",
-    .serialized,
+    .admitted(.alone),
     .enabled(if: TestSettings.measures, "CONCLAVE_MEASURE=1 runs it")
 )
 struct LogMeasurements {

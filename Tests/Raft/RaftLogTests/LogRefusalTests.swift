@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import RaftCore
 import Testing
 
-@Suite("Log refusals")
+@Suite("Log refusals", .admitted(.realTime))
 struct LogRefusalTests {
     private func diskWithLog(batches: Int = 3) throws -> MemoryDisk {
         let disk = MemoryDisk()

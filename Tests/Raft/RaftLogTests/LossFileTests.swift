@@ -1,9 +1,10 @@
 import ConclaveRaftLog
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
 /// The file `LOST` (rule P34).
-@Suite("Known losses")
+@Suite("Known losses", .admitted(.computing))
 struct LossFileTests {
     private static let options = small(segmentSizeBytes: 4096 + 400, zeroAheadBytes: 0)
     private static let lost = LogPosition(index: LogIndex(90), term: Term(2))

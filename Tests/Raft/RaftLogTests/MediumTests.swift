@@ -1,8 +1,9 @@
 import ConclaveRaftLog
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
-@Suite("Physical sectors, and file systems that copy on write") struct MediumTests {
+@Suite("Physical sectors, and file systems that copy on write", .admitted(.computing)) struct MediumTests {
     private let options = small(segmentSizeBytes: 64 << 10, zeroAheadBytes: 8 << 10)
 
     private func write(_ indexes: ClosedRange<Int>, to log: WriteAheadLog, acknowledged: inout Int) throws {

@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import RaftCore
 import Testing
 
-@Suite("Segments that grow with the load") struct SegmentSizeTests {
+@Suite("Segments that grow with the load", .admitted(.computing)) struct SegmentSizeTests {
     private static let smallest = 32 << 10
     private static let largest = 256 << 10
 

@@ -1,8 +1,9 @@
 import ConclaveRaftLog
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
-@Suite("Write-ahead log")
+@Suite("Write-ahead log", .admitted(.computing))
 struct WriteAheadLogTests {
     @Test("synced hard state and entries are recovered")
     func roundTrip() throws {

@@ -1,9 +1,10 @@
 import ConclaveKeyValue
 import ConclaveRaft
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
-@Suite("RAFT.NODE and the other commands of operators")
+@Suite("RAFT.NODE and the other commands of operators", .admitted(.computing))
 struct ClusterCommandTests {
     private static func error(_ words: [UInt8]...) -> String? { error(RESPRequest(words)) }
 

@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveKeyValue
@@ -85,7 +86,7 @@ extension WriteBatch {
 /// A conversation: typed lines and the received bytes, recorded from Redis if it has the command.
 typealias Dialogue = [(line: String, bytes: String)]
 
-@Suite("Commands and their replies")
+@Suite("Commands and their replies", .admitted(.computing))
 struct CommandTests {
     private func check(_ dialogue: Dialogue) throws {
         var client = LoneClient()

@@ -1,7 +1,8 @@
 import ConclaveKeyValue
+import ConclaveTestSupport
 import Testing
 
-@Suite("What a connection answers by itself")
+@Suite("What a connection answers by itself", .admitted(.computing))
 struct ConnectionTests {
     private func check(_ dialogue: Dialogue) throws {
         var client = LoneClient()

@@ -2,7 +2,7 @@ import ConclaveKeyValue
 import ConclaveTestSupport
 import Testing
 
-@Suite("FLUSHALL of many keys")
+@Suite("FLUSHALL of many keys", .admitted(.computing))
 struct FlushTests {
     private static let keyCount = 50_000
 

@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 /// Damaged input gives commands or a typed error, never a crash, and the same result for any split.
-@Suite("Damaged bytes")
+@Suite("Damaged bytes", .admitted(.computing))
 struct FuzzTests {
     private static func command(_ random: inout TestRandom) -> [[UInt8]] {
         (0...random.below(6)).map { _ in random.bytes(upTo: 40) }

@@ -3,7 +3,7 @@ import Testing
 
 @testable import ConclaveKeyValue
 
-@Suite("The command table, settings and statistics")
+@Suite("The command table, settings and statistics", .admitted(.computing))
 struct InspectionTests {
     @Test("COMMAND describes flags, keys, arguments and subcommands")
     func commandTable() throws {

@@ -104,7 +104,7 @@ extension TestRandom {
     }
 }
 
-@Suite("The replicated store")
+@Suite("The replicated store", .admitted(.computing))
 struct KeyValueStoreTests {
     @Test("random commands get the same replies as from a plain dictionary")
     func againstModel() {

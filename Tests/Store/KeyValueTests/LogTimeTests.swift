@@ -5,7 +5,7 @@ import Testing
 
 @testable import ConclaveKeyValue
 
-@Suite("Time from the log")
+@Suite("Time from the log", .admitted(.computing))
 struct LogTimeTests {
     private final class Ticks: Sendable {
         let microseconds = Atomic<Int64>(0)

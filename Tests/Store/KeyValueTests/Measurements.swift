@@ -10,7 +10,7 @@ import Testing
 
 /// Measures the hot paths and prints the results. Run it in release mode: `CONCLAVE_MEASURE=1 swift test -c release
 /// -Xswiftc -enable-testing --filter Measurements`.
-@Suite("Measurements", .enabled(if: TestSettings.measures, "CONCLAVE_MEASURE=1 runs it"), .serialized)
+@Suite("Measurements", .admitted(.alone), .enabled(if: TestSettings.measures, "CONCLAVE_MEASURE=1 runs it"))
 struct Measurements {
     private static let commandCount = 1_000_000
     private static let pipelineDepth = 16

@@ -2,7 +2,7 @@ import ConclaveKeyValue
 import ConclaveTestSupport
 import Testing
 
-@Suite("Commands from bytes")
+@Suite("Commands from bytes", .admitted(.computing))
 struct RESPParserTests {
     private static let pipeline =
         wire("SET", "greeting", "hello\r\nworld") + wire("PING") + Array("*0\r\n\r\nGET  \"a b\"\r\n".utf8)
@@ -84,7 +84,7 @@ struct RESPParserTests {
     }
 }
 
-@Suite("Bounds of what a client may send")
+@Suite("Bounds of what a client may send", .admitted(.computing))
 struct RESPLimitsTests {
     private static let small: RESPLimits = {
         var limits = RESPLimits()
@@ -146,7 +146,7 @@ struct RESPLimitsTests {
     }
 }
 
-@Suite("Words of a typed line")
+@Suite("Words of a typed line", .admitted(.computing))
 struct CommandWordsTests {
     @Test(
         "quotes and escapes are parsed as in Redis",

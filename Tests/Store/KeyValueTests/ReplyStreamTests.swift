@@ -2,7 +2,7 @@ import ConclaveKeyValue
 import ConclaveTestSupport
 import Testing
 
-@Suite("Replies in chunks")
+@Suite("Replies in chunks", .admitted(.computing))
 struct ReplyStreamTests {
     /// The bytes that a client receives in chunks of this size, and the size of the longest chunk.
     private static func read(_ stream: inout ReplyStream, chunkBytes: Int) -> (bytes: [UInt8], longest: Int) {

@@ -1,7 +1,8 @@
 import ConclaveKeyValue
+import ConclaveTestSupport
 import Testing
 
-@Suite("Replies as bytes")
+@Suite("Replies as bytes", .admitted(.computing))
 struct ReplyTests {
     @Test(
         "replies are written in both protocols",
@@ -67,7 +68,7 @@ struct ReplyTests {
     }
 }
 
-@Suite("Replies from bytes")
+@Suite("Replies from bytes", .admitted(.computing))
 struct RESPReplyParserTests {
     private static func replies(_ chunks: [[UInt8]], _ limits: RESPLimits = RESPLimits()) throws -> [RESPReply] {
         var parser = RESPReplyParser(limits: limits)

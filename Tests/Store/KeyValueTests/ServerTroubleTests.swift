@@ -1,9 +1,10 @@
 import ConclaveKeyValue
 import ConclaveRaft
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
-@Suite struct ServerTroubleTests {
+@Suite(.admitted(.computing)) struct ServerTroubleTests {
     @Test("a reply that repeats a large value is not expanded for another server")
     func repeatedValue() throws {
         let value = RESPReply.bulk(Bytes(repeating: 7, count: 1 << 20))

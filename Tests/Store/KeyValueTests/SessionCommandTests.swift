@@ -1,8 +1,9 @@
 import ConclaveKeyValue
 import ConclaveRaft
+import ConclaveTestSupport
 import Testing
 
-@Suite("RAFT.SESSION and RAFT.ONCE")
+@Suite("RAFT.SESSION and RAFT.ONCE", .admitted(.computing))
 struct SessionCommandTests {
     private static func error(_ words: String...) -> String? {
         do {

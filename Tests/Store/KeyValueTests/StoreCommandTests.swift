@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 import Synchronization
 import Testing
 
@@ -23,7 +24,7 @@ final class EventRecorder: StoreListener {
     func take() -> [String] { lines.withLock { exchange(&$0, with: []) } }
 }
 
-@Suite("Strings, deadlines, keys and transactions")
+@Suite("Strings, deadlines, keys and transactions", .admitted(.computing))
 struct StoreCommandTests {
     /// Runs steps that are separated by semicolons. A step is a command, optionally with ` -> ` and its RESP2 reply
     /// with spaces for line ends. The step `+5` applies an entry that is 5 ms later. The time starts at 1,000 s.

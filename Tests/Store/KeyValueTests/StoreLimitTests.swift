@@ -1,8 +1,9 @@
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveKeyValue
 
-@Suite("Short commands that cause much work")
+@Suite("Short commands that cause much work", .admitted(.computing))
 struct StoreLimitTests {
     private func repeated(_ text: String, _ count: Int) -> Bytes { Bytes(text: String(repeating: text, count: count)) }
 

@@ -3,7 +3,7 @@ import Testing
 
 @testable import ConclaveKeyValue
 
-@Suite("How much memory the store takes")
+@Suite("How much memory the store takes", .admitted(.computing))
 struct StoreMemoryTests {
     private func write(_ store: inout KeyValueStore, _ random: inout TestRandom) {
         let key = Bytes("key \(random.below(300))".utf8)

@@ -3,7 +3,7 @@ import Testing
 
 @testable import ConclaveKeyValue
 
-@Suite("Snapshots and replay of all kinds of writes")
+@Suite("Snapshots and replay of all kinds of writes", .admitted(.computing))
 struct StoreReplayTests {
     /// One write of each kind that version 2 added, and some older ones.
     private static func writes(_ key: Bytes, _ other: Bytes, _ number: Int64, _ flag: Bool) -> [KeyValueWrite] {

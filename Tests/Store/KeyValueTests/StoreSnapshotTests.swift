@@ -3,7 +3,7 @@ import Testing
 
 @testable import ConclaveKeyValue
 
-@Suite("Snapshots of the store")
+@Suite("Snapshots of the store", .admitted(.computing))
 struct StoreSnapshotTests {
     private static func bytes(of machine: KeyValueMachine) throws -> [UInt8] {
         var bytes: [UInt8] = []

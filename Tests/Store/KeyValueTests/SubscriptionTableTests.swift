@@ -3,7 +3,7 @@ import Testing
 
 @testable import ConclaveKeyValue
 
-@Suite("Subscriptions and waiting messages")
+@Suite("Subscriptions and waiting messages", .admitted(.computing))
 struct SubscriptionTableTests {
     private static func subscribe(_ name: Bytes) -> SubscriptionChange {
         SubscriptionChange(subscribes: true, isPattern: false, names: [name])

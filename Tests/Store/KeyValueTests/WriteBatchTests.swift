@@ -2,7 +2,7 @@ import ConclaveKeyValue
 import ConclaveTestSupport
 import Testing
 
-@Suite("Writes as a payload of the log")
+@Suite("Writes as a payload of the log", .admitted(.computing))
 struct WriteBatchTests {
     @Test("an encoded batch is decoded to the same writes")
     func roundTrip() throws {

@@ -4,7 +4,7 @@ import ConclaveTestSupport
 import Testing
 
 /// Runs the examples of the manual. `Scripts/rules/examples` compares them with its pages.
-@Suite struct DocumentationTests {
+@Suite(.admitted(.alone)) struct DocumentationTests {
     @Test("the examples in the articles run")
     func examplesRun() async throws { try await withPauselessClock(runExamples) }
 

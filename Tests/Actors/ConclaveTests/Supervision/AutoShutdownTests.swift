@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct AutoShutdownTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct AutoShutdownTests {
     private func options(_ restart: RestartType) -> SpawnOptions { SpawnOptions(restart: restart, isSignificant: true) }
 
     @Test(
@@ -94,7 +94,7 @@ import Testing
     }
 }
 
-@Suite(.timeLimit(.minutes(1))) struct DynamicSupervisorTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct DynamicSupervisorTests {
     @Test("a dynamic supervisor starts children from arguments, lists and stops them", .proves("restart-4"))
     func life() async throws {
         let system = ActorSystem("dynamic")

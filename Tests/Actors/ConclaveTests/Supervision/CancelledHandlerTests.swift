@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 /// Code that reports its cancellation with an error of its own, as `URLSession` does.
-@Suite(.timeLimit(.minutes(1))) struct CancelledHandlerTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct CancelledHandlerTests {
     enum Place: CaseIterable { case started, receive, batchEnded }
 
     private struct Downloader: AsyncBehavior {

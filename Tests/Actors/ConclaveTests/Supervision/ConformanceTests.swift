@@ -21,7 +21,7 @@ enum ExitKind: String, CaseIterable, Sendable {
 }
 
 /// Every combination of exit reason, restart type and strategy, with the stops and starts of OTP's supervisor in order.
-@Suite(.timeLimit(.minutes(1))) struct ConformanceTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct ConformanceTests {
     static let restarts: [RestartType] = [.permanent, .transient, .temporary]
     static let strategies: [SupervisionStrategy] = [.oneForOne, .oneForAll, .restForOne]
 

@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct DynamicSupervisorLimitTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct DynamicSupervisorLimitTests {
     private let world = SteppedWorld()
 
     @Test("a caller that has given up gets no child", .proves("restart-14"))

@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 /// Group restarts with other events in between.
-@Suite(.timeLimit(.minutes(1))) struct GroupRestartTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct GroupRestartTests {
     private func start(
         _ strategy: SupervisionStrategy,
         intensity: RestartIntensity = RestartIntensity(1, per: .seconds(5)),

@@ -6,7 +6,7 @@ import Testing
 @testable import Conclave
 
 /// Handlers and hooks that do not return. Their actor continues without them after its shutdown time.
-@Suite(.timeLimit(.minutes(3))) struct HungHandlerTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(3))) struct HungHandlerTests {
     /// The handler or hook that hangs.
     enum Place: CaseIterable {
         case receive, batchEnded, blocking, stopping, restart, ownThread

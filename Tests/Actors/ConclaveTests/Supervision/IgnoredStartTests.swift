@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 /// Children that call `stop` in `started`, like an `init` that returns `ignore` in OTP.
-@Suite(.timeLimit(.minutes(1))) struct IgnoredStartTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct IgnoredStartTests {
     /// A supervisor of a, b and c. b stops itself in each start for which `ignores` is true.
     private struct Trio {
         let world = SteppedWorld()

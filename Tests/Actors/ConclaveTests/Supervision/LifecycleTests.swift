@@ -1,8 +1,9 @@
+import ConclaveTestSupport
 import Testing
 
 @testable import Conclave
 
-@Suite struct LifecycleTests {
+@Suite(.admitted(.alone)) struct LifecycleTests {
     private struct Fault: Error {}
 
     private static let ends: [ExitReason] = [.normal, .shutdown, .failed(Fault()), .killed]

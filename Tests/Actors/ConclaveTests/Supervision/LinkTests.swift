@@ -2,7 +2,7 @@
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct LinkTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct LinkTests {
     /// Two linked actors. Each notes why it ended.
     private struct Pair {
         let world = SteppedWorld(restartIntensity: RestartIntensity(10, per: .seconds(5)))

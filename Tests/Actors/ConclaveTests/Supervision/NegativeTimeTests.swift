@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct NegativeTimeTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct NegativeTimeTests {
     private let system = ActorSystem("negative", failureOutput: .none)
 
     private func refusal(_ body: () throws -> Any) -> String? {

@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct OnFailureTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct OnFailureTests {
     private struct Harmless: Error {}
     private struct Fatal: Error {}
 

@@ -4,7 +4,7 @@ import Testing
 @testable import Conclave
 
 /// Actors that make their links in `started`, and so again after each restart.
-@Suite(.timeLimit(.minutes(2))) struct RenewedLinkTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(2))) struct RenewedLinkTests {
     private struct Linked {
         let world = SteppedWorld()
         private let members = Journal<ActorRef<Puppet.Message>>()

@@ -3,7 +3,7 @@ import Testing
 
 @testable import Conclave
 
-@Suite struct RestartBackoffTests {
+@Suite(.admitted(.alone)) struct RestartBackoffTests {
     private let second: UInt64 = 1_000_000_000
 
     @Test("the wait after n earlier failures is min(max, min * 2^n)", .proves("restart-11"))

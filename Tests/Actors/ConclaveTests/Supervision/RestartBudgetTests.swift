@@ -5,7 +5,7 @@ import Testing
 @testable import Conclave
 
 /// The default limits for restarts.
-@Suite(.timeLimit(.minutes(1))) struct RestartBudgetTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct RestartBudgetTests {
     @Test("two failures among many children end the others only with OTP's intensity", .proves("restart-8"))
     func unrelatedFailures() async throws {
         for (intensity, survives) in [(nil, true), (RestartIntensity.otp, false)] {

@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 /// Backoffs, and what happens to messages and asks during a restart.
-@Suite(.timeLimit(.minutes(1))) struct RestartWaitTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct RestartWaitTests {
     private static let backoff = RestartBackoff(.seconds(1), upTo: .seconds(4), jitter: 0, quietTime: .seconds(60))
 
     private func start(

@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Dispatch
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct StartTimeoutTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct StartTimeoutTests {
     /// Each start takes half as long as the one before, beginning with 16 s.
     private struct SlowStarter: AsyncBehavior {
         let starts: Counter

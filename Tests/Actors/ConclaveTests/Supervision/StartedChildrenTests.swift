@@ -2,7 +2,7 @@ import Conclave
 import ConclaveTestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct StartedChildrenTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct StartedChildrenTests {
     @Test("a supervisor's starter gets its children, and the references survive restarts", .proves("start-5"))
     func references() async throws {
         let system = ActorSystem("references", failureOutput: .none)

@@ -62,7 +62,7 @@ extension TreeNode {
     }
 }
 
-@Suite(.timeLimit(.minutes(2))) struct SupervisionPropertyTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(2))) struct SupervisionPropertyTests {
     @Test(
         "with random failures, children stop and start as in a model of OTP's supervisor",
         .proves("restart-2", "restart-3")

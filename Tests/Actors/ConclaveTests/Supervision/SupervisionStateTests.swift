@@ -4,7 +4,7 @@ import Testing
 @testable import Conclave
 
 /// Tests the decisions as values, without actors.
-@Suite struct SupervisionStateTests {
+@Suite(.admitted(.alone)) struct SupervisionStateTests {
     typealias Action = SupervisionState.Action
     typealias Child = SupervisionState.Child
 

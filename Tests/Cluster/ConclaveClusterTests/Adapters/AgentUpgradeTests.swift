@@ -5,7 +5,7 @@ import ConclaveTestSupport
 import Synchronization
 import Testing
 
-@Suite struct AgentUpgradeTests {
+@Suite(.admitted(.computing)) struct AgentUpgradeTests {
     private let owner = NodeID(1)
     private let caller = NodeID(2)
 

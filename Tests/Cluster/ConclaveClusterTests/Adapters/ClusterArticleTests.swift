@@ -3,6 +3,7 @@
 
 import ConclaveDistributed
 import ConclaveSimulation
+import ConclaveTestSupport
 import Foundation
 import Testing
 
@@ -70,7 +71,7 @@ distributed actor Greeter {
     distributed func greet(_ name: String) -> String { "Hello, \(name)" }
 }
 
-@Suite struct ClusterArticleTests {
+@Suite(.admitted(.realTime)) struct ClusterArticleTests {
     /// Only compiled, because it names other hosts.
     private func start(secretBytes: [UInt8]) async throws -> ActorCluster {
         let system = ActorSystem("shop")

@@ -14,7 +14,7 @@ distributed actor Kiosk {
     distributed func sell() throws { throw soldOut }
 }
 
-@Suite struct DeclaredErrorTests {
+@Suite(.admitted(.realTime)) struct DeclaredErrorTests {
     private enum Order: Codable, Sendable { case refuse(Reply<Int>), fail(Reply<Int>) }
 
     private struct Stall: Behavior {

@@ -65,7 +65,7 @@ private struct TargetRecorder: Behavior {
     }
 }
 
-@Suite struct DistributedActorTests {
+@Suite(.admitted(.realTime)) struct DistributedActorTests {
     private struct World: Sendable {
         let pair: ServerPair
         let home: ClusterActorSystem

@@ -102,7 +102,7 @@ private struct Twins: DurableAgentState {
     static let functions: [any AgentFunction<Twins>.Type] = [Function.self, Function.self]
 }
 
-@Suite struct DurableAgentTests {
+@Suite(.admitted(.realTime)) struct DurableAgentTests {
     @Test("the guide's examples run")
     func examples() throws {
         let pair = try ServerPair()

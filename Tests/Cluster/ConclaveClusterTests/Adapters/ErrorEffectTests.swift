@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 import Testing
 
 @testable import Conclave
@@ -5,7 +6,7 @@ import Testing
 @testable import ConclaveRaft
 @testable import ConclaveRemote
 
-@Suite struct ErrorEffectTests {
+@Suite(.admitted(.computing)) struct ErrorEffectTests {
     private struct OwnError: Error {}
 
     @Test("a request that was refused has not taken effect")

@@ -133,7 +133,7 @@ private struct Twins: RemoteAgentState {
     static let functions: [any AgentFunction<Twins>.Type] = [Function.self, Function.self]
 }
 
-@Suite struct RemoteAgentTests {
+@Suite(.admitted(.computing)) struct RemoteAgentTests {
     private typealias Agent = ActorRef<AgentCall<Shelf>>
 
     /// Runs `body` with the agent itself, and with its proxy.

@@ -1,10 +1,11 @@
 import ConclaveBytes
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveCluster
 @testable import ConclaveClusterState
 
-@Suite struct ByteReaderTests {
+@Suite(.admitted(.computing)) struct ByteReaderTests {
     private func varint(_ bytes: [UInt8], allowsPadding: Bool = true) throws -> UInt64 {
         var reader = ByteReader(bytes)
         return try reader.varint(allowsPadding: allowsPadding)

@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Foundation
 import Testing
 
-@Suite struct CodingBuildTests {
+@Suite(.admitted(.computing)) struct CodingBuildTests {
     private typealias Key = Coding.Key
 
     @Test("a labelled optional may be added before payloads without a label")

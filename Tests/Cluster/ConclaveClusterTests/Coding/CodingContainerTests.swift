@@ -1,8 +1,9 @@
 import ConclaveCoding
+import ConclaveTestSupport
 import Foundation
 import Testing
 
-@Suite("Coding: containers")
+@Suite("Coding: containers", .admitted(.computing))
 struct CodingContainerTests {
     private typealias Key = Coding.Key
     private struct Refusal: Error {}

@@ -28,7 +28,7 @@ private struct Places<Value: Codable>: Codable {
 }
 
 /// The shortcuts for Foundation's types, compared with the types' own coding.
-@Suite struct CodingFoundationTests {
+@Suite(.admitted(.computing)) struct CodingFoundationTests {
     private func decimals(_ random: inout TestRandom) -> [Decimal] {
         var values: [Decimal] = [0, 1, -1, 10, 0.1, .nan, .pi, .greatestFiniteMagnitude, .leastNonzeroMagnitude]
         for _ in 0..<40 {

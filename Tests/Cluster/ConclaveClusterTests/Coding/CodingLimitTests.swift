@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Foundation
 import Testing
 
-@Suite("Coding: limits and garbage")
+@Suite("Coding: limits and garbage", .admitted(.realTime))
 struct CodingLimitTests {
     /// Lists in lists.
     private struct Nest: Codable {

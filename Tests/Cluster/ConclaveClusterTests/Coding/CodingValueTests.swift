@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Foundation
 import Testing
 
-@Suite("Coding: values and other builds")
+@Suite("Coding: values and other builds", .admitted(.computing))
 struct CodingValueTests {
     private func roundTrip<T: Codable & Equatable>(_ values: T..., at place: SourceLocation = #_sourceLocation) throws {
         #expect(try Coding.convert(values, to: [T].self) == values, sourceLocation: place)

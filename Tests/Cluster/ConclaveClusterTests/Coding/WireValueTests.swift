@@ -1,7 +1,8 @@
 import ConclaveCoding
+import ConclaveTestSupport
 import Testing
 
-@Suite struct WireValueTests {
+@Suite(.admitted(.computing)) struct WireValueTests {
     private struct Parcel: Codable { var name = "box", count = 300, tags = ["a", "b"] }
 
     @Test("read and both forms of holds find the same fields, also in damaged bytes")

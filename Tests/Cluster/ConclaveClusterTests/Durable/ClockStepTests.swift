@@ -6,7 +6,7 @@ import Testing
 @testable import ConclaveClusterState
 
 /// The clocks of all servers step together.
-@Suite struct ClockStepTests {
+@Suite(.admitted(.computing)) struct ClockStepTests {
     private func step(_ world: DurableWorld, to seconds: Int, thenWait wait: Int) throws {
         for server in world.servers.servers { world.servers.setClockShift(of: server, seconds: seconds) }
         try world.simulation.advance(by: .seconds(wait))

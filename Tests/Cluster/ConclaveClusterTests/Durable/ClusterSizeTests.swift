@@ -21,7 +21,7 @@ private struct Sack: DurableBehavior {
 }
 
 /// Sizes and their warnings, on a simulated server.
-@Suite struct ClusterSizeTests {
+@Suite(.admitted(.computing)) struct ClusterSizeTests {
     private final class World: Sendable {
         let simulation = Simulation(seed: 2)
         let servers: SimulatedActorCluster<DurableRef<Sack>>

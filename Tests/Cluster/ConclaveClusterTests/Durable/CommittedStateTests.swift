@@ -1,4 +1,5 @@
 import ConclaveSimulation
+import ConclaveTestSupport
 import Synchronization
 import Testing
 
@@ -43,7 +44,7 @@ private final class ObjectJournal: DurableBehavior, @unchecked Sendable {
 }
 
 /// `SimulatedActorCluster.state(of:key:)` keeps what it has read.
-@Suite struct CommittedStateTests {
+@Suite(.admitted(.computing)) struct CommittedStateTests {
     private func entries(_ world: DurableWorld, _ key: String = "a") throws -> [Int]? {
         try world.servers.state(of: Journal.self, key: key)?.entries
     }

@@ -54,7 +54,7 @@ private struct Report: DurableBehavior {
 }
 
 /// The examples of the article "Durable actors".
-@Suite struct DurableArticleTests {
+@Suite(.admitted(.realTime)) struct DurableArticleTests {
     private func start(in system: ActorSystem) async throws -> Bool {
         let cluster = try await ActorCluster(directory: "bank-data", in: system)
         let accounts = try cluster.host(Account.self)

@@ -47,7 +47,7 @@ private struct Lobby: DurableBehavior {
 }
 
 /// Calls take effect once and in order, whatever times out.
-@Suite struct DurableCallTests {
+@Suite(.admitted(.computing)) struct DurableCallTests {
     private static let first = NodeID(1)
     private static let second = NodeID(2)
 

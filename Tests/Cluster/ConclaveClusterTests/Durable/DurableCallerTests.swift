@@ -1,8 +1,9 @@
 import ConclaveCluster
 import ConclaveSimulation
+import ConclaveTestSupport
 import Testing
 
-@Suite struct DurableCallerTests {
+@Suite(.admitted(.computing)) struct DurableCallerTests {
     @Test("a server calls a kind that it does not host, across moves, and can host it later")
     func callsWithoutHosting() throws {
         let simulation = Simulation(seed: 1)

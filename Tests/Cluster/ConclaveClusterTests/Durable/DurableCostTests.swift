@@ -44,7 +44,11 @@ private struct Chores: DurableBehavior {
 /// Counts the allocations of a whole simulated server, from the caller through the log and back.
 ///
 /// The limits are about 3 % above the counts. Unoptimized code allocates many times as often as a release build.
-@Suite(.timeLimit(.minutes(3)), .enabled(if: Steps.areCounted, "this build or system cannot count steps"))
+@Suite(
+    .admitted(.alone),
+    .timeLimit(.minutes(3)),
+    .enabled(if: Steps.areCounted, "this build or system cannot count steps")
+)
 struct DurableCostTests {
     private typealias Reference = ActorRef<KeyedMessage<String, Chores.Message>>
 

@@ -7,7 +7,7 @@ import Testing
 @testable import ConclaveCluster
 @testable import ConclaveClusterState
 
-@Suite struct DurableFailureTests {
+@Suite(.admitted(.computing)) struct DurableFailureTests {
     private static let first = NodeID(1)
 
     @Test(

@@ -17,7 +17,7 @@ private struct Spinner: DurableBehavior {
 }
 
 /// One key hurts no other.
-@Suite struct DurableFairnessTests {
+@Suite(.admitted(.computing)) struct DurableFairnessTests {
     private static let first = NodeID(1)
 
     /// The keys that start with "hung" take 100 s for each batch. A key's window is 5 messages.

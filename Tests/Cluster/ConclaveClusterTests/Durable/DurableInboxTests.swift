@@ -8,7 +8,7 @@ import Testing
 @testable import ConclaveClusterState
 
 /// Sends and timers arrive in order, and only a message that is at fault is set aside.
-@Suite struct DurableInboxTests {
+@Suite(.admitted(.computing)) struct DurableInboxTests {
     private static let first = NodeID(1)
     private static let second = NodeID(2)
 

@@ -47,7 +47,7 @@ private let failsOnce: JobWorld.Work = { job, attempt, _ in
     return job.name
 }
 
-@Suite struct DurableInstrumentTests {
+@Suite(.admitted(.realTime)) struct DurableInstrumentTests {
     @Test("handlers that throw show in the instrument, the log and the counts", .proves("job-5"))
     func failures() throws {
         let recorder = Recorder()

@@ -1,4 +1,5 @@
 import ConclaveSimulation
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveCluster
@@ -25,7 +26,7 @@ private struct Countdown: DurableBehavior {
 }
 
 /// Work waits for no heartbeat and no timeout. All times are virtual.
-@Suite struct DurableLatencyTests {
+@Suite(.admitted(.computing)) struct DurableLatencyTests {
     @Test("in a quiet cluster, a job or a send takes at most 15 ms")
     func quietCluster() throws {
         let simulation = Simulation(seed: 2)

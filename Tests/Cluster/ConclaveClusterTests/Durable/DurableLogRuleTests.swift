@@ -6,7 +6,7 @@ import Testing
 @testable import ConclaveClusterState
 
 /// What the log decides, whatever an owner believes, and how it stores that since `machineVersion` 1.
-@Suite struct DurableLogRuleTests {
+@Suite(.admitted(.computing)) struct DurableLogRuleTests {
     private struct Log {
         var machine = ClusterMachine()
         var commands: [[UInt8]] = []

@@ -30,7 +30,7 @@ private struct Forgetful: DurableBehavior {
     }
 }
 
-@Suite struct DurableMemoryTests {
+@Suite(.admitted(.computing)) struct DurableMemoryTests {
     @Test("an actor stays decoded between its turns, and is passivated within a minute", .proves("durable-15"))
     func passivation() throws {
         let simulation = Simulation(seed: 2)

@@ -7,7 +7,7 @@ import Testing
 @testable import ConclaveClusterState
 
 /// What `offer` accepts arrives, and the rest is refused at the call.
-@Suite struct DurableOfferTests {
+@Suite(.admitted(.computing)) struct DurableOfferTests {
     private static let first = NodeID(1)
 
     /// A fault that crashes no server and breaks no connection.

@@ -45,7 +45,7 @@ private struct Deck: DurableBehavior {
     mutating func receive(_ message: consuming Int, _ turn: inout Turn<Self>) {}
 }
 
-@Suite struct DurableOwnerTests {
+@Suite(.admitted(.realTime)) struct DurableOwnerTests {
     @Test("a default that differs only in its order is stored")
     func shuffledDefault() throws {
         let state = try OpenedState<Deck>(nil, of: ActorKey(kind: Deck.kind, key: "a"))

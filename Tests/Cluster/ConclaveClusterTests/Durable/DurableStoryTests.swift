@@ -57,7 +57,7 @@ private struct Oracle: Behavior {
     }
 }
 
-@Suite struct DurableStoryTests {
+@Suite(.admitted(.computing)) struct DurableStoryTests {
     /// Only the last order has a slow charge.
     private func doubleCharge(_ simulation: Simulation, keys: [String]) throws {
         let card = Card()

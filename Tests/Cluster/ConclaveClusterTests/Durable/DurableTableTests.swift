@@ -7,7 +7,7 @@ import Testing
 @testable import ConclaveClusterState
 @testable import ConclaveCoding
 
-@Suite struct DurableTableTests {
+@Suite(.admitted(.computing)) struct DurableTableTests {
     private static func joined(_ parts: [UInt8]...) -> [UInt8] { parts.flatMap { $0 } }
     private static func number(_ value: UInt8) -> [UInt8] { [value, 0, 0, 0, 0, 0, 0, 0] }
 

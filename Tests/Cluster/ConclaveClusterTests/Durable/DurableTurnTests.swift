@@ -43,7 +43,7 @@ private struct Smuggler: DurableBehavior {
     }
 }
 
-@Suite struct DurableTurnTests {
+@Suite(.admitted(.computing)) struct DurableTurnTests {
     @Test("accounts pay each other on one server and on three", .proves("durable-3"), arguments: [1, 3])
     func accounts(count: Int) throws {
         let simulation = Simulation(seed: 1)

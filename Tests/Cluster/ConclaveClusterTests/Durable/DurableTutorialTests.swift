@@ -75,7 +75,7 @@ private func serve() async throws {
     await system.shutdown()
 }
 
-@Suite struct DurableTutorialTests {
+@Suite(.admitted(.realTime)) struct DurableTutorialTests {
     @Test func faultsLoseNoMoney() throws {
         try Simulation.explore(seeds: exampleSeeds(5)) { simulation in
             let servers = try SimulatedActorCluster(simulation, servers: 3) { try Bank($0) }

@@ -140,7 +140,7 @@ private struct LimitedRefund: DurableBehavior {
     }
 }
 
-@Suite struct DurableUpgradeTests {
+@Suite(.admitted(.computing)) struct DurableUpgradeTests {
     private typealias Actors = ActorRef<KeyedMessage<String, Order>>
 
     private let simulation = Simulation(seed: 1)

@@ -1,6 +1,7 @@
 import ConclaveActorSimulation
 import ConclaveCluster
 import ConclaveSimulation
+import ConclaveTestSupport
 import Testing
 
 private let bill = JobKind("bill", input: Int.self, outcome: Meter.Message.billed)
@@ -24,7 +25,7 @@ private struct Meter: DurableBehavior {
     }
 }
 
-@Suite struct ExploredDurableTests {
+@Suite(.admitted(.computing)) struct ExploredDurableTests {
     private typealias Servers = SimulatedActorCluster<ActorRef<KeyedMessage<String, Meter.Message>>>
 
     private func start(_ simulation: Simulation, servers count: Int = 1) throws -> Servers {

@@ -41,7 +41,7 @@ private struct NewParcel: DurableBehavior {
 }
 
 /// What `explore` does to running attempts and to timers, and how its stories tell that.
-@Suite struct ExploredJobTests {
+@Suite(.admitted(.computing)) struct ExploredJobTests {
     private typealias Servers = SimulatedActorCluster<ActorRef<KeyedMessage<String, Parcel.Message>>>
 
     private let first = NodeID(1)

@@ -6,7 +6,7 @@ import Testing
 @testable import ConclaveClusterState
 
 /// What an idle cluster does, and that its sleeping actors miss nothing.
-@Suite struct IdleClusterTests {
+@Suite(.admitted(.computing)) struct IdleClusterTests {
     /// Returns when the owners and the routers sleep.
     private func idleWorld() throws -> DurableWorld {
         let world = try DurableWorld(seed: 2)

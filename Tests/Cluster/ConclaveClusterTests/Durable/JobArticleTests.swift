@@ -84,7 +84,7 @@ private struct Services {
     func upsert(_ rows: Range<Int>) async throws { written.value.append(rows.lowerBound) }
 }
 
-@Suite struct JobArticleTests {
+@Suite(.admitted(.computing)) struct JobArticleTests {
     @Test("the short form of a job runs")
     func shortForm() throws {
         let simulation = Simulation(seed: 1)

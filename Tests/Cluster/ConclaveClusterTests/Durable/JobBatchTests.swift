@@ -59,7 +59,7 @@ private struct Rig {
     }
 }
 
-@Suite struct JobBatchTests {
+@Suite(.admitted(.realTime)) struct JobBatchTests {
     @Test("retries that avoid different servers together get every second turn", .proves("job-6"))
     func retriesShareTurn() throws {
         var log = try Rig(jobBytes: Array(repeating: 1, count: 60)).log
@@ -165,7 +165,7 @@ private struct Rig {
 }
 
 /// Data format 6 has the endings of attempts, and rates.
-@Suite struct StoredEndingTests {
+@Suite(.admitted(.realTime)) struct StoredEndingTests {
     /// The first line is a snapshot, and the others are the commands that lead to it. All are in Base64.
     private let file = repositoryRoot.appending(path: "Tests/Releases/format-6-endings.txt")
     private let rate = JobRate(10, per: .seconds(1))

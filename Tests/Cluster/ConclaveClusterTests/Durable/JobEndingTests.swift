@@ -9,7 +9,7 @@ import Testing
 private struct Outage: Error {}
 
 /// What follows each way in which an attempt can end.
-@Suite struct JobEndingTests {
+@Suite(.admitted(.computing)) struct JobEndingTests {
     /// The first attempt ends quietly when it is cancelled, as `for try await` does.
     private static let endsQuietly: JobWorld.Work = { _, attempt, cluster in
         guard attempt.number == 1 else { return "whole" }

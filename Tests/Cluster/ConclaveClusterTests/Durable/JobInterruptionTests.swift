@@ -5,7 +5,7 @@ import Testing
 @testable import ConclaveCluster
 
 /// What stops, stalls and crashes do to work that runs.
-@Suite struct JobInterruptionTests {
+@Suite(.admitted(.computing)) struct JobInterruptionTests {
     private static func done(_ names: [String]) -> [String: [JobOutcome<String>]] {
         Dictionary(uniqueKeysWithValues: names.map { ($0, [.done($0)]) })
     }

@@ -166,7 +166,7 @@ private struct Bench {
     }
 }
 
-@Suite struct JobRunnerCoreTests {
+@Suite(.admitted(.computing)) struct JobRunnerCoreTests {
     @Test("under any events each attempt ends once, and all slots become free", .proves("job-1", "job-2"))
     func anyEvents() throws {
         for seed in testSeeds(count: testSize(quick: 4, full: 12)) {

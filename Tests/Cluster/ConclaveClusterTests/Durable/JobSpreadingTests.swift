@@ -7,7 +7,7 @@ import Testing
 private struct WrongCredentials: Error {}
 
 /// Which server runs which job, and when.
-@Suite struct JobSpreadingTests {
+@Suite(.admitted(.computing)) struct JobSpreadingTests {
     @Test("no job waits while a server has a free slot", .proves("job-6"))
     func freeSlots() throws {
         let world = try JobWorld(limit: 1, JobWorld.taking(.seconds(1)))

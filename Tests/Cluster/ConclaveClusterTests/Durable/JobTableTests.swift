@@ -100,7 +100,7 @@ struct JobMachine {
     }
 }
 
-@Suite struct JobTableTests {
+@Suite(.admitted(.computing)) struct JobTableTests {
     /// Applies one command of any sort. Returns the outcomes that a starter has consumed.
     private static func step(_ log: inout JobMachine, _ random: inout TestRandom, started: inout Int) throws
         -> [Int]

@@ -14,7 +14,7 @@ private let hangsOnce: JobWorld.Work = { job, attempt, cluster in
     return job.name
 }
 
-@Suite struct JobTests {
+@Suite(.admitted(.computing)) struct JobTests {
     @Test("each job runs once with its own key, has one outcome, and leaves nothing")
     func plain() throws {
         let world = try JobWorld()

@@ -5,7 +5,7 @@ import Testing
 @testable import ConclaveClusterState
 
 #if os(Linux)
-    @Suite struct JobTrapTests {
+    @Suite(.admitted(.realTime)) struct JobTrapTests {
         // Real threads. The lease is long, so that a busy machine changes nothing.
         @Test("with trap isolation, work that traps has the outcome crashed")
         func trap() async {

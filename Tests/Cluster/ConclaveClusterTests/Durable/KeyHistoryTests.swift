@@ -4,7 +4,7 @@ import Testing
 @testable import ConclaveCluster
 @testable import ConclaveClusterState
 
-@Suite struct KeyHistoryTests {
+@Suite(.admitted(.computing)) struct KeyHistoryTests {
     private static let save = CommitStep.save(StoredState(version: 0, bytes: [1]))
 
     private func turnAt(_ key: String, _ log: JobMachine) throws -> Microseconds? {

@@ -44,7 +44,7 @@ private struct AlarmClock: DurableBehavior {
 }
 
 /// A server that runs alone, and its way to a cluster and back, in simulation.
-@Suite struct LoneServerTests {
+@Suite(.admitted(.computing)) struct LoneServerTests {
     /// Returns when the server sleeps.
     private func loneWorld(seed: UInt64 = 2) throws -> DurableWorld {
         let world = try DurableWorld(seed: seed, servers: 1)

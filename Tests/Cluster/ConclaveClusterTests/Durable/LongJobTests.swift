@@ -7,7 +7,7 @@ import Testing
 private struct Outage: Error, CustomStringConvertible { let description = "no answer" }
 
 /// Checkpoints, pauses and delays that errors name.
-@Suite struct LongJobTests {
+@Suite(.admitted(.computing)) struct LongJobTests {
     /// Counts to 30, one step a second. The value lists the steps at which its attempts have begun.
     private static let counting: JobWorld.Work = { _, attempt, cluster in
         var progress = try attempt.lastCheckpoint(as: [Int].self) ?? [0]

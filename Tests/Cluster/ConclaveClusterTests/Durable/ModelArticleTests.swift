@@ -2,6 +2,7 @@
 
 public import ConclaveCluster
 import ConclaveSimulation
+import ConclaveTestSupport
 import Foundation
 import Testing
 
@@ -56,7 +57,7 @@ private struct Stool: DurableBehavior {
 }
 
 /// The article "Models and their tests".
-@Suite struct ModelArticleTests {
+@Suite(.admitted(.computing)) struct ModelArticleTests {
     private let now = Date(timeIntervalSince1970: 1000)
 
     @Test("an error keeps its type only if its kind declares it", arguments: [NodeID(1), NodeID(2)])

@@ -71,7 +71,7 @@ private struct Cart<Element: Line, Build: Version & SendableMetatype>: DurableBe
 }
 
 /// One key that version 0 has written. Each call of `deploy` restarts the server with another build.
-@Suite struct NestedFieldTests {
+@Suite(.admitted(.realTime)) struct NestedFieldTests {
     private let id = NodeID(1)
     private let simulation = Simulation(seed: 1)
     private let servers: SimulatedActorCluster<Void>

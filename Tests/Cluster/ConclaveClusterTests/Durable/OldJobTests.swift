@@ -33,7 +33,7 @@ private enum Old {
     enum Message: Codable { case start(Order), cancel, deliver(Order, End) }
 }
 
-@Suite struct OldJobTests {
+@Suite(.admitted(.computing)) struct OldJobTests {
     private var log: JobMachine
 
     init() throws {

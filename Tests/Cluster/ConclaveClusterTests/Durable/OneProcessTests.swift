@@ -7,7 +7,7 @@ import Testing
 @testable import ConclaveRaft
 
 /// Real files and sockets. The lease is long and so are the timeouts, so that a busy machine changes nothing.
-@Suite final class OneProcessTests: Sendable {
+@Suite(.admitted(.realTime)) final class OneProcessTests: Sendable {
     private let root = FileManager.default.temporaryDirectory.appendingPathComponent("alone-\(UUID())").path
     private let patience = Duration.seconds(120)
     private let warnings = Mutex<[String]>([])

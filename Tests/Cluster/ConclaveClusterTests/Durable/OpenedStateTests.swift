@@ -45,7 +45,7 @@ private struct StampedLine: Codable {
     }
 }
 
-@Suite struct OpenedStateTests {
+@Suite(.admitted(.computing)) struct OpenedStateTests {
     private func open<Actor: Plain>(_ stored: StoredState?, as: Actor.Type, fields: [UInt64]? = nil) throws
         -> OpenedState<Actor>
     {

@@ -231,7 +231,7 @@ private struct Member: DurableBehavior {
     }
 }
 
-@Suite struct OutsideWorldTests {
+@Suite(.admitted(.computing)) struct OutsideWorldTests {
     /// The seeds that find each mistake. If a change of the cluster makes one pass, try the others below 10.
     private static let knownSeeds: [CarelessShop.Mistake: UInt64] = [
         .newKeyForEachAttempt: 1, .noRefundAfterFailedCharge: 3,

@@ -5,7 +5,7 @@ import Testing
 @testable import ConclaveClusterState
 @testable import ConclaveRaft
 
-@Suite struct OwnerCoreTests {
+@Suite(.admitted(.computing)) struct OwnerCoreTests {
     @Test(
         "under random events, each call ends once and nothing is left",
         .proves("durable-1", "durable-2", "durable-3", "durable-27")

@@ -78,7 +78,7 @@ private struct Till<State: Tally>: DurableBehavior {
     }
 }
 
-@Suite(.serialized, .timeLimit(.minutes(3))) struct ReadOnlyTests {
+@Suite(.admitted(.realTime), .timeLimit(.minutes(3))) struct ReadOnlyTests {
     private typealias Ask = (@escaping @Sendable (Reply<Int>) -> TillMessage) async throws -> Int
 
     /// Runs `body` with a real server. Returns the stored total, and how many warnings name `receiveReadOnly`.

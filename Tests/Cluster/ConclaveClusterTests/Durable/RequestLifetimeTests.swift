@@ -5,7 +5,7 @@ import Testing
 @testable import ConclaveCluster
 @testable import ConclaveClusterState
 
-@Suite struct RequestLifetimeTests {
+@Suite(.admitted(.computing)) struct RequestLifetimeTests {
     private static let save = CommitStep.save(StoredState(version: 0, bytes: [1]))
     private static let keptFor = RequestRetention().keptFor
 

@@ -259,7 +259,7 @@ private struct RouterWorld {
     }
 }
 
-@Suite struct RouterCoreTests {
+@Suite(.admitted(.realTime)) struct RouterCoreTests {
     @Test("under random events, calls end once and in order, and the budget returns to zero", .proves("durable-12"))
     func randomEvents() throws {
         let seeds = testSeeds(count: 40)

@@ -7,7 +7,7 @@ import Testing
 @testable import ConclaveClusterState
 
 /// A key receives the sends that were committed before an ask began, and then the ask.
-@Suite struct SendOrderTests {
+@Suite(.admitted(.computing)) struct SendOrderTests {
     /// A single server runs alone, so the log does not check its calls.
     private func makeWorld(servers: Int, options: (inout ActorClusterOptions) -> Void = { _ in }) throws -> DurableWorld
     {

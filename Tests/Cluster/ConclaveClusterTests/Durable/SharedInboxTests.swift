@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 import Foundation
 import Synchronization
 import Testing
@@ -6,7 +7,7 @@ import Testing
 @testable import ConclaveClusterState
 
 /// Owners and snapshots hold copies of an inbox on other threads, while the applier changes it.
-@Suite struct SharedInboxTests {
+@Suite(.admitted(.realTime)) struct SharedInboxTests {
     private static func message(_ id: UInt64) -> [UInt8] { [UInt8(truncatingIfNeeded: id), 1, 2] }
 
     @Test("an inbox stays whole if another thread drops its copy during a change")

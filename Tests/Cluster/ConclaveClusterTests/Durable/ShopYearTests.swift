@@ -45,7 +45,7 @@ private struct Till: DurableBehavior {
     }
 }
 
-@Suite struct ShopYearTests {
+@Suite(.admitted(.computing)) struct ShopYearTests {
     private struct Size {
         var countedBytes: Int
         var snapshotBytes = 0

@@ -14,7 +14,7 @@ private struct Tagged: DurableBehavior {
 }
 
 /// Sizes and their warnings, with values.
-@Suite struct SizeLedgerTests {
+@Suite(.admitted(.computing)) struct SizeLedgerTests {
     private struct Replica {
         var table = DurableTable()
         var ledger = SizeLedger()

@@ -74,7 +74,7 @@ private struct Office: Sendable {
     }
 }
 
-@Suite struct SkipTests {
+@Suite(.admitted(.computing)) struct SkipTests {
     @Test("timers, retries and sleeps end in order, and the servers notice nothing", .proves("timer-12"))
     func order() throws {
         for seed: UInt64 in 1...3 {

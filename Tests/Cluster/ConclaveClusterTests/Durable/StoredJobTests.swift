@@ -65,7 +65,7 @@ private struct Tally<Value: Codable & Sendable>: DurableBehavior {
 }
 
 /// Jobs that outlive the build that has started them.
-@Suite struct StoredJobTests {
+@Suite(.admitted(.computing)) struct StoredJobTests {
     enum Build: CaseIterable { case withoutWork, needingField, ignoringField }
 
     @Test(

@@ -7,7 +7,7 @@ import Testing
 @testable import ConclaveClusterState
 
 /// Data format 6 orders calls after sends, and lets retries share a turn. Its logs must replay alike in later builds.
-@Suite struct StoredOrderTests {
+@Suite(.admitted(.realTime)) struct StoredOrderTests {
     /// Opens a file of `Tests/Releases`. Its first line is a snapshot, and the others are the commands that lead to it.
     private func open(_ name: String, fromSnapshot: Bool, record: (inout JobMachine) throws -> Void) throws
         -> (log: JobMachine, answers: [ClusterAnswer])

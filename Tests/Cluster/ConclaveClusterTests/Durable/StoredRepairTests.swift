@@ -6,7 +6,7 @@ import Testing
 @testable import ConclaveClusterState
 
 /// Data format 5 has last turns, last errors, repairs and unfinished imports.
-@Suite struct StoredRepairTests {
+@Suite(.admitted(.realTime)) struct StoredRepairTests {
     /// The first line is a snapshot, and the others are the commands that lead to it. All are in Base64.
     private let file = repositoryRoot.appending(path: "Tests/Releases/format-5/repairs.txt")
 

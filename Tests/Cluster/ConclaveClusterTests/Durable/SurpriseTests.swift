@@ -79,7 +79,7 @@ private final class Booth: Sendable {
     var prints: Int { effects.prints.load(ordering: .relaxed) }
 }
 
-@Suite struct SurpriseTests {
+@Suite(.admitted(.computing)) struct SurpriseTests {
     /// Expects that `body` fails during faults, and that the story keeps one fault, which has this text.
     private func expectCause(
         _ text: String,

@@ -34,7 +34,7 @@ private final class Bridge: DurableInstrument {
     }
 }
 
-@Suite struct TraceHeadersTests {
+@Suite(.admitted(.computing)) struct TraceHeadersTests {
     @Test("tracestate follows a call, a durable send, a timer, a job and its outcome", .proves("job-5"))
     func travels() throws {
         let bridge = Bridge()

@@ -36,7 +36,7 @@ private struct Alarm: DurableBehavior {
     }
 }
 
-@Suite struct TurnTimeTests {
+@Suite(.admitted(.computing)) struct TurnTimeTests {
     private let world: DurableWorld
     private let alarms: ActorRef<KeyedMessage<String, Alarm.Message>>
     private let start = Date(timeIntervalSince1970: 30 * 86_400 + 1)

@@ -55,7 +55,7 @@ private struct MarkedJournal: DurableBehavior {
     func receive(_ message: consuming Int, _ turn: inout Turn<Self>) {}
 }
 
-@Suite struct WatchTests {
+@Suite(.admitted(.computing)) struct WatchTests {
     private let world: DurableWorld
 
     init() throws { world = try DurableWorld() }

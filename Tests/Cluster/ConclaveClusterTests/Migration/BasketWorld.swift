@@ -1,4 +1,5 @@
 import ConclaveSimulation
+import ConclaveTestSupport
 import Synchronization
 import Testing
 
@@ -89,7 +90,7 @@ struct Basket<Build: BasketBuild>: DurableBehavior, Sendable {
     }
 }
 
-@Suite(.serialized) enum BasketSuites {}
+@Suite(.admitted(.alone)) enum BasketSuites {}
 
 /// Simulated servers with baskets of version 0. Only the key `rare` has a line, and a survey meets it last.
 struct BasketWorld {

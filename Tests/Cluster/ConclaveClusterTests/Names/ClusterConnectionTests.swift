@@ -7,7 +7,7 @@ import Testing
 
 @testable import ConclaveCluster
 
-@Suite struct ClusterConnectionTests {
+@Suite(.admitted(.realTime)) struct ClusterConnectionTests {
     private let n1 = NodeID(1)
     private let n2 = NodeID(2)
 

@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 /// Real sockets. The lease is long and so are the timeouts, so that a busy machine changes nothing.
-@Suite(.timeLimit(.minutes(3))) struct ClusterEncryptionTests {
+@Suite(.admitted(.realTime), .timeLimit(.minutes(3))) struct ClusterEncryptionTests {
     private struct Doubler: Behavior {
         enum Message: Codable, Sendable {
             case double(Int, Reply<Int>)

@@ -4,7 +4,7 @@ import Foundation
 import Testing
 
 /// Real sockets and files. The lease is long and so are the timeouts, so that a busy machine changes nothing.
-@Suite struct ClusterLoopbackTests {
+@Suite(.admitted(.realTime)) struct ClusterLoopbackTests {
     private struct Cart: Behavior {
         enum Message: Codable, Sendable {
             case add(Int)

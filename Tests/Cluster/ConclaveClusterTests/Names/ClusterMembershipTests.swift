@@ -3,7 +3,7 @@ import ConclaveSimulation
 import ConclaveTestSupport
 import Testing
 
-@Suite struct ClusterMembershipTests {
+@Suite(.admitted(.computing)) struct ClusterMembershipTests {
     private let n1 = NodeID(1)
     private let n2 = NodeID(2)
     private let n3 = NodeID(3)

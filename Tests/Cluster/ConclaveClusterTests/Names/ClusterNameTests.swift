@@ -4,7 +4,7 @@ import Testing
 
 @testable import ConclaveCluster
 
-@Suite struct ClusterNameTests {
+@Suite(.admitted(.computing)) struct ClusterNameTests {
     private let n1 = NodeID(1)
     private let n2 = NodeID(2)
     private let n3 = NodeID(3)

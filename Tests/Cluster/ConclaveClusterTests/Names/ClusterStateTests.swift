@@ -11,7 +11,7 @@ func clusterName(_ text: String) -> ClusterName {
     return name
 }
 
-@Suite struct ClusterStateTests {
+@Suite(.admitted(.computing)) struct ClusterStateTests {
     private let a = clusterName("a")
     private let b = clusterName("b")
 

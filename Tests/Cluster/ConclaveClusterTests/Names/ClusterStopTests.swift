@@ -7,7 +7,7 @@ import Testing
 @testable import ConclaveCluster
 
 /// What the end of a server means for waiting messages and for named actors.
-@Suite struct ClusterStopTests {
+@Suite(.admitted(.computing)) struct ClusterStopTests {
     /// Records a 1 when its slow `stopping` is over.
     private struct SlowToStop: AsyncBehavior {
         let ledger: CounterLedger

@@ -5,7 +5,7 @@ import Testing
 @testable import ConclaveRemote
 
 /// For the thread sanitizer. `Scripts/thread-sanitizer` runs them briefly, and with `--cluster` for a minute each.
-@Suite struct ClusterStressTests {
+@Suite(.admitted(.alone)) struct ClusterStressTests {
     private typealias Message = RemoteDesk.Message
     private static let patience = Duration.seconds(120)
 

@@ -4,7 +4,7 @@ import Testing
 
 @testable import ConclaveCluster
 
-@Suite struct GroupLifetimeTests {
+@Suite(.admitted(.computing)) struct GroupLifetimeTests {
     private typealias Message = LedgerCounter.Message
 
     /// A pair whose first server has room for four groups.

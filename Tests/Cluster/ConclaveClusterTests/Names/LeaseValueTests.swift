@@ -5,7 +5,7 @@ import Testing
 @testable import ConclaveCluster
 @testable import ConclaveClusterState
 
-@Suite struct LeaseValueTests {
+@Suite(.admitted(.computing)) struct LeaseValueTests {
     private let times = LeaseTimes(lease: 2_000_000_000)
 
     private func ms(_ milliseconds: UInt64) -> Nanoseconds { milliseconds * 1_000_000 }

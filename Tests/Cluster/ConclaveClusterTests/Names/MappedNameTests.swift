@@ -6,7 +6,7 @@ import Testing
 @testable import ConclaveCluster
 @testable import ConclaveClusterState
 
-@Suite struct MappedNameTests {
+@Suite(.admitted(.computing)) struct MappedNameTests {
     /// Registers a new mapping in each incarnation. The mapping adds 100 for each start so far.
     private struct Meter: AsyncBehavior {
         enum Message { case reading(Int), fail }

@@ -5,7 +5,7 @@ import Testing
 @testable import ConclaveCluster
 @testable import ConclaveClusterState
 
-@Suite struct NameClaimsTests {
+@Suite(.admitted(.computing)) struct NameClaimsTests {
     private let name = clusterName("a")
 
     @Test("a registration is one command, and waits for a lease")

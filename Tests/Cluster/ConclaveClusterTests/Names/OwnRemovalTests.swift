@@ -4,7 +4,7 @@ import Testing
 
 @testable import ConclaveCluster
 
-@Suite struct OwnRemovalTests {
+@Suite(.admitted(.computing)) struct OwnRemovalTests {
     @Test(
         "a program that exits after terminated() has completed its own removal",
         .proves("cluster-3"),

@@ -3,7 +3,7 @@ import ConclaveNet
 import ConclaveTestSupport
 import Testing
 
-@Suite struct RefusalTests {
+@Suite(.admitted(.realTime)) struct RefusalTests {
     private static let secret = Secret("the secret of this test".utf8)
 
     private func start(_ options: ActorClusterOptions) async throws -> ActorCluster {

@@ -6,7 +6,7 @@ import Testing
 @testable import ConclaveCluster
 @testable import ConclaveClusterState
 
-@Suite struct RestoredTokenTests {
+@Suite(.admitted(.realTime)) struct RestoredTokenTests {
     /// Starts a server, and returns the tokens of a few names. Real sockets and files: the lease and the timeouts are
     /// long, so that a busy machine changes nothing.
     private func tokens(_ options: ActorClusterOptions, backupFirst path: String? = nil) async throws -> [UInt64] {

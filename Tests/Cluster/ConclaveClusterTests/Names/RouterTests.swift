@@ -6,7 +6,7 @@ import Testing
 @testable import ConclaveRemote
 
 /// A router whose membership actor is too slow to react.
-@Suite struct RouterTests {
+@Suite(.admitted(.computing)) struct RouterTests {
     typealias Message = RemoteDesk.Message
 
     private struct IdleMembershipActor: Behavior {

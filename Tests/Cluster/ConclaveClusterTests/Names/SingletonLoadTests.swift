@@ -6,7 +6,7 @@ import ConclaveTestSupport
 import Synchronization
 import Testing
 
-@Suite struct SingletonLoadTests {
+@Suite(.admitted(.computing)) struct SingletonLoadTests {
     /// How many of `count` messages the router takes without a pause.
     private func offer(_ count: Int, to router: CounterCluster.Counter) -> Int {
         (0..<count).count { router.offer(.add($0)) == nil }

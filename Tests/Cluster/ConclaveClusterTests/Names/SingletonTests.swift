@@ -8,7 +8,7 @@ import Testing
 @testable import ConclaveClusterState
 @testable import ConclaveRaft
 
-@Suite struct SingletonTests {
+@Suite(.admitted(.computing)) struct SingletonTests {
     enum Fault: CaseIterable { case crash, pause, cut }
 
     /// Stops hosts gracefully until the host is the leader, or is not.

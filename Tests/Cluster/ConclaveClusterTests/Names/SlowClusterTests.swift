@@ -1,9 +1,10 @@
 import ConclaveCluster
 import ConclaveSimulation
+import ConclaveTestSupport
 import Testing
 
 /// Distance, load and slow disks are not failures.
-@Suite struct SlowClusterTests {
+@Suite(.admitted(.computing)) struct SlowClusterTests {
     /// Registers an actor on each of `servers`, runs `trouble`, and expects that the actors are still alive.
     private func expectNamesSurvive(_ world: CounterCluster, on servers: [NodeID], _ trouble: () throws -> Void) throws
     {

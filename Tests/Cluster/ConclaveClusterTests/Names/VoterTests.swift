@@ -7,7 +7,7 @@ import Testing
 @testable import ConclaveCluster
 @testable import ConclaveClusterState
 
-@Suite struct VoterTests {
+@Suite(.admitted(.computing)) struct VoterTests {
     private let times = LeaseTimes(lease: 2_000_000_000)
 
     /// The first steps for the voters 1 to `voters`, of which the last leads.

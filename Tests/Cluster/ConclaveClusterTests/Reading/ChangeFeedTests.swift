@@ -51,7 +51,7 @@ private func reason(_ call: () async throws -> Any?) async -> ClusterError.Reaso
     return nil
 }
 
-@Suite struct ChangeFeedTests {
+@Suite(.admitted(.realTime)) struct ChangeFeedTests {
     @Test("a reader continues on each server, also after restarts", .proves("feed-1", "feed-2"))
     func continuing() throws {
         let world = try DurableWorld { $0.durable.feedLimits.pageChanges = 2 }

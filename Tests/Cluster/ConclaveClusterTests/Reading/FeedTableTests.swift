@@ -81,7 +81,7 @@ private struct FeedLog {
     }
 }
 
-@Suite struct FeedTableTests {
+@Suite(.admitted(.realTime)) struct FeedTableTests {
     private static func change(_ log: inout FeedLog, _ random: inout TestRandom) throws {
         let keys = Set((0..<random.number(1...4)).map { _ in "\(random.number(1...12))" }).sorted()
         let byte = UInt8(random.number(0...255))

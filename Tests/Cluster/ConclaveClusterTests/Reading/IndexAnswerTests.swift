@@ -7,7 +7,7 @@ import Testing
 
 private typealias Line = Purchase.Line
 
-@Suite struct IndexAnswerTests {
+@Suite(.admitted(.computing)) struct IndexAnswerTests {
     private let shop: PurchaseWorld
     private var cluster: ActorCluster { shop.cluster }
 

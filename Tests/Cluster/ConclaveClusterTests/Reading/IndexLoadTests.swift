@@ -42,7 +42,7 @@ extension PackedSet {
     }
 }
 
-@Suite struct IndexLoadTests {
+@Suite(.admitted(.realTime)) struct IndexLoadTests {
     @Test("the sorter's set has all keys in order, and little spare room", arguments: [0, 1, 300, 1500])
     func sorter(count: Int) {
         var random = TestRandom.seeded()

@@ -162,7 +162,7 @@ private struct Query: Sendable {
     }
 }
 
-@Suite struct IndexModelTests {
+@Suite(.admitted(.computing)) struct IndexModelTests {
     @Test(
         "pages, matches, counts, sums and filters equal loops over random states",
         .proves("read-2", "read-3", "read-5", "read-6", "read-8"),

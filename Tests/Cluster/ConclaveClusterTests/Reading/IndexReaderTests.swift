@@ -76,7 +76,7 @@ private struct StrictPurchase: DurableBehavior {
     func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
 }
 
-@Suite struct IndexReaderTests {
+@Suite(.admitted(.computing)) struct IndexReaderTests {
     @Test("the guide's job refunds each booking of a show, and its sum follows", .proves("read-3", "read-8"))
     func guide() throws {
         let world = try DurableWorld(servers: 1)

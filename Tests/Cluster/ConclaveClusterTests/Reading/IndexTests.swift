@@ -86,7 +86,7 @@ private func refusal(_ call: () async throws -> Any) async -> ClusterError? {
     return nil
 }
 
-@Suite struct IndexTests {
+@Suite(.admitted(.realTime)) struct IndexTests {
     @Test("each server reads and finds what a turn has just committed", .proves("read-1", "read-2"), arguments: [1, 3])
     func freshness(servers: Int) throws {
         let world = try DurableWorld(servers: servers)

@@ -20,7 +20,7 @@ private struct Parcel: DurableBehavior {
     func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
 }
 
-@Suite struct IndexValueTests {
+@Suite(.admitted(.computing)) struct IndexValueTests {
     private func field(_ path: String, in parcel: Parcel = Parcel()) throws -> StateField {
         StateField(try StatePath(path), in: parcel)
     }

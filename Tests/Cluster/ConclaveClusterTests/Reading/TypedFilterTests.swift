@@ -51,7 +51,7 @@ private struct RenamedOrder: DurableBehavior {
     func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
 }
 
-@Suite struct TypedFilterTests {
+@Suite(.admitted(.computing)) struct TypedFilterTests {
     private let world: DurableWorld
 
     init() throws {

@@ -4,7 +4,7 @@ import Testing
 
 @testable import ConclaveRemote
 
-@Suite struct AssociationTests {
+@Suite(.admitted(.computing)) struct AssociationTests {
     private struct Pair {
         var a = Association(Endpoint(process: 1, epoch: 1), RemoteOptions())
         var b = Association(Endpoint(process: 2, epoch: 1), RemoteOptions())

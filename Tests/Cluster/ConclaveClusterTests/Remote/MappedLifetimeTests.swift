@@ -5,7 +5,7 @@ import Testing
 @testable import ConclaveRemote
 
 /// How long a mapped reference lasts after it has traveled. It is at home on server 1.
-@Suite struct MappedLifetimeTests {
+@Suite(.admitted(.computing)) struct MappedLifetimeTests {
     private typealias Numbers = ActorRef<Int>
 
     /// Keeps references for a test, which can then drop them at a known time.

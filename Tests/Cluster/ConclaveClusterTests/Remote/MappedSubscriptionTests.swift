@@ -5,7 +5,7 @@ import Testing
 
 @testable import ConclaveRemote
 
-@Suite struct MappedSubscriptionTests {
+@Suite(.admitted(.computing)) struct MappedSubscriptionTests {
     private struct Publisher: Behavior {
         enum Message: Codable, Sendable {
             case subscribe(ActorRef<Int>)

@@ -7,7 +7,7 @@ import Testing
 
 @testable import ConclaveRemote
 
-@Suite struct RemoteCleanupTests {
+@Suite(.admitted(.computing)) struct RemoteCleanupTests {
     typealias Message = RemoteDesk.Message
 
     @Test("a message that does not leave makes no export, and removes none", .proves("remote-17"))

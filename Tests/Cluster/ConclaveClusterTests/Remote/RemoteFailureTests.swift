@@ -8,7 +8,7 @@ import Testing
 
 @testable import ConclaveRemote
 
-@Suite struct RemoteFailureTests {
+@Suite(.admitted(.computing)) struct RemoteFailureTests {
     typealias Message = RemoteDesk.Message
 
     /// Sends rising numbers through a network that loses and repeats frames. Returns the first broken promise.

@@ -5,7 +5,7 @@ import Testing
 
 @testable import ConclaveRemote
 
-@Suite struct RemoteFlowTests {
+@Suite(.admitted(.computing)) struct RemoteFlowTests {
     typealias Message = RemoteDesk.Message
 
     private static func bounded(_ overflow: Mailbox.Overflow) -> SpawnOptions {

@@ -1,7 +1,8 @@
 import Conclave
+import ConclaveTestSupport
 import Testing
 
-@Suite struct RemoteMappingTests {
+@Suite(.admitted(.computing)) struct RemoteMappingTests {
     @Test("a mapped reference travels, and its senders wait for room in the actor's mailbox")
     func room() throws {
         try RemoteWorld.run { world in

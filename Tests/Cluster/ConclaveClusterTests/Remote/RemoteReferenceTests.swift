@@ -5,7 +5,7 @@ import ConclaveTestSupport
 import Foundation
 import Testing
 
-@Suite struct RemoteReferenceTests {
+@Suite(.admitted(.computing)) struct RemoteReferenceTests {
     typealias Message = RemoteDesk.Message
 
     @Test("a task and an actor ask a remote actor", .proves("remote-2"))

@@ -7,7 +7,7 @@ import Foundation
 import SocketTestSupport
 import Testing
 
-@Suite struct RemoteSocketTests {
+@Suite(.admitted(.realTime)) struct RemoteSocketTests {
     @Test("tasks and threads reach a remote actor over TCP with a secret", .proves("remote-2"), .timeLimit(.minutes(5)))
     func overTCP() async throws {
         let (events, continuation) = AsyncStream<RemoteEvent>.makeStream()

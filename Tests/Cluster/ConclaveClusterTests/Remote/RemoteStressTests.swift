@@ -9,7 +9,7 @@ import Testing
 
 @testable import ConclaveRemote
 
-@Suite struct RemoteStressTests {
+@Suite(.admitted(.alone)) struct RemoteStressTests {
     @Test(
         "on real threads and amid cuts, order holds, asks end and tables empty",
         .proves("remote-7"),

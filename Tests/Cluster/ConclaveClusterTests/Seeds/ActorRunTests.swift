@@ -6,7 +6,7 @@ import Testing
 
 private let workloads = WorkloadKind.allCases.filter(\.isActorCluster)
 
-@Suite struct ActorRunTests {
+@Suite(.admitted(.computing)) struct ActorRunTests {
     private func options(_ workload: WorkloadKind, seconds: Int) throws -> RaftRunOptions {
         var options = RaftRunOptions()
         options.workload = try #require(workload.actorWorkload)

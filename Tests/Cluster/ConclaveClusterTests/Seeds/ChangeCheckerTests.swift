@@ -5,7 +5,7 @@ import Testing
 
 @testable import ConclaveSimulator
 
-@Suite struct ChangeCheckerTests {
+@Suite(.admitted(.computing)) struct ChangeCheckerTests {
     @Test("the simulated reader catches a missed deletion", .proves("feed-1"))
     func missedDeletion() throws {
         var options = RaftRunOptions()

@@ -1,10 +1,11 @@
 import Conclave
 import ConclaveCluster
 import ConclaveSimulation
+import ConclaveTestSupport
 import Testing
 
 /// Single faults of the engine that all simulated clusters share.
-@Suite struct ClusterFaultTests {
+@Suite(.admitted(.computing)) struct ClusterFaultTests {
     private struct Idler: Behavior {
         mutating func receive(_ message: consuming Bool, _ context: borrowing Context<Bool>) {}
     }

@@ -1,9 +1,10 @@
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveSimulator
 
 /// Each checker gets a history that it must accept, and a similar one that it must reject.
-@Suite struct DurableCheckerTests {
+@Suite(.admitted(.computing)) struct DurableCheckerTests {
     private static let timer = Session.Timer(id: 1, name: "a", delayMilliseconds: 3_000)
 
     /// Returns the name of the checker that fails.

@@ -1,11 +1,12 @@
 import ConclaveCluster
 import ConclavePlantedBugs
 import ConclaveSimulation
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveSimulator
 
-@Suite struct JobCheckerTests {
+@Suite(.admitted(.computing)) struct JobCheckerTests {
     private var ledger = AttemptLedger()
 
     /// Returns the name of the checker that fails.

@@ -1,9 +1,10 @@
 import ConclaveCluster
 import ConclaveSimulation
+import ConclaveTestSupport
 import Testing
 
 /// One of three clocks is a day off, and another server is cut off for a while. No seeded run has a lagging clock.
-@Suite struct LaggingClockTests {
+@Suite(.admitted(.computing)) struct LaggingClockTests {
     private struct Counter: DurableBehavior {
         static let kind = "counter"
 

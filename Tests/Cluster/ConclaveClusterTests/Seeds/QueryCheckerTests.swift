@@ -1,8 +1,9 @@
+import ConclaveTestSupport
 import Testing
 
 @testable import ConclaveSimulator
 
-@Suite struct QueryCheckerTests {
+@Suite(.admitted(.computing)) struct QueryCheckerTests {
     /// Their tags are [2, 3], [nil, 3], [], [1, 2] and [2, 3]. Their sizes are 1, 2, 3, 4 and 0.
     private let steps = [5, 1, 2, 3, 4]
 

@@ -1,6 +1,7 @@
 // Examples of Sources/Manual/Durable/ChangingYourTypes.md
 
 import ConclaveCluster
+import ConclaveTestSupport
 import Foundation
 import Testing
 
@@ -66,7 +67,7 @@ private struct Charge: DurableJob {
     func message(for outcome: JobOutcome<Done>) -> Done { Done() }
 }
 
-@Suite struct ChangingTypesTests {
+@Suite(.admitted(.realTime)) struct ChangingTypesTests {
     private func typesFit(_ backup: String) throws {
         let report = try TypeReport(checking: [Order.self, Stock.self], jobs: [Charge.self], against: backup)
         #expect(report.problems.isEmpty)

@@ -166,7 +166,7 @@ private final class Shop: Sendable {
     func texts(from level: LogLine.Level) -> [String] { lines.withLock { $0.filter { $0.level >= level }.map(\.text) } }
 }
 
-@Suite struct TypeCheckTests {
+@Suite(.admitted(.realTime)) struct TypeCheckTests {
     /// The keys 1 to 4 each have one rare value.
     private let states =
         [

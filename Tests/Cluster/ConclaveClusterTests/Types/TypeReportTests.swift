@@ -55,7 +55,7 @@ private struct Notebook: DurableBehavior {
     func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
 }
 
-@Suite final class TypeReportTests {
+@Suite(.admitted(.realTime)) final class TypeReportTests {
     private let folder = FileManager.default.temporaryDirectory.appending(path: "types-\(UUID())")
 
     init() throws { try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true) }

@@ -1,10 +1,11 @@
 import ConclaveNet
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
 @testable import ConclaveRaft
 
-@Suite("Handshake")
+@Suite("Handshake", .admitted(.computing))
 struct HandshakeTests {
     static let cluster = UInt128(0x0123_4567_89AB_CDEF) << 64 | 0xFEDC_BA98_7654_3210
     static let timing = LeaseTiming(

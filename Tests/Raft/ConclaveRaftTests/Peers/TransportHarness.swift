@@ -2,6 +2,7 @@
 
 import Conclave
 import ConclaveNet
+import ConclaveTestSupport
 import RaftCore
 import SocketTestSupport
 import Synchronization
@@ -10,7 +11,7 @@ import Testing
 @testable import ConclaveRaft
 
 /// The tests that open sockets run one after the other, because many at once are slower on two processors.
-@Suite("Loopback", .serialized, .timeLimit(.minutes(2)))
+@Suite("Loopback", .admitted(.realTime), .timeLimit(.minutes(2)))
 enum Loopback {}
 
 /// The bytes of frames as version 4 of the protocol writes them.

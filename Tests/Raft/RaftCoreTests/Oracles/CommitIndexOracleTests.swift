@@ -3,7 +3,7 @@ import Testing
 
 @testable import RaftCore
 
-@Suite("Oracle: commit index") struct CommitIndexOracleTests {
+@Suite("Oracle: commit index", .admitted(.alone)) struct CommitIndexOracleTests {
     /// Servers acknowledge entries in random order and repeatedly. Compares the commit index after each one.
     private static func history(
         _ random: inout TestRandom,

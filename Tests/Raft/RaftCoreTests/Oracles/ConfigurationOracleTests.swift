@@ -3,7 +3,7 @@ import Testing
 
 @testable import RaftCore
 
-@Suite("Oracle: configuration arithmetic") struct ConfigurationOracleTests {
+@Suite("Oracle: configuration arithmetic", .admitted(.alone)) struct ConfigurationOracleTests {
     private static func steps(_ random: inout TestRandom) -> [ConfigurationStep] {
         var steps: [ConfigurationStep] = []
         for _ in 0...random.next() % 4 {

@@ -4,7 +4,7 @@ import Testing
 
 @testable import RaftCore
 
-@Suite("Oracle: log matching") struct LogMatchingOracleTests {
+@Suite("Oracle: log matching", .admitted(.alone)) struct LogMatchingOracleTests {
     /// A follower as in figure 2 of the Raft paper: the terms of its entries, and its commit index.
     private struct Follower {
         var terms: [UInt64] = []

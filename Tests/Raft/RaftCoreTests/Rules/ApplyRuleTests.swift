@@ -1,8 +1,9 @@
+import ConclaveTestSupport
 import Testing
 
 @testable import RaftCore
 
-@Suite struct ApplyRuleTests {
+@Suite(.admitted(.computing)) struct ApplyRuleTests {
     /// A leader that has committed its no-op and commands of ten bytes, up to `last`.
     private func leader(upTo last: UInt64, _ limits: RaftLimits) -> RaftCore {
         var core = RaftCore.lone(limits: limits)

@@ -1,8 +1,9 @@
+import ConclaveTestSupport
 import Testing
 
 @testable import RaftCore
 
-@Suite struct AwaitedCommitTests {
+@Suite(.admitted(.computing)) struct AwaitedCommitTests {
     private let n1 = NodeID(1)
     private let n2 = NodeID(2)
     private let n3 = NodeID(3)

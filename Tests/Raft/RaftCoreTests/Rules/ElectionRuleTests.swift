@@ -1,9 +1,10 @@
+import ConclaveTestSupport
 import RaftScenario
 import Testing
 
 @testable import RaftCore
 
-@Suite struct ElectionRuleTests {
+@Suite(.admitted(.computing)) struct ElectionRuleTests {
     @Test("a lone voter elects itself, commits after its own sync, and reads")
     func loneVoter() throws {
         var core = RaftCore.lone(voters: 1)

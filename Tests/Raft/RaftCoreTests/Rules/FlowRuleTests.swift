@@ -3,7 +3,7 @@ import Testing
 
 @testable import RaftCore
 
-@Suite struct FlowRuleTests {
+@Suite(.admitted(.computing)) struct FlowRuleTests {
     @Test("P15: a peer's window has exactly the messages in flight, and never gets stuck")
     func quota() {
         var wrong = 0

@@ -1,9 +1,10 @@
+import ConclaveTestSupport
 import Testing
 
 @testable import RaftCore
 
 /// Rule P28 if a majority has lost its data: servers without data do not found a cluster by themselves.
-@Suite struct FoundingRuleTests {
+@Suite(.admitted(.computing)) struct FoundingRuleTests {
     private func newcomer(_ restored: RestoredState = RestoredState()) -> RaftCore {
         let configuration = Configuration(voters: [n1, n2, n3])
         return RaftCore(id: n1, configuration: configuration, restored: restored, mayFound: false, seed: 1)

@@ -1,9 +1,10 @@
+import ConclaveTestSupport
 import RaftScenario
 import Testing
 
 @testable import RaftCore
 
-@Suite struct HandoverRuleTests {
+@Suite(.admitted(.computing)) struct HandoverRuleTests {
     /// A leader whose peers have the whole log.
     private func settledLeader() -> RaftCore {
         var core = RaftCore.lone()

@@ -1,8 +1,9 @@
+import ConclaveTestSupport
 import Testing
 
 @testable import RaftCore
 
-@Suite struct LeaseRuleTests {
+@Suite(.admitted(.computing)) struct LeaseRuleTests {
     private let timing = RaftTiming(leaseDriftPercent: 10)
 
     private func core(id: NodeID = n1, timing: RaftTiming? = nil) -> RaftCore {

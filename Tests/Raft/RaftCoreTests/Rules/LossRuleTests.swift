@@ -1,9 +1,10 @@
+import ConclaveTestSupport
 import Testing
 
 @testable import RaftCore
 
 /// Rule P34 if the disk shows no damage: the leader remembers what was acknowledged.
-@Suite struct LossRuleTests {
+@Suite(.admitted(.computing)) struct LossRuleTests {
     private let session = ReplicationSession(4)
 
     /// A leader of three servers with entries 1 and 2, which `n2` has acknowledged.

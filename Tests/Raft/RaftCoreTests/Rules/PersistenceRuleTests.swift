@@ -5,7 +5,7 @@ import Testing
 
 @testable import RaftCore
 
-@Suite struct PersistenceRuleTests {
+@Suite(.admitted(.realTime)) struct PersistenceRuleTests {
     @Test("P8: a vote is sent after it is written")
     func voteWaits() {
         var core = RaftCore.lone()

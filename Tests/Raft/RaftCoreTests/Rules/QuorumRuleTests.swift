@@ -3,7 +3,7 @@ import Testing
 
 @testable import RaftCore
 
-@Suite struct QuorumRuleTests {
+@Suite(.admitted(.computing)) struct QuorumRuleTests {
     /// The greatest value that more than half have reached.
     private func naive(_ values: [UInt64]) -> UInt64 {
         values.filter { candidate in values.filter { $0 >= candidate }.count * 2 > values.count }.max() ?? 0

@@ -1,9 +1,10 @@
+import ConclaveTestSupport
 import RaftScenario
 import Testing
 
 @testable import RaftCore
 
-@Suite struct ReadRuleTests {
+@Suite(.admitted(.computing)) struct ReadRuleTests {
     /// A leader that has committed its no-op.
     private func settledLeader() -> RaftCore {
         var core = RaftCore.lone()

@@ -4,7 +4,7 @@ import Testing
 
 @testable import RaftCore
 
-@Suite struct ReplicationRuleTests {
+@Suite(.admitted(.computing)) struct ReplicationRuleTests {
     /// Raft, figure 8.
     @Test("P1: an entry of an earlier term is not committed by counting")
     func figure8() throws {

@@ -4,7 +4,7 @@ import Testing
 
 @testable import RaftCore
 
-@Suite struct SnapshotRuleTests {
+@Suite(.admitted(.computing)) struct SnapshotRuleTests {
     private let voters = Configuration(voters: [n1, n2, n3])
 
     private func snapshot(_ index: UInt64, _ term: UInt64, _ configuration: Configuration? = nil) -> SnapshotMetadata {

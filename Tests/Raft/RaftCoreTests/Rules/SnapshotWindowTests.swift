@@ -4,7 +4,7 @@ import Testing
 
 @testable import RaftCore
 
-@Suite struct SnapshotWindowTests {
+@Suite(.admitted(.computing)) struct SnapshotWindowTests {
     private static let chunkBytes = 4
 
     /// `n1` leads and has begun to send a snapshot to `n3`. The test carries the chunks and stores them.

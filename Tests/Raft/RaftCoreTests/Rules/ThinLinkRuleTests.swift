@@ -1,8 +1,9 @@
+import ConclaveTestSupport
 import Testing
 
 @testable import RaftCore
 
-@Suite struct ThinLinkRuleTests {
+@Suite(.admitted(.computing)) struct ThinLinkRuleTests {
     /// A leader whose no-op is committed. Server 2 has acknowledged it, and server 3 has not answered.
     private static func leader() -> RaftCore {
         var limits = RaftLimits()

@@ -4,7 +4,7 @@ import Foundation
 import RaftCore
 import Testing
 
-@Suite("Crashes")
+@Suite("Crashes", .admitted(.computing))
 struct CrashTests {
     /// A script to explore.
     struct History: CustomTestStringConvertible, Sendable {

@@ -4,7 +4,7 @@ import Foundation
 import RaftCore
 import Testing
 
-@Suite("Damage")
+@Suite("Damage", .admitted(.computing))
 struct DamageTests {
     private static let batchesSizeBytes = 780
     private static let options = small(segmentSizeBytes: 4096 + batchesSizeBytes, zeroAheadBytes: 0)

@@ -4,7 +4,7 @@ import Foundation
 import RaftCore
 import Testing
 
-@Suite("Damaged histories")
+@Suite("Damaged histories", .admitted(.computing))
 struct DamagedHistoryTests {
     private enum Outcome: String, CaseIterable {
         case harmless, cutAsTorn, repaired, refused

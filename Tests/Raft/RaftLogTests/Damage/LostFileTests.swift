@@ -1,8 +1,9 @@
 import ConclaveRaftLog
+import ConclaveTestSupport
 import RaftCore
 import Testing
 
-@Suite("Lost, shortened and outdated files") struct LostFileTests {
+@Suite("Lost, shortened and outdated files", .admitted(.computing)) struct LostFileTests {
     private let disk = MemoryDisk()
 
     /// Writes each entry as one batch. Returns a copy of the disk from before every fifth one.

@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import RaftCore
 import Testing
 
-@Suite("Misdirected writes")
+@Suite("Misdirected writes", .admitted(.computing))
 struct MisdirectedWriteTests {
     private static let options = small(segmentSizeBytes: 4096 + 1_500, zeroAheadBytes: 0)
 

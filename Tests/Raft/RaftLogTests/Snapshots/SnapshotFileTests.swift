@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import RaftCore
 import Testing
 
-@Suite("Snapshot files")
+@Suite("Snapshot files", .admitted(.computing))
 struct SnapshotFileTests {
     private let disk = MemoryDisk()
     private let position = LogPosition(index: LogIndex(7), term: Term(3))

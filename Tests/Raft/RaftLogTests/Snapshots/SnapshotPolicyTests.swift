@@ -2,7 +2,7 @@ import ConclaveRaftLog
 import ConclaveTestSupport
 import Testing
 
-@Suite("The interval between snapshots") struct SnapshotPolicyTests {
+@Suite("The interval between snapshots", .admitted(.computing)) struct SnapshotPolicyTests {
     /// The sizes of a server that stores orders, with an actor cluster's policy.
     private struct Shop {
         /// Of one order: as JSON, in the log, in a snapshot and in memory.

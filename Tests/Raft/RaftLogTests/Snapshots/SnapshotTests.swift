@@ -1,9 +1,10 @@
 import ConclaveRaftLog
+import ConclaveTestSupport
 import RaftCore
 import Synchronization
 import Testing
 
-@Suite("Snapshots")
+@Suite("Snapshots", .admitted(.computing))
 struct SnapshotTests {
     private func position(_ index: Int, _ term: Int = 1) -> LogPosition {
         LogPosition(index: LogIndex(UInt64(index)), term: Term(UInt64(term)))
