@@ -5,7 +5,7 @@ import Testing
 @testable import Conclave
 
 /// What the rule for a handler's turn needs from Swift's runtime.
-@Suite(.timeLimit(.minutes(1))) struct JobKindTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct JobKindTests {
     private final class Recording: TaskExecutor {
         let areTasks = Journal<Bool>()
         private let queue = DispatchQueue(label: "recording")

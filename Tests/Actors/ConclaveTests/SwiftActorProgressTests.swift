@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 /// Code that hangs outside of a Swift actor holds up none of that actor's callers.
-@Suite(.timeLimit(.minutes(2))) struct SwiftActorProgressTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(2))) struct SwiftActorProgressTests {
     /// Without a watchdog, which would hide a job that waits for the hung thread.
     private let system = ActorSystem("progress", workers: 2, watchdog: nil, failureOutput: .none)
     private let shared = Program.SwiftActor()

@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 /// Handlers that check for cancellation, but are never suspended.
-@Suite(.timeLimit(.minutes(2))) struct BusyHandlerTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(2))) struct BusyHandlerTests {
     enum Cause: CaseIterable { case stop, parent, link, overflow }
 
     private struct Loader: AsyncBehavior {

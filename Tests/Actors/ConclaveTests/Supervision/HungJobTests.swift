@@ -4,7 +4,7 @@ import Testing
 @testable import Conclave
 
 /// Shutdowns beside code that keeps a thread of the system outside of an actor's turn.
-@Suite(.timeLimit(.minutes(2))) struct HungJobTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(2))) struct HungJobTests {
     enum Place: CaseIterable { case taskExecutor, swiftActor, swiftActorOnOwnThread }
 
     private let hang = HungCall()

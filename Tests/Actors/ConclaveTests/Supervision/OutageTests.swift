@@ -3,7 +3,7 @@ import ConclaveTestSupport
 import Testing
 
 /// A child with a backoff whose service stays unreachable.
-@Suite(.timeLimit(.minutes(1))) struct OutageTests {
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct OutageTests {
     private static let short = RestartBackoff(.milliseconds(10), upTo: .seconds(1))
 
     private let world = SteppedWorld()
