@@ -64,6 +64,17 @@ struct CommandLineTests {
         #expect(try ParsedArguments(["sim"] + arguments) == .tool(.simulate(expected)))
     }
 
+    @Test("-h is the host before a word, and else the help", arguments: ["health", "snapshot save a", "inspect kinds"])
+    func shortHost(line: String) throws {
+        let words = line.split(separator: " ").map(String.init)
+        let expected = try ParsedArguments(words + ["--host", "db"])
+        for host in [["-h", "db"], ["-h=db"]] { #expect(try ParsedArguments(words + host) == expected) }
+        for help in [["-h"], ["-h", "--json"], ["-h", "db", "-h"]] {
+            #expect(try CommandLineRequest(arguments: words + help) == .help(Verb(rawValue: words[0])))
+        }
+        #expect(throws: UsageError.self) { try ParsedArguments(words + ["-h", ""]) }
+    }
+
     @Test("a server's options are parsed and its peers sorted")
     func readsNode() throws {
         let text = "node --id 2 --peers 2=127.0.0.1:9002,1=127.0.0.1:9001 --client-port 8002 --data d"
@@ -134,6 +145,9 @@ struct CommandLineTests {
             ("node --id 1 --peers 1=127.0.0.1:1 --routes 2", "--routes: '2' is not of the form"),
             ("node --id 1 --peers 1=127.0.0.1:1,1=127.0.0.1:2", "lists server 1 twice"),
             ("node --id 1 --peers 1=127.0.0.1:1,2=127.0.0.1:1", "gives port 1 to two servers"),
+            ("-h db health", "options follow the verb"),
+            ("node -h db", "pass --host HOST"),
+            ("recover --data d -h db", "no option -h HOST"),
             ("client -p 0", "use one from 1 to 65535"),
         ]
     )

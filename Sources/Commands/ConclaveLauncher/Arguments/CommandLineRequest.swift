@@ -22,6 +22,8 @@ enum CommandLineRequest: Equatable {
         }
         let rest = Array(arguments.dropFirst())
         switch first {
+        case "-h" where rest.first.map { Verb(rawValue: $0) == nil } == true:
+            throw UsageError(message: "options follow the verb, as in 'conclave health -h HOST'")
         case "--help", "-h", "help":
             self = .help(rest.first.flatMap(Verb.init))
         case "--version":

@@ -37,9 +37,8 @@ package struct ScannedArguments: Equatable {
 
     private mutating func scanOption(_ argument: String, rest: inout ArraySlice<String>) throws(UsageError) {
         let parts = argument.split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
-        guard let option = verb.options.first(where: { $0.matches(parts[0]) }) else {
-            throw unknown(parts[0])
-        }
+        let hasWord = parts.count == 2 || rest.first.map(looksLikeOption) == false
+        let option = try option(named: parts[0], hasWord: hasWord)
         guard values[option.name] == nil || option.isRepeatable else {
             throw UsageError(message: "\(option.name) is given twice", verb: verb)
         }
@@ -64,6 +63,17 @@ package struct ScannedArguments: Equatable {
         while let next = rest.first, continues(value, of: option, with: next) { value += " " + rest.removeFirst() }
         values[option.name] = value
         if option.isRepeatable { repeatedValues[option.name, default: []].append(value) }
+    }
+
+    /// `-h` before a word never means the help, whose exit code would tell a script that the verb has succeeded.
+    private func option(named name: Substring, hasWord: Bool) throws(UsageError) -> OptionSpec {
+        let matches = verb.options.filter { $0.matches(name) }
+        guard let option = matches.first(where: { ($0.placeholder != nil) == hasWord }) ?? matches.first else {
+            throw unknown(name)
+        }
+        guard name == "-h", hasWord, option.placeholder == nil else { return option }
+        let advice = verb.options.contains { $0.name == "--host" } ? "pass --host HOST" : "leave it out"
+        throw UsageError(message: "'\(verb.rawValue)' has no option -h HOST: \(advice)", verb: verb)
     }
 
     /// The shell splits `--memory 1 GB` and `--peers 1=a:1, 2=b:1` at their spaces.

@@ -127,7 +127,7 @@ enum ToolVerbs {
 
     static let inspectOptions = [
         OptionSpec(name: "--port", short: "-p", placeholder: "PORT", help: "the inspector's port (default 7080)"),
-        OptionSpec(name: "--host", placeholder: "HOST", help: "name or address to ask (default 127.0.0.1)"),
+        OptionSpec(name: "--host", short: "-h", placeholder: "HOST", help: "the host to ask (default 127.0.0.1)"),
         OptionSpec(name: "--url", placeholder: "URL", help: "the inspector's http:// address behind a proxy"),
         OptionSpec(name: "--password-file", placeholder: "FILE", help: "file with the inspector's password"),
         OptionSpec(name: "--search", placeholder: "TEXT", help: "for actors: those with TEXT in their path or type"),

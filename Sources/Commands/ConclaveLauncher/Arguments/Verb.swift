@@ -212,7 +212,7 @@ package enum Verb: String, CaseIterable {
             help: "client addresses to ask: 127.0.0.1:7001,127.0.0.1:7002,…"
         ),
         OptionSpec(name: "--port", short: "-p", placeholder: "PORT", help: "client port of the one server to ask"),
-        OptionSpec(name: "--host", placeholder: "HOST", help: "name or address to ask (default 127.0.0.1)"),
+        OptionSpec(name: "--host", short: "-h", placeholder: "HOST", help: "the host to ask (default 127.0.0.1)"),
         AccessOptions.passwordSpecification,
         OptionSpec(name: "--json", help: "print JSON objects, one per line"),
     ]
