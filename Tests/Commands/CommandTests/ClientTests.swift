@@ -2,6 +2,8 @@ import ConclaveKeyValue
 import ConclaveNet
 import ConclaveSystem
 import ConclaveTestSupport
+import ConclaveText
+import RaftTestSupport
 import Testing
 
 @testable import ConclaveAdmin
@@ -109,6 +111,72 @@ struct ClientTests {
         var options = ClientOptions(port: try SocketAddress(server.address).port, patienceSeconds: endlessSeconds)
         options.command = ["SET", "a", "1"]
         #expect(try await runClient(options) == code)
+    }
+
+    /// Runs `body` on its own thread, with the options for a new server.
+    private func withServer(resp3: Bool, _ body: @escaping @Sendable (ClientOptions) throws -> Void) async throws {
+        let cluster = try TestCluster.ofStore(1)
+        let port = try SocketAddress(cluster.clientAddress(await cluster.settledLeader())).port
+        try await onOwnThread { try body(ClientOptions(port: port, resp3: resp3, patienceSeconds: endlessSeconds)) }
+        await cluster.shutdown()
+    }
+
+    private func run(script: String, _ options: ClientOptions) throws -> (code: ExitCode, last: RESPReply?) {
+        var lines = TextLines(TextLimits(lineBytes: 100), keepsReturns: true)
+        lines.append(Array(script.replacing(";", with: "\n").utf8)[...])
+        lines.finish()
+        var last: RESPReply?
+        var dialogue = try ClientDialogue(options) {
+            last = $0
+            return true
+        }
+        do throws(CommandFailure) {
+            let code = try dialogue.runScript { try? lines.next() }
+            return (code, last)
+        } catch {
+            return (error.code, last)
+        }
+    }
+
+    @Test("a script fails unless its whole transaction is applied", arguments: [false, true])
+    func transactions(resp3: Bool) async throws {
+        try await withServer(resp3: resp3) { options in
+            for script in [
+                "MULTI;SET a 1;SET o'neil 1;EXEC", "MULTI;SET a 1", "WATCH o'neil;MULTI;SET a 1;EXEC",
+                "MULTI';SET a 1;EXEC", "WATCH b;SET b x;MULTI;SET a 1;EXEC", "MULTI;INCR b;EXEC", "MULTI;SET a 1;QUIT",
+                "MULTI;SET a 1;CLIENT REPLY OFF;EXEC",
+            ] {
+                #expect(try run(script: script, options).code == .errorReply, "\(script)")
+                #expect(try run(script: "EXISTS a", options).last == .integer(0), "\(script)")
+            }
+            let complete = try run(script: "MULTI;INCR a;DISCARD;MULTI;INCR a;EXEC;INCR a", options)
+            #expect(complete.code == .success && complete.last == .integer(2))
+        }
+    }
+
+    @Test("no line of a script shifts the later replies", arguments: [false, true])
+    func shiftedReplies(resp3: Bool) async throws {
+        try await withServer(resp3: resp3) { options in
+            for line in ["SUBSCRIBE a b", "CLIENT REPLY SKIP", "GET '", "UNSUBSCRIBE a b", "PUNSUBSCRIBE"] {
+                let outcome = try run(script: line + ";ECHO end", options)
+                #expect(outcome.last == .bulk(text: "end"), "\(line)")
+                #expect(outcome.code == (line.contains("UNSUB") ? .success : .errorReply), "\(line)")
+            }
+        }
+    }
+
+    @Test("a subscription prints messages until its output ends", arguments: [false, true])
+    func subscription(resp3: Bool) async throws {
+        try await withServer(resp3: resp3) { options in
+            var shown: [String] = []
+            var dialogue = try ClientDialogue(options) { reply in
+                shown.append(String(decoding: reply.rawBytes, as: UTF8.self))
+                if shown.count == 2 { _ = try? run(script: "PUBLISH b hello", options) }
+                return shown.count < 3
+            }
+            _ = try dialogue.run(["SUBSCRIBE", "a", "b"].map { Array($0.utf8) })
+            #expect(shown == ["subscribe\na\n1", "subscribe\nb\n2", "message\nb\nhello"])
+        }
     }
 
     @Test("if no server listens, the error says how to start a cluster")

@@ -9,42 +9,23 @@ import ConclaveText
 /// - Throws: `CommandFailure` with `.unavailable` if no server answers, or `.unknownOutcome`.
 package func runClient(_ options: ClientOptions) async throws -> ExitCode {
     let printer = ReplyPrinter(isRaw: !FileDescriptor.standardOutput.isTerminal)
-    if !options.command.isEmpty {
-        var connection = try RESPClient.open(options)
-        let reply = try connection.ask(options.command.map { Array($0.utf8) })
-        printer.show(reply)
-        return reply.exitCode
+    if options.command.isEmpty, FileDescriptor.standardInput.isTerminal { return try runPrompt(options, printer) }
+    var dialogue = try ClientDialogue(options, show: printer.show)
+    if options.command.isEmpty {
+        var input = StandardInputLines()
+        return try dialogue.runScript { () throws(CommandFailure) in try input.next() }
     }
-    if FileDescriptor.standardInput.isTerminal { return try runPrompt(options, printer) }
-    return try runScript(options, printer)
+    let words = options.command.map { Array($0.utf8) }
+    if let objection = dialogue.objection(to: words) { throw CommandFailure(code: .errorReply, message: objection) }
+    return try dialogue.run(words).code
 }
 
-/// Reads one command per line from standard input, until it ends or no server answers.
-private func runScript(_ options: ClientOptions, _ printer: ReplyPrinter) throws(CommandFailure) -> ExitCode {
-    var connection = try RESPClient.open(options)
-    var input = StandardInputLines()
-    var code = ExitCode.success
-    while let line = try input.next() {
-        guard let words = try? CommandWords.split(line.bytes) else {
-            StandardStreams.writeError("conclave: line \(line.number): a quote does not close: \(line.text.excerpt)\n")
-            code = .errorReply
-            continue
-        }
-        if words.isEmpty { continue }
-        let reply = try connection.ask(words)
-        // Stop here: without output, the replies to further commands would be lost.
-        guard printer.show(reply) else { return .ioError }
-        if code != .unknownOutcome, reply.exitCode != .success { code = reply.exitCode }
-    }
-    return code
-}
-
-/// Shows a prompt. A lost connection is opened again for the next command.
+/// Shows a prompt. A lost connection is opened again for the next command, except inside a transaction.
 private func runPrompt(_ options: ClientOptions, _ printer: ReplyPrinter) throws(CommandFailure) -> ExitCode {
     var input = StandardInputLines()
-    var connection: RESPClient?
+    var connection: ClientDialogue?
     do {
-        connection = try RESPClient.open(options)
+        connection = try ClientDialogue(options, show: printer.show)
     } catch {
         StandardStreams.writeError("conclave: \(error.message)\n")
     }
@@ -61,12 +42,22 @@ private func runPrompt(_ options: ClientOptions, _ printer: ReplyPrinter) throws
         }
         guard let first = words.first else { continue }
         if ["quit", "exit"].contains(String(decoding: first, as: UTF8.self).lowercased()) { return .success }
+        var needsConnection = false
         do throws(CommandFailure) {
-            var open: RESPClient
-            if let kept = connection.take() { open = kept } else { open = try RESPClient.open(options) }
-            printer.show(try open.ask(words))
+            var open: ClientDialogue
+            if let kept = connection.take() { open = kept } else { open = try .init(options, show: printer.show) }
+            needsConnection = open.isInTransaction && CommandName(first[...]) != .exec
+            if let objection = open.objection(to: words) {
+                StandardStreams.writeOutput(objection + "\n")
+            } else {
+                _ = try open.run(words)
+            }
             connection = consume open
         } catch {
+            // A new connection would apply the rest of the transaction.
+            if needsConnection {
+                throw CommandFailure(code: .unavailable, message: "the connection is lost: repeat the transaction")
+            }
             connection = nil
             StandardStreams.writeError("conclave: \(error.message)\n")
         }
@@ -78,7 +69,6 @@ private struct ReplyPrinter {
     var isRaw: Bool
 
     /// - Returns: false if the output cannot be written.
-    @discardableResult
     func show(_ reply: RESPReply) -> Bool {
         let bytes = (isRaw ? reply.rawBytes : Array(reply.terminalText.utf8)) + [UInt8(ascii: "\n")]
         return StandardStreams.writeOutput(bytes)
@@ -92,11 +82,6 @@ extension RESPReply {
         case .simple, .failure: text.printable
         default: text.replacing("\r\n", with: "\n").printableLines
         }
-    }
-
-    fileprivate var exitCode: ExitCode {
-        guard case .failure(let error) = self else { return .success }
-        return error.leavesOutcomeUnknown ? .unknownOutcome : .errorReply
     }
 }
 

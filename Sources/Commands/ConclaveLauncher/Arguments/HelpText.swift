@@ -241,8 +241,8 @@ enum HelpText {
     private static let clientNotes = """
         With a command: sends it and prints the reply.
         Without a command: shows a prompt, or reads one command per line if standard input is not a terminal.
-        All options come before the command.
-        Exit codes: 0 done, 1 a reply is an error, 4 unknown: a write was sent, and it may or may not be applied; 69 no
-        server answers.
+        All options come before the command. SUBSCRIBE and PSUBSCRIBE print messages until Ctrl-C, but not in a script.
+        Exit codes: 0 done, 1 a reply is an error, or a line or a transaction was not applied; 4 unknown: a write was
+        sent, and it may or may not be applied; 69 no server answers.
         """
 }

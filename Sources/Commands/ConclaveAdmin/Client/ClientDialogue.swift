@@ -1,0 +1,100 @@
+import ConclaveKeyValue
+import ConclaveProgram
+import ConclaveText
+
+/// The commands of `conclave client` on one connection. Matches each command with its replies.
+struct ClientDialogue: ~Copyable {
+    private var connection: RESPClient
+    private let show: (RESPReply) -> Bool
+    /// Whether the server queues commands until EXEC.
+    private(set) var isInTransaction = false
+
+    /// - Parameter show: prints a reply. Returns false if the output cannot be written.
+    init(_ options: ClientOptions, show: @escaping (RESPReply) -> Bool) throws(CommandFailure) {
+        connection = try RESPClient.open(options)
+        self.show = show
+    }
+
+    /// Why a command must not be sent: its replies could not be told from those of later commands. Otherwise nil.
+    func objection(to words: [[UInt8]], isInScript: Bool = false) -> String? {
+        switch CommandName(words[0][...]) {
+        case .subscribe, .psubscribe:
+            guard isInScript || isInTransaction else { return nil }
+            return "a subscription needs its own client: run 'conclave client SUBSCRIBE CHANNEL'"
+        case .unsubscribe, .punsubscribe:
+            return isInTransaction && words.count > 2 ? "inside MULTI, unsubscribe from one channel at a time" : nil
+        case .client:
+            let rest = words.dropFirst().map { $0[...].text.lowercased() }
+            let mutes = rest == ["reply", "off"] || rest == ["reply", "skip"]
+            return mutes ? "this client waits for each reply: leave out CLIENT REPLY" : nil
+        default: return nil
+        }
+    }
+
+    /// Sends a command and shows its replies. A subscription lasts until the connection or the output fails.
+    mutating func run(_ words: [[UInt8]]) throws(CommandFailure) -> (code: ExitCode, isShown: Bool) {
+        let name = CommandName(words[0][...])
+        let subscribes = name == .subscribe || name == .psubscribe
+        let unsubscribes = name == .unsubscribe || name == .punsubscribe
+        try connection.send(words)
+        var count = 0
+        while true {
+            let reply = try connection.nextReply(to: words) { _ in subscribes && count > 0 }
+            count += 1
+            let code = name == .exec ? reply.exitCodeOfTransaction : reply.exitCode
+            if name == .exec || (code == .success && [.multi, .discard, .reset].contains(name)) {
+                isInTransaction = name == .multi
+            }
+            let isShown = show(reply)
+            // The server confirms each channel.
+            let hasMore = subscribes || (unsubscribes && count < words.count - 1)
+            guard hasMore, isShown, code == .success else { return (code, isShown) }
+        }
+    }
+
+    /// Runs one command per line. The caller then closes the connection, which discards an open transaction.
+    mutating func runScript(_ nextLine: () throws(CommandFailure) -> TextLine?) throws(CommandFailure) -> ExitCode {
+        var code = ExitCode.success
+        func note(_ new: ExitCode) { if code != .unknownOutcome, new != .success { code = new } }
+        while let line = try nextLine() {
+            let words = try? CommandWords.split(line.bytes)
+            if words?.isEmpty == true { continue }
+            let objection = words.flatMap { self.objection(to: $0, isInScript: true) }
+            if let words, objection == nil {
+                let outcome = try run(words)
+                // Stop here: without output, the replies to further commands would be lost.
+                guard outcome.isShown else { return .ioError }
+                note(outcome.code)
+                continue
+            }
+            note(.errorReply)
+            let fault = "line \(line.number): \(objection ?? "a quote does not close: \(line.text.excerpt)")"
+            guard !isInTransaction, !Self.beginsTransaction(line) else {
+                let outcome = "Its transaction is not applied, and no later line was sent"
+                throw CommandFailure(code: code, message: "\(fault)\n\(outcome)")
+            }
+            StandardStreams.writeError("conclave: \(fault)\n")
+        }
+        guard isInTransaction else { return code }
+        note(.errorReply)
+        throw CommandFailure(code: code, message: "the last transaction is not applied: end it with EXEC")
+    }
+
+    /// For a line that cannot be split into words.
+    private static func beginsTransaction(_ line: TextLine) -> Bool {
+        ["multi", "watch"].contains(line.text.drop { !$0.isLetter }.prefix(while: \.isLetter).lowercased())
+    }
+}
+
+extension RESPReply {
+    fileprivate var exitCode: ExitCode {
+        guard case .failure(let error) = self else { return .success }
+        return error.leavesOutcomeUnknown ? .unknownOutcome : .errorReply
+    }
+
+    /// For the reply to EXEC, which is null if a watched key has changed.
+    fileprivate var exitCodeOfTransaction: ExitCode {
+        if self == .null || self == .nullArray { return .errorReply }
+        return elements.map(\.exitCode).first { $0 != .success } ?? exitCode
+    }
+}
