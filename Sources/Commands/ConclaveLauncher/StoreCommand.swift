@@ -16,16 +16,26 @@ package enum StoreCommand {
     package static func main(probe: (any ServerProbe)?, tools: Tools?) async {
         // Without this, writing to a closed pipe would kill the process without a message.
         ProcessSignal.brokenPipe.ignore()
-        let code = await run(Array(CommandLine.arguments.dropFirst()), probe, tools)
+        let code = await run(argumentBytes, probe, tools)
         CurrentProcess.end(code: code.rawValue)
+    }
+
+    /// The arguments after the program name. `CommandLine.arguments` replaces bytes that are not UTF-8.
+    private static var argumentBytes: [[UInt8]] {
+        // SAFETY: the runtime keeps `argc` strings until the process ends, and each ends with a zero.
+        (0..<Int(CommandLine.argc)).dropFirst().compactMap { CommandLine.unsafeArgv[$0] }.map { start in
+            var bytes: [UInt8] = []
+            while start[bytes.count] != 0 { bytes.append(UInt8(truncatingIfNeeded: start[bytes.count])) }
+            return bytes
+        }
     }
 
     /// Starts on the main thread, because another thread would get its own heap before `limitHeaps` is called.
     @MainActor
-    private static func run(_ arguments: [String], _ probe: (any ServerProbe)?, _ tools: Tools?) async -> ExitCode {
+    private static func run(_ arguments: [[UInt8]], _ probe: (any ServerProbe)?, _ tools: Tools?) async -> ExitCode {
         let request: CommandLineRequest
         do {
-            request = try CommandLineRequest(arguments: arguments)
+            request = try CommandLineRequest(bytes: arguments)
         } catch {
             StandardStreams.writeError(error.description + "\n")
             return .usage

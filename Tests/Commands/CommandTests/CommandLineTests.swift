@@ -2,6 +2,7 @@ import ConclaveNet
 import ConclaveRaftLog
 import ConclaveSimulation
 import ConclaveTestSupport
+import ConclaveText
 import RaftCore
 import Testing
 
@@ -195,6 +196,24 @@ struct CommandLineTests {
         for option in verb.options { #expect(text.contains("  \(option.synopsis)  ")) }
         #expect(text.split(separator: "\n").allSatisfy { $0.count <= 120 })
         #expect(HelpText.overview.contains(verb.summary))
+    }
+
+    @Test("the client's command keeps its bytes, and other arguments must be UTF-8")
+    func bytes() throws {
+        func parse(_ line: String, _ last: [UInt8]) throws -> CommandLineRequest {
+            try CommandLineRequest(bytes: line.split(separator: " ").map { Array($0.utf8) } + [last])
+        }
+        var random = TestRandom.seeded()
+        for key in [[0xFF], Array("\u{10FEFF}".utf8)] + (0..<200).map({ random.bytes($0 % 9) }) {
+            guard case .client(let options) = try parse("client -p 1 GET", key) else {
+                Issue.record("not a client request")
+                continue
+            }
+            #expect(options.command.map(\.exactBytes) == [Array("GET".utf8), key])
+        }
+        for line in ["inspect delete cart", "snapshot save", "client -h"] {
+            #expect(throws: UsageError.self) { try parse(line, [0xE9]) }
+        }
     }
 
     @Test("a cluster id has exactly 32 hexadecimal digits")

@@ -9,6 +9,7 @@ package struct ClientOptions: Equatable {
     /// What may be wrong with the file of the password.
     package var warning: String?
     /// The command with its arguments. Empty for a prompt, or to read commands from standard input.
+    /// The server gets the `exactBytes` of each word.
     package var command: [String]
 
     package init(

@@ -15,7 +15,7 @@ package func runClient(_ options: ClientOptions) async throws -> ExitCode {
         var input = StandardInputLines()
         return try dialogue.runScript { () throws(CommandFailure) in try input.next() }
     }
-    let words = options.command.map { Array($0.utf8) }
+    let words = options.command.map(\.exactBytes)
     if let objection = dialogue.objection(to: words) { throw CommandFailure(code: .errorReply, message: objection) }
     return try dialogue.run(words).code
 }

@@ -1,6 +1,7 @@
 import ConclaveAdmin
 import ConclaveProgram
 import ConclaveStoreNode
+import ConclaveText
 
 /// The parsed and checked arguments. Parsing reads the files with secrets, and changes nothing.
 enum CommandLineRequest: Equatable {
@@ -32,6 +33,19 @@ enum CommandLineRequest: Equatable {
             guard let verb = Verb(rawValue: first) else { throw Self.unknownVerb(first) }
             self = try Self.parse(verb, rest)
         }
+    }
+
+    /// The client's command may have any bytes. Other arguments must be UTF-8, or they would name another key or file.
+    init(bytes arguments: [[UInt8]]) throws(UsageError) {
+        try self.init(arguments: arguments.map { String(decoding: $0, as: UTF8.self) })
+        var texts = arguments[...]
+        if case .client(var options) = self {
+            texts.removeLast(options.command.count)
+            options.command = arguments[texts.endIndex...].map { String(exactly: $0[...]) }
+            self = .client(options)
+        }
+        guard let invalid = texts.first(where: { String(validating: $0, as: UTF8.self) == nil }) else { return }
+        throw UsageError(message: "'\(String(exactly: invalid[...]).excerpt)' is not UTF-8. Convert or rename it")
     }
 
     /// A probable mistake that does not prevent the command from running. Servers log their own warnings.
