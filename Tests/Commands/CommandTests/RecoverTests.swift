@@ -46,6 +46,34 @@ import Testing
         #expect(files.fileExists(atPath: "\(path)/node-3.new"))
     }
 
+    @Test("the old directory of a replaced server is no part of a majority", arguments: [false, true])
+    func replacedNeighbour(isReplaced: Bool) throws {
+        let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
+        try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
+        defer { try? FileManager.default.removeItem(atPath: path) }
+        let ids = (1...3).map { NodeID($0) }
+        var history = [Configuration(voters: ids)]
+        for (id, name) in zip(ids[1...], ["node-2.damaged", "node-3"]) {
+            let disk = try PosixDisk(directory: "\(path)/\(name)", createIfMissing: true)
+            let (log, _) = try WriteAheadLog.openServer(id, of: ClusterID(high: 0, low: 0), on: disk)
+            let entries = zip(UInt64(1)..., history).map {
+                LogEntry(term: Term(1), index: LogIndex($0), kind: .configuration, payload: $1.encoded())
+            }
+            try log.append(hardState: RaftHardState(term: Term(1)), entries: entries)
+            try log.sync()
+            log.close()
+            let incarnation = try #require(try WriteAheadLog.identity(on: disk)).incarnation
+            let record = MemberRecord(id, incarnation: isReplaced ? ~incarnation : incarnation)
+            history.append(Configuration(voters: ids, records: [record]))
+        }
+        let others = OtherServers(of: "\(path)/node-3")
+        #expect(others.neighbours.isEmpty == isReplaced)
+        #expect(((try? others.refuseNeedlessLoss()) != nil) == isReplaced)
+        let old = OtherServers(of: "\(path)/node-2.damaged")
+        let refusal = #expect(throws: CommandFailure.self) { try old.refuseNeedlessLoss() }
+        #expect(refusal?.message.contains(isReplaced ? "another log is newer" : "majority") == true)
+    }
+
     @Test("recovery keeps the permissions of the data, and other files in its directory")
     func permissions() async throws {
         let files = FileManager.default

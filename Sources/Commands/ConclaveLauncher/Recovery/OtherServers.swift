@@ -24,7 +24,7 @@ struct OtherServers {
         neighbours = own.neighbours()
         members = ServerDirectory.members(in: [own] + neighbours) ?? .unknown
         for directory in [own] + neighbours where directory.remains.isIntact {
-            if let id = directory.id { intact[id] = "in \(directory.path)" }
+            if let id = directory.id, directory.isMember(of: members) { intact[id] = "in \(directory.path)" }
         }
         if let newest = neighbours.max(by: { $0.remains.last < $1.remains.last }),
             newest.remains.last > own.remains.last
@@ -60,7 +60,9 @@ struct OtherServers {
         guard info.field("cluster_id")?.plainText == own.remains.identity?.cluster.description,
             info.field("node_id")?.plainText == "\(record.id.rawValue)", info.field("last_index")?.number ?? 0 > 0
         else { return }
-        if !isDamaged { intact[record.id] = "at \(record.clientAddress)" }
+        let incarnation = info.field("incarnation")?.plainText.flatMap { UInt64($0, radix: 16) }
+        let isReplaced = record.incarnation != nil && record.incarnation != incarnation
+        if !isDamaged, !isReplaced { intact[record.id] = "at \(record.clientAddress)" }
         if let commit = info.field("commit_index")?.number, commit > own.remains.last.index.rawValue {
             newer = newer ?? "the server at \(record.clientAddress) has entries up to \(commit)"
         }

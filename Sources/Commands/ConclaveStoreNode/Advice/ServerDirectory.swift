@@ -29,12 +29,13 @@ package struct ServerDirectory {
 
     /// The directories of the same cluster's other servers in the same parent, ordered by id.
     ///
-    /// `NAME.suffix` beside `NAME` is a copy, or data that was set aside. It never counts.
+    /// `NAME.suffix` beside `NAME` is a copy, or data that was set aside. It never counts. Neither does the data
+    /// of a server that was removed or replaced, unless its log is newer than this one.
     package func neighbours() -> [ServerDirectory] {
         guard let own = remains.identity else { return [] }
         let parent = parentDirectory(of: path)
         let names = Set(Self.names(in: parent).prefix(Self.neighbourLimit))
-        var found: [NodeID: ServerDirectory] = [:]
+        var related: [ServerDirectory] = []
         for name in names.sorted() {
             let isCopy = name.indices.contains { name[$0] == "." && names.contains(String(name[..<$0])) }
             guard !isCopy, let disk = Self.disk("\(parent)/\(name)"), let other = try? WriteAheadLog.identity(on: disk),
@@ -42,8 +43,15 @@ package struct ServerDirectory {
             else { continue }
             // Clusters without a chosen id or name all have the same id.
             let directory = ServerDirectory(disk.location)
-            guard knows(other) || directory.knows(own) else { continue }
-            if directory.remains.last >= found[other.node]?.remains.last ?? .start { found[other.node] = directory }
+            if directory.isMember(of: remains.members) || isMember(of: directory.remains.members) {
+                related.append(directory)
+            }
+        }
+        let members = Self.members(in: [self] + related)
+        var found: [NodeID: ServerDirectory] = [:]
+        for directory in related where directory.isMember(of: members) || directory.remains.last > remains.last {
+            guard let id = directory.id else { continue }
+            if directory.remains.last >= found[id]?.remains.last ?? .start { found[id] = directory }
         }
         return found.sorted { $0.key < $1.key }.map(\.value)
     }
@@ -75,9 +83,10 @@ package struct ServerDirectory {
         return "(cd \(folder) && mkdir \(aside) && mv \(patterns.sorted().joined(separator: " ")) \(aside))"
     }
 
-    private func knows(_ other: LogIdentity) -> Bool {
-        guard let members = remains.members, members.members.contains(other.node) else { return false }
-        return members.record(of: other.node)?.incarnation ?? other.incarnation == other.incarnation
+    /// Whether these members accept a server with this directory.
+    package func isMember(of members: Configuration?) -> Bool {
+        guard let own = remains.identity, let members, members.members.contains(own.node) else { return false }
+        return members.record(of: own.node)?.incarnation ?? own.incarnation == own.incarnation
     }
 
     private static func names(in directory: String) -> [String] {
