@@ -195,6 +195,7 @@ private func takeSnapshots(_ options: AdminOptions, _ write: (String) -> Void) t
 
 func showStatus(_ options: AdminOptions, _ write: (String) -> Void) throws(CommandFailure) -> ExitCode {
     let answers = try askAll(options, ["RAFT.INFO"])
+    let strangers = ClusterView.errors(among: answers, options, patienceSeconds: questionSeconds)
     let showsEncryption = options.json || answers.contains { $0.reply.map(encryptionCells)?.first ?? "off" != "off" }
     let showsCatchUp = options.json || answers.contains { $0.reply.map(catchUpCell)?.isEmpty == false }
     let columns =
@@ -212,7 +213,7 @@ func showStatus(_ options: AdminOptions, _ write: (String) -> Void) throws(Comma
         ]
         return cells + (showsEncryption ? encryptionCells(of: info) : [])
             + (showsCatchUp ? [catchUpCell(of: info)] : [])
-            + [errors(in: info)]
+            + [joined(errors(in: info), strangers[answer.endpoint])]
     }
     write(AdminTable(columns, rows).output(json: options.json))
     return rows.allSatisfy { $0.last == "" } ? .success : .errorReply
@@ -231,6 +232,10 @@ private func errors(in info: RESPReply) -> String {
     (info.field("errors")?.elements ?? []).compactMap(\.plainText).joined(separator: "; ")
 }
 
+private func joined(_ errors: String?...) -> String {
+    errors.compactMap(\.self).filter { !$0.isEmpty }.joined(separator: "; ")
+}
+
 private func showMembers(_ options: AdminOptions, _ write: (String) -> Void) throws(CommandFailure) -> ExitCode {
     let reply = try askAny(options, ["RAFT.NODE"], isGood: knowsLeader)
     if case .failure(let error) = reply {
@@ -246,7 +251,7 @@ private func showMembers(_ options: AdminOptions, _ write: (String) -> Void) thr
     return .success
 }
 
-/// A server is healthy if it answers and its own check finds no problem.
+/// A server is healthy if it answers, its own check finds no problem, and it is in the same cluster as the others.
 private func showHealth(_ options: AdminOptions, _ write: (String) -> Void) throws(CommandFailure) -> ExitCode {
     var answers = try askAll(options, ["RAFT.HEALTH"])
     // Servers of release 0.1.0 report only the problems that they know of.
@@ -255,9 +260,11 @@ private func showHealth(_ options: AdminOptions, _ write: (String) -> Void) thro
         let infos = try askAll(options, ["RAFT.INFO"])
         for place in old { answers[place] = infos.first { $0.endpoint == answers[place].endpoint } ?? answers[place] }
     }
+    let strangers = ClusterView.errors(among: answers, options, patienceSeconds: questionSeconds)
     let replies = answers.compactMap(\.reply)
     let rows = answers.map { answer in
-        let fault = answer.fault ?? answer.reply.map { healthErrors(in: $0, among: replies) } ?? ""
+        let own = answer.fault ?? answer.reply.map { healthErrors(in: $0, among: replies) }
+        let fault = joined(own, strangers[answer.endpoint])
         return [answer.endpoint, "\(fault.isEmpty)", fault]
     }
     write(AdminTable(["endpoint", "health", "errors"], rows).output(json: options.json))
@@ -276,6 +283,13 @@ func healthErrors(in info: RESPReply, among replies: [RESPReply]) -> String {
 private func showHashes(_ options: AdminOptions, _ write: (String) -> Void) throws(CommandFailure) -> ExitCode {
     let tries = 50
     var answers = try askAll(options, ["RAFT.HASH"], patienceSeconds: orderSeconds)
+    let running = answers.filter { $0.reply != nil }.compactMap { try? HostAddress($0.endpoint) }
+    let infos = Inquiry.askAll(running, ["RAFT.INFO"], options, patienceSeconds: orderSeconds)
+    let strangers = ClusterView.errors(among: infos, options, patienceSeconds: orderSeconds)
+    for place in answers.indices {
+        guard let error = strangers[answers[place].endpoint] else { continue }
+        answers[place].result = .failure(CommandFailure(code: .errorReply, message: error))
+    }
     for _ in 1..<tries where Set(answers.compactMap { $0.reply?.field("index") }).count > 1 {
         let places = answers.indices.filter { answers[$0].reply != nil }
         let addresses = places.compactMap { try? HostAddress(answers[$0].endpoint) }

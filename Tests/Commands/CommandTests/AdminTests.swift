@@ -70,6 +70,40 @@ struct AdminTests {
         await cluster.shutdown()
     }
 
+    @Test("health, status and hash fail for servers of two clusters")
+    func twoClusters() async throws {
+        let pair = try TestCluster.ofStore(2)
+        let lone = try TestCluster.ofStore(1)
+        _ = await pair.settledLeader()
+        let endpoints = [lone.clientAddress(await lone.settledLeader())] + pair.ids.map(pair.clientAddress)
+        for verb in ["health", "status", "hash"] {
+            let outcome = await pair.conclave(verb, "--json", endpoints: endpoints)
+            #expect(outcome.code == .errorReply)
+            #expect(outcome.lines.map { $0.contains("not in the same cluster") } == [true, false, false], "\(outcome)")
+        }
+        #expect(await lone.conclave("status", endpoints: [endpoints[0], endpoints[0]]).code == .success)
+        await pair.shutdown()
+        await lone.shutdown()
+    }
+
+    @Test(
+        "servers are one cluster while it is founded, and while its members change",
+        // Each word has a server's members, itself first. A letter is a known incarnation.
+        arguments: [("1a,2 2b,1", 1), ("1a,2b 3c,4d 2b,3c", 1), ("1a,2b 2c,1a", 1), ("1a,2b 2c,1d", 2), ("1a,2 2b", 2)]
+    )
+    func clusterViews(servers: String, count: Int) {
+        func map(_ member: Substring, idName: String) -> RESPReply {
+            let incarnation: RESPReply = member.count > 1 ? .bulk(text: String(member.suffix(1))) : .null
+            let id = RESPReply.integer(Int64(member.prefix(1)) ?? 0)
+            return .map([.init(.bulk(text: idName), id), .init(.bulk(text: "incarnation"), incarnation)])
+        }
+        let views = servers.split(separator: " ").map { server in
+            let members = server.split(separator: ",").map { map($0, idName: "id") }
+            return ClusterView("", info: map(server.prefix(2), idName: "node_id"), members: .array(members))
+        }
+        #expect(ClusterView.clusters(of: views).count == count)
+    }
+
     @Test("add, promote, transfer and remove work through a follower")
     func orders() async throws {
         let cluster = try TestCluster.ofStore(3, others: 1)
