@@ -11,13 +11,17 @@ package typealias FileContent = (_ write: ([UInt8]) throws(CommandFailure) -> Vo
 ///
 /// For `-`, it writes the content to standard output, also only when it is complete and checked.
 ///
-/// - Parameter check: gets the name under which the content is stored meanwhile.
-package func saveFile(at path: String, fill: FileContent, check: (String) throws(CommandFailure) -> Void)
-    throws(CommandFailure)
-{
+/// `check` gets the name under which the content is stored meanwhile. `onSignal` is called on another thread before a
+/// signal ends the process.
+package func saveFile(
+    at path: String,
+    fill: FileContent,
+    check: (String) throws(CommandFailure) -> Void,
+    onSignal: @escaping @Sendable () -> Void = {}
+) throws(CommandFailure) {
     try requireRegularFile(path)
     let target = path == "-" ? temporaryName : path
-    try withPartialFile(for: target, fill) { (file) throws(CommandFailure) in
+    try withPartialFile(for: target, onSignal: onSignal, fill) { (file) throws(CommandFailure) in
         try check(file.path)
         guard path == "-" else {
             try attempt("write \(path)", file.descriptor.sync())
@@ -38,7 +42,7 @@ package func saveFile(at path: String, fill: FileContent, check: (String) throws
 
 /// Calls `body` with the name of a temporary file that has all of standard input.
 package func withCopyOfStandardInput(_ body: (String) throws(CommandFailure) -> Void) throws(CommandFailure) {
-    try withPartialFile(for: temporaryName) { (write) throws(CommandFailure) in
+    try withPartialFile(for: temporaryName, onSignal: {}) { (write) throws(CommandFailure) in
         try copy(.standardInput, named: "standard input", to: write)
     } use: { (file) throws(CommandFailure) in
         try body(file.path)
@@ -59,9 +63,12 @@ func requireRegularFile(_ path: String) throws(CommandFailure) {
 private var temporaryName: String { (CurrentProcess.environmentVariable("TMPDIR") ?? "/tmp") + "/conclave-backup" }
 
 /// Removes the file at the end, also if a signal asks the process to stop.
-private func withPartialFile(for target: String, _ fill: FileContent, use: (PartialFile) throws(CommandFailure) -> Void)
-    throws(CommandFailure)
-{
+private func withPartialFile(
+    for target: String,
+    onSignal: @escaping @Sendable () -> Void,
+    _ fill: FileContent,
+    use: (PartialFile) throws(CommandFailure) -> Void
+) throws(CommandFailure) {
     let current = Mutex<PartialFile?>(nil)
     let signals = [ProcessSignal.interrupt, .terminate, .hangUp].filter { !$0.isIgnored }
     let watches = signals.map { signal in
@@ -73,6 +80,7 @@ private func withPartialFile(for target: String, _ fill: FileContent, use: (Part
         watch.setEventHandler {
             current.withLock { file -> Void in
                 file?.discard()
+                onSignal()
                 CurrentProcess.endAtOnce(code: 128 + signal.rawValue)
             }
         }
@@ -92,7 +100,8 @@ private func withPartialFile(for target: String, _ fill: FileContent, use: (Part
         current = file
         return file
     }
-    defer { file.discard() }
+    // The lock lets a signal's handler end the process, even if `onSignal` makes `fill` fail.
+    defer { current.withLock { $0?.discard() } }
     try fill { (bytes) throws(CommandFailure) in try attempt("write \(target)", file.descriptor.writeAll(bytes)) }
     try use(file)
 }

@@ -82,6 +82,22 @@ import Testing
         #expect(answered == [false, false, false, false, true, false])
     }
 
+    @Test("a download ends with its connection, and others continue")
+    func clientLeaves() async throws {
+        let cluster = try TestCluster.ofStore(1)
+        let address = cluster.clientAddress(await cluster.settledLeader())
+        let replies = try await onOwnThread {
+            let clients = [try RawClient(address), try RawClient(address)]
+            for client in clients { _ = try client.ask("RAFT.SNAPSHOT OPEN") }
+            clients[0].endInput()
+            _ = clients[0].read()
+            defer { withExtendedLifetime(clients) {} }
+            return try [1, 2].map { try RawClient(address).ask("RAFT.SNAPSHOT READ \($0) 0") }
+        }
+        #expect(replies[0].contains("snapshot is closed") && replies[1].hasPrefix("$"))
+        await cluster.shutdown()
+    }
+
     @Test("a source that stops answering is given up for the next one")
     func silentSource() async throws {
         let cluster = try TestCluster.ofStore(1)

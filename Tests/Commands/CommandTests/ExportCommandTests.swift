@@ -163,6 +163,20 @@ struct ExportCommandTests {
         #expect(expired == "Expired." && files.sorted() == ["old", "proxy"])
     }
 
+    @Test("a backup that fails sends one more request, which ends its download")
+    func abandonedBackup() async throws {
+        let folder = try Folder()
+        let inspector = try ScriptedInspector([(200, #"{"id":1,"bytes":9}"#), (503, "busy"), (200, "3"), (200, "4")])
+        let client = InspectorClient(address: inspector.address, password: nil)
+        let repair = try #require(try InspectRepair(ScannedArguments(["backup", folder["file"]], verb: .inspect)))
+        let next = try await onOwnThread {
+            var hints = ""
+            _ = try? RepairRun(repair, client, isJSON: false).run(hints: &hints)
+            return try client.ask("/", for: Int.self).value
+        }
+        #expect(next == 4 && folder.text("file") == nil)
+    }
+
     @Test("CSV has the type's columns, and a position follows only saved data", .proves("export-2", "export-3"))
     func files() async throws {
         let system = ActorSystem.pauseless("exported")

@@ -117,6 +117,20 @@ import Testing
         await #expect(throws: NotDone.self) { _ = try await self.copy(from: server) { await server.stop() } }
     }
 
+    @Test("a backup that fails keeps no snapshot open")
+    func failedCopy() async throws {
+        let server = try BlobNode { $0.snapshotAfterBytes = 1 << 30 }
+        try await server.set(0..<8, toBytes: Self.valueBytes)
+        await #expect(throws: RaftNodeError.self) {
+            try await server.node.server.copyState { _, _ in throw Unwanted() }
+        }
+        let chunk: [UInt8]? = try await withCheckedThrowingContinuation { continuation in
+            server.node.server.readExport(1, at: 0, EntryCompletion { continuation.resume(with: $0) })
+        }
+        #expect(chunk?.count == nil)
+        await server.stop()
+    }
+
     @Test("a download writes nothing on its server, and may repeat any part", .proves("machine-10"))
     func download() async throws {
         let server = try await filled()

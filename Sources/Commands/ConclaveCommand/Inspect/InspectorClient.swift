@@ -14,7 +14,6 @@ import ConclaveText
 struct InspectorClient {
     /// Above the inspector's own limits.
     private static let maximumResponseBytes = 16 << 20
-    private static let patienceSeconds = 15
     private static let advice = "Pass the port that the program has given to Inspector.start: -p PORT"
     static let strangerMessage = "the answer is incomplete, or not an inspector's. \(advice)"
 
@@ -22,6 +21,7 @@ struct InspectorClient {
     let password: Secret?
     /// The path below which a proxy serves the inspector.
     var prefix = ""
+    var patienceSeconds = 15
 
     /// Returns the value and its JSON. A change or a request with a body is a POST.
     func ask<Value: Decodable>(_ target: String, for type: Value.Type, isChange: Bool = false, body: [UInt8]? = nil)
@@ -77,7 +77,7 @@ struct InspectorClient {
 
     /// Reads until the inspector closes the connection.
     private func exchange(_ request: [UInt8], isChange: Bool) throws(CommandFailure) -> [UInt8] {
-        let seconds = Self.patienceSeconds
+        let seconds = patienceSeconds
         let descriptor = try RESPClient.connect(
             host: address.host,
             port: address.port,

@@ -4,6 +4,7 @@ import ConclaveInspector
 import ConclaveProgram
 import ConclaveSystem
 import ConclaveText
+import Synchronization
 
 #if canImport(FoundationEssentials)
     import FoundationEssentials
@@ -133,10 +134,20 @@ struct RepairRun {
 
     private func backup(to path: String) throws(CommandFailure) -> String {
         var size = 0
+        // Each part has its own connection, so the server cannot see that this client has left.
+        let open = Mutex<(id: Int, bytes: Int)?>(nil)
+        let abandon: @Sendable () -> Void = { [client] in
+            guard let backup = open.withLock({ $0.take() }) else { return }
+            var hasty = client
+            hasty.patienceSeconds = 1
+            _ = try? hasty.ask("/api/backup-part?id=\(backup.id)&offset=\(backup.bytes)", for: BackupPart.self)
+        }
+        defer { abandon() }
         try saveFile(at: path) { (write) throws(CommandFailure) in
             var progress = ProgressLine()
             defer { progress.clear() }
             let backup = try awaitSnapshot(&progress)
+            open.withLock { $0 = backup }
             while size < backup.bytes {
                 progress.show("saved \(size >> 20) of \(backup.bytes >> 20) MB")
                 let part = try client.ask("/api/backup-part?id=\(backup.id)&offset=\(size)", for: BackupPart.self).value
@@ -146,8 +157,11 @@ struct RepairRun {
                 try write(Array(bytes))
                 size += bytes.count
             }
+            open.withLock { $0 = nil }
         } check: { (partial) throws(CommandFailure) in
             _ = try checkBackup(partial, replacing: path, isForced: repair.isForced)
+        } onSignal: {
+            abandon()
         }
         guard path != "-" else { return "" }
         return isJSON ? #"{"bytes":\#(size)}"# + "\n" : "saved \(size) bytes to \(path.printable)\n"

@@ -132,6 +132,7 @@ extension RaftServer {
             exportFile(including: status.appliedIndex) { continuation.resume(returning: $0) }
         }
         let export = try opened.mapError(explain).get()
+        defer { closeExport(export.id) }
         var offset = 0
         while offset < export.sizeBytes {
             try Task.checkCancellation()

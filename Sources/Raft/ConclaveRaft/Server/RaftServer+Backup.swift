@@ -45,6 +45,9 @@ extension RaftServer {
         snapshots.send(.readExport(id, offset: offset, completion))
     }
 
+    /// Frees the memory or the disk space of a download. Does nothing if it has ended.
+    package func closeExport(_ id: Int) { snapshots.send(.closeExport(id)) }
+
     /// Takes a snapshot that has this applied entry, and opens its file.
     ///
     /// An attempt fails if it joins an older snapshot in progress, or if the next snapshot has replaced its file.

@@ -9,7 +9,8 @@ package struct SnapshotExport: Sendable {
 /// The snapshots that clients are downloading for backups: files, and at most one `StreamedSnapshot`.
 ///
 /// An open file stays readable, and keeps its disk space, when a newer snapshot replaces it. So a download ends with
-/// its last chunk, after a whole `idleInterval` without a read, or when more than `limit` are open.
+/// its last chunk, when its client leaves, after a whole `idleInterval` without a read, or when more than `limit` are
+/// open.
 struct SnapshotExports {
     static let limit = 4
     static let chunkSizeBytes = 1 << 20
@@ -79,6 +80,8 @@ struct SnapshotExports {
         if offset + chunk.count < sizeBytes { downloads.append(Download(id: id, source: source)) }
         return chunk
     }
+
+    mutating func close(_ id: Int) { downloads.removeAll { $0.id == id } }
 
     /// Ends a download that was not read since the last call. Returns whether it is still open.
     mutating func survivesIdleCheck(_ id: Int) -> Bool {

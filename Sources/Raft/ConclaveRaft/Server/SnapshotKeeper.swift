@@ -16,6 +16,7 @@ enum SnapshotMessage: Sendable {
     case openExport(including: LogIndex, EntryCompletion<SnapshotExport?>)
     case readExport(Int, offset: Int, EntryCompletion<[UInt8]?>)
     case checkExport(Int)
+    case closeExport(Int)
 }
 
 struct SnapshotJob: Sendable {
@@ -89,6 +90,7 @@ struct SnapshotKeeper: Behavior {
             completion.succeed(saving)
         case .backUp(let job, .download(let completion)): offer(job, to: completion, context)
         case .readExport(let id, let offset, let completion): completion.succeed(exports.read(id, at: offset))
+        case .closeExport(let id): exports.close(id)
         case .checkExport(let id):
             if exports.survivesIdleCheck(id) { context.after(SnapshotExports.idleInterval, send: .checkExport(id)) }
         }

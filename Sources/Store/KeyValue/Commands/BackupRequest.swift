@@ -18,12 +18,18 @@ package enum BackupRequest: Hashable, Sendable {
     }
 
     /// Calls `reply` once, on any thread.
-    func execute(on server: RaftServer<KeyValueMachine>, reply: @escaping @Sendable (RESPReply) -> Void) {
+    func execute(
+        on server: RaftServer<KeyValueMachine>,
+        _ downloads: ClientDownloads,
+        reply: @escaping @Sendable (RESPReply) -> Void
+    ) {
         switch self {
         case .open:
             server.exportSnapshot { result in
                 switch result {
-                case .success(let export): reply(.array([export.id, export.sizeBytes].map { .integer(Int64($0)) }))
+                case .success(let export):
+                    downloads.add(export.id)
+                    reply(.array([export.id, export.sizeBytes].map { .integer(Int64($0)) }))
                 case .failure(let error): reply(error.reply)
                 }
             }

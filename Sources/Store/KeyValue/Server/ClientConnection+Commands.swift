@@ -172,7 +172,10 @@ extension ClientConnection {
         switch request {
         case .administrate(let command): service.server.administrate(command, adminCompletion())
         case .snapshot: service.server.takeSnapshot(adminCompletion())
-        case .backup(let step): step.execute(on: service.server) { [myself] in myself.send(.finished(.success([$0]))) }
+        case .backup(let step):
+            let downloads = downloads ?? ClientDownloads(on: service.server)
+            self.downloads = downloads
+            step.execute(on: service.server, downloads) { [myself] in myself.send(.finished(.success([$0]))) }
         case .members: finish(.success([service.information.clusterFacts.members]))
         case .info: finish(.success([service.information.clusterFacts.info]))
         case .health: service.information.checkHealth { [myself] in myself.send(.finished(.success([$0]))) }

@@ -99,6 +99,8 @@ struct ClientConnection {
     var hasMessages = false
     /// Messages and commands take turns, so that a stream of messages cannot delay UNSUBSCRIBE forever.
     var isCommandDue = false
+    /// Nil until the client asks for a backup.
+    var downloads: ClientDownloads?
     /// Executes the WAIT in progress.
     var waiter: ActorRef<ReplicaWaiter.Message>? {
         didSet { client.facts.withLock { [waiter] in $0.waiter = waiter } }
@@ -187,6 +189,7 @@ struct ClientConnection {
     mutating func close(_ context: borrowing ShardContext) {
         if let timer = authenticationTimer.take() { context.cancel(timer) }
         waiter?.send(.end(withError: false))
+        downloads?.close()
         service.countInput(-countedInput)
         service.connectionClosed(state.id)
         // After QUIT, a protocol error or a stop, the client may have sent more than the server has read.
