@@ -115,6 +115,6 @@ extension RaftStorage {
             // It is in memory, or does not exist.
             return (try? restoreTime()) != nil
         }
-        return !names.contains("INCOMPLETE") && names.contains { $0 != "LOCK" && $0 != "lost+found" }
+        return !names.contains("INCOMPLETE") && names.contains { $0 != "LOCK" && !Self.ignoredNames.contains($0) }
     }
 }

@@ -154,6 +154,7 @@ struct DataDirectoryTests {
             for name in ["node-1", "node-2/lost+found"] {
                 try FileManager.default.createDirectory(atPath: "\(path)/\(name)", withIntermediateDirectories: true)
             }
+            for name in [".gitkeep", "node-1/.gitkeep"] { try Data().write(to: URL(filePath: "\(path)/\(name)")) }
             #expect(failure(path) == nil)
         }
     }

@@ -34,6 +34,7 @@ struct RestoreTests {
         let files = FileManager.default
         try files.createDirectory(atPath: root + "/new", withIntermediateDirectories: true)
         defer { try? files.removeItem(atPath: root) }
+        try Data().write(to: URL(filePath: root + "/new/.gitkeep"))
         #expect(throws: ClusterError.self) { try restoring().restoreIfDue() }
         _ = try await add(
             7,

@@ -1,4 +1,5 @@
 package import ConclaveProgram
+import ConclaveRaft
 package import ConclaveRaftLog
 import ConclaveStoreNode
 import ConclaveSystem
@@ -14,11 +15,6 @@ import ConclaveSystem
 /// `cluster.json` identifies the cluster, `lock` is locked, and `node-<id>/` belongs to a server.
 package final class DataDirectory {
     static let lockName = "lock"
-    /// What file systems keep at the root of a volume. A directory with only these names counts as empty.
-    static let volumeNames = [
-        "lost+found", ".snapshot", ".snapshots", ".zfs", ".fseventsd", ".Spotlight-V100", ".Trashes", ".TemporaryItems",
-        ".DS_Store",
-    ]
 
     let path: String
     let clusterID: ClusterID
@@ -102,7 +98,7 @@ package final class DataDirectory {
 
     /// Returns `names` sorted, without those that a failed start of an empty cluster may leave behind.
     static func strangers(among names: [String], in path: String) -> [String] {
-        Set(names).subtracting(volumeNames + [lockName, temporaryName])
+        Set(names).subtracting(RaftStorage.ignoredNames + [lockName, temporaryName])
             .filter { !ServerSurvey.isEmptyServer($0, in: path) }.sorted()
     }
 

@@ -1,5 +1,6 @@
 import ConclaveAdmin
 import ConclaveProgram
+import ConclaveRaft
 import ConclaveRaftLog
 import ConclaveSystem
 import RaftCore
@@ -96,7 +97,7 @@ extension DataDirectory {
     /// Removes what an interrupted restore has written.
     private static func discardServers(_ path: String) throws {
         for name in try list(path) where ServerSurvey.serverID(ofDirectory: name) != nil {
-            for file in try list("\(path)/\(name)") where !volumeNames.contains(file) {
+            for file in try list("\(path)/\(name)") where !RaftStorage.ignoredNames.contains(file) {
                 try FileManager.default.removeItem(atPath: "\(path)/\(name)/\(file)")
             }
             // This fails for a mount point, which must stay.

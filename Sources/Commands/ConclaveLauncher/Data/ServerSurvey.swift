@@ -1,4 +1,5 @@
 import ConclaveProgram
+import ConclaveRaft
 import ConclaveRaftLog
 import ConclaveStoreNode
 import RaftCore
@@ -41,7 +42,7 @@ package struct ServerSurvey {
         guard serverID(ofDirectory: name) != nil,
             let content = try? FileManager.default.contentsOfDirectory(atPath: "\(path)/\(name)")
         else { return false }
-        return content.allSatisfy(DataDirectory.volumeNames.contains)
+        return content.allSatisfy(RaftStorage.ignoredNames.contains)
     }
 
     static func serverID(ofDirectory name: String) -> Int? {

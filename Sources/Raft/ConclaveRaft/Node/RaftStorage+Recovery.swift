@@ -142,11 +142,18 @@ extension RaftStorage {
         try FileSystem.removeEmptyDirectory(disk.location)
     }
 
+    /// What file systems keep at the root of a volume, and what keeps an empty directory under version control. A
+    /// directory with only these names counts as empty.
+    package static let ignoredNames = [
+        "lost+found", ".snapshot", ".snapshots", ".zfs", ".fseventsd", ".Spotlight-V100", ".Trashes", ".TemporaryItems",
+        ".DS_Store", ".gitkeep", ".keep", ".gitignore",
+    ]
+
     /// Leaves only the mark on a disk that is empty or already has the mark. Returns whether it had the mark.
     private static func markIncomplete(_ disk: any Disk) throws -> Bool {
         let lock = try disk.lock()
         defer { disk.close(lock) }
-        let names = try disk.list().filter { $0 != lock.name && $0 != "lost+found" }
+        let names = try disk.list().filter { $0 != lock.name && !ignoredNames.contains($0) }
         guard names.isEmpty || names.contains(incompleteName) else {
             throw Unusable("\(disk.location) is not empty, and its data is never replaced. Use empty storage")
         }
