@@ -17,13 +17,22 @@ extension NodeOptions {
                     + "required, also pass --cluster-id: it is cluster_id in the RAFT.INFO of any server"
             )
         }
-        var connection = try RESPClient.open(
-            ClientOptions(host: join.host, port: join.port, resp3: true, password: access.password)
-        )
-        guard let text = try connection.ask(["RAFT.INFO"]).field("cluster_id")?.plainText, let id = ClusterID(hex: text)
-        else {
-            throw CommandFailure(code: .unavailable, message: "\(join) is not a Conclave server")
+        var reason = "this is not a Conclave server"
+        do throws(CommandFailure) {
+            var connection = try RESPClient.open(
+                ClientOptions(host: join.host, port: join.port, resp3: true, password: access.password)
+            )
+            let text = try connection.ask(["RAFT.INFO"]).field("cluster_id")?.plainText
+            if let id = text.flatMap({ ClusterID(hex: $0) }) { return id }
+        } catch {
+            guard error.code == .unavailable else {
+                throw CommandFailure(code: error.code, message: "--join \(join): \(error.message)")
+            }
+            reason = (error.cause as? CommandFailure ?? error).message
         }
-        return id
+        throw CommandFailure(
+            code: .unavailable,
+            message: "--join \(join): \(reason). Pass the client address of a running member, not its peer address"
+        )
     }
 }

@@ -12,6 +12,7 @@ import Testing
 @testable import ConclaveAdmin
 @testable import ConclaveCommand
 @testable import ConclaveProgram
+@testable import ConclaveStoreNode
 
 @Suite("Verbs for operators", .admitted(.realTime), .timeLimit(.minutes(1)))
 struct AdminTests {
@@ -214,6 +215,21 @@ struct AdminTests {
         #expect(next.heard.isEmpty)
         _ = VerbOutcome.run(["members"] + endpoints)
         #expect(odd.heard.count == 7 && next.heard.count == 1)
+    }
+
+    @Test("a failed --join gives advice for a server")
+    func failedJoin() throws {
+        let closing = try OddServer(answering: nil)
+        defer { closing.stop() }
+        let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
+        defer { try? FileManager.default.removeItem(atPath: path) }
+        var options = NodeOptions(id: NodeID(4), peers: [], clientPort: 0, peerPort: 0, dataDirectory: path)
+        for address in [closing.address, "127.0.0.1:1"] {
+            options.join = try HostAddress(address)
+            let failure = try #require(throws: CommandFailure.self) { try options.findClusterID() }
+            #expect(failure.code == .unavailable && failure.message.hasPrefix("--join \(address)"))
+            #expect(failure.message.contains("client address") && !failure.message.contains("-p PORT"))
+        }
     }
 
     @Test("health asks a server of the previous release for the problems that it knows")
