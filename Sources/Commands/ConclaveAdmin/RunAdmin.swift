@@ -5,6 +5,7 @@ import ConclaveRaft
 import ConclaveText
 import Dispatch
 import Foundation
+import RaftCore
 
 /// Runs an admin command on a cluster, over the client ports.
 /// - Parameter write: receives the text for standard output.
@@ -169,7 +170,7 @@ private func order(_ words: [String], _ options: AdminOptions, _ write: (String)
     -> ExitCode
 {
     let reply = try command(options, words)
-    guard case .failure(let error) = reply else {
+    guard case .failure(let error) = reply, !isAlreadyDone(words, AdminRefusal(reply: reply), options) else {
         if options.json {
             var line = JSONLine()
             line.add("done", true)
@@ -181,6 +182,19 @@ private func order(_ words: [String], _ options: AdminOptions, _ write: (String)
     }
     let message = "\(error.code) \(error.message)".printable
     throw CommandFailure(code: .errorReply, message: message, cause: AdminRefusal(reply: reply))
+}
+
+/// Whether a refusal means that the requested state exists. Of several steps, the others would still be missing.
+private func isAlreadyDone(_ words: [String], _ refusal: AdminRefusal?, _ options: AdminOptions) -> Bool {
+    switch (refusal, AdminCommand(words: words)?.onlyStep) {
+    case (.alreadyLeader?, _), (.alreadyVoter?, .promote?): return true
+    case (.alreadyLearner?, .demote(let id)?):
+        // A learner that awaits its promotion would still become a voter.
+        let members = (try? askAny(options, ["RAFT.NODE"], isGood: knowsLeader))?.elements ?? []
+        let member = members.first { $0.field("id")?.plainText == "\(id.rawValue)" }
+        return member?.field("to_be_promoted") == .boolean(false)
+    default: return false
+    }
 }
 
 private func takeSnapshots(_ options: AdminOptions, _ write: (String) -> Void) throws(CommandFailure) -> ExitCode {

@@ -132,15 +132,16 @@ struct AdminTests {
         #expect(await order("transfer", "4").error.contains("the target is not a voter"))
         let promoted = await order("promote", "4", "--json")
         #expect(promoted.code == .success && promoted.output == "{\"done\":true}\n", "\(promoted)")
-        #expect(await order("promote", "4").error.contains("already a voter"))
-        #expect(await order("transfer", "4").code == .success)
+        #expect(await order("promote", "4").output == "done\n")
+        #expect(await order("change", "promote", "4", "demote", "1").error.contains("already a voter"))
+        for _ in 0..<2 { #expect(await order("transfer", "4").code == .success) }
         // The new leader tells the other servers before it publishes its own status.
         while cluster.status(NodeID(4)).role == .candidate { await Task.yield() }
         #expect(cluster.status(NodeID(4)).role == .leader)
         #expect(await order("transfer").code == .success)
         #expect(cluster.status(NodeID(4)).role != .leader)
         #expect(await order("demote", "4").output == "done\n")
-        #expect(await order("demote", "4").error.contains("already a learner"))
+        #expect(await order("demote", "4").output == "done\n")
         let changed = await order("change", "promote", "4", "demote", "\(leader.rawValue)")
         #expect(changed.output == "done\n", "\(changed)")
         while !cluster.status(follower).voters.contains(NodeID(4)) { await Task.yield() }
