@@ -169,6 +169,7 @@ private func insist(_ words: [String], _ options: AdminOptions, _ write: (String
 private func order(_ words: [String], _ options: AdminOptions, _ write: (String) -> Void) throws(CommandFailure)
     -> ExitCode
 {
+    try requirePeerPorts(in: words, options)
     let reply = try command(options, words)
     guard case .failure(let error) = reply, !isAlreadyDone(words, AdminRefusal(reply: reply), options) else {
         if options.json {

@@ -51,6 +51,8 @@ struct NodeReporter: Behavior {
         case .report(let report): StandardStreams.writeOutput(report.jsonLine + "\n")
         case .standing(let new): standingChanged(to: new)
         case .client(let event): if let trouble = ClientTrouble(event) { tell(trouble, now: context.now.nanoseconds) }
+        // `conclave add` tests the address of a new server with a client's request.
+        case .network(.peerConnectionEnded(_, .refused(.badMagic))) where standing == .waiting: break
         case .network(let event):
             let now = Duration.nanoseconds(Int64(clamping: context.now.nanoseconds))
             if let line = links.line(for: event, at: now) { StandardStreams.log(line) }

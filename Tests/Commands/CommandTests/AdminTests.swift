@@ -150,6 +150,18 @@ struct AdminTests {
         await cluster.shutdown()
     }
 
+    @Test("add and change refuse a server's client port")
+    func clientPort() async throws {
+        let cluster = try TestCluster.ofStore(1, others: 1)
+        let leader = await cluster.settledLeader()
+        for verb in [["add"], ["change", "add"]] {
+            let outcome = await cluster.conclave(words: verb + ["2", cluster.clientAddress(NodeID(2))])
+            #expect(outcome.code == .errorReply && outcome.error.contains("--peer-port of server 2"), "\(outcome)")
+        }
+        #expect(cluster.status(leader).configuration.members == [leader])
+        await cluster.shutdown()
+    }
+
     @Test("status reports a stopped server with code 1, and no servers with code 69")
     func unreachable() async throws {
         let cluster = try TestCluster.ofStore(3)

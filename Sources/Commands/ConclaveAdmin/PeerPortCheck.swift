@@ -1,0 +1,34 @@
+import ConclaveNet
+import ConclaveProgram
+import ConclaveRaft
+import ConclaveSystem
+import RaftCore
+
+/// Throws if a change adds a server at a port for clients or for HTTP. A server that does not answer may start later.
+func requirePeerPorts(in words: [String], _ options: AdminOptions) throws(CommandFailure) {
+    guard case .change(let steps)? = AdminCommand(words: words) else { return }
+    for case .add(let record) in steps {
+        // The loopback address of a cluster on another machine is not this machine's.
+        guard let address = try? HostAddress(record.peerAddress),
+            !address.isLoopback || options.firstEndpoints.allSatisfy(\.isLoopback),
+            servesClients(address, patienceSeconds: options.patience.seconds(1, for: address))
+        else { continue }
+        throw CommandFailure(
+            code: .errorReply,
+            message: "\(address) is a port for clients. Pass the --peer-port of server \(record.id.rawValue)"
+        )
+    }
+}
+
+/// Sends no password. A peer port closes the connection without an answer.
+private func servesClients(_ address: HostAddress, patienceSeconds: Int) -> Bool {
+    guard let socket = try? RESPClient.connect(host: address.host, port: address.port, patienceSeconds: patienceSeconds)
+    else { return false }
+    defer { socket.close() }
+    try? socket.set(.blockingTimeout(seconds: patienceSeconds))
+    try? socket.writeAll(Array("PING\r\n".utf8))
+    socket.shutDownOutput()
+    var reply = [UInt8](repeating: 0, count: 64)
+    _ = try? socket.read(into: &reply)
+    return ["+PONG", "-NOAUTH", "HTTP/1."].contains { reply.starts(with: $0.utf8) }
+}
