@@ -102,7 +102,10 @@ package struct HTTPConnection: ConnectionBehavior {
                 isProven = true
                 unproven.remove(context.myself)
             }
-            guard let request else { return }
+            guard let request else {
+                if parser.takeExpectation() { send(Array("HTTP/1.1 100 Continue\r\n\r\n".utf8), context) }
+                return
+            }
             let answer = try service.answer(request, isFromLoopback: isFromLoopback, to: context.myself)
             // Any client can send a probe, so a probe stays under the limit for strangers.
             isProven = !request.isProbe

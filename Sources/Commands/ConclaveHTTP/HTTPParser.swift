@@ -12,7 +12,7 @@ package struct HTTPRequest: Equatable, Sendable {
     package var query: [UInt8] = []
     /// The host and port of an absolute target, such as `http://localhost:7080/metrics`.
     var authority: String?
-    /// HTTP/1.0 does not require a Host header.
+    /// HTTP/1.0 does not require a Host header. It has neither chunks nor `100 Continue`.
     var needsHost = true
     /// By name in lower case. Of a repeated header, only the last value is kept.
     var headers: [String: String] = [:]
@@ -23,8 +23,8 @@ package struct HTTPRequest: Equatable, Sendable {
 
 /// Reads one request in a strict subset of HTTP/1.1 (RFC 9112).
 ///
-/// A connection carries only one request. There are no chunks and no folded lines, so the end of a request is never
-/// ambiguous.
+/// A connection carries only one request. There are no folded lines, and a body has either a length or chunks, so the
+/// end of a request is never ambiguous.
 package struct HTTPParser {
     /// Browsers also send the cookies of all other programs on the same host.
     package static let maximumHeadBytes = 16 << 10
@@ -39,8 +39,10 @@ package struct HTTPParser {
     private var headBytes = 0
     /// Nil before the end of the first line.
     private var request: HTTPRequest?
-    /// Nil before the end of the head.
+    /// Nil before the end of the head. Zero for a body with chunks.
     private var bodyBytes: Int?
+    private var chunks: ChunkedBody?
+    private var expectsContinue = false
 
     package init() {}
 
@@ -50,8 +52,8 @@ package struct HTTPParser {
     /// Returns the request once it is complete, and ignores the bytes after it. Do not call this method again after it
     /// has returned a request or thrown.
     ///
-    /// - Parameter bodyLimit: gets the head of a POST that announces more than `maximumBodyBytes`, before any of its
-    ///   body is kept.
+    /// - Parameter bodyLimit: gets the head of a POST that announces more than `maximumBodyBytes`, before more than
+    ///   that is kept.
     package mutating func append(
         _ bytes: [UInt8],
         bodyLimit: (HTTPRequest) throws(HTTPRefusal) -> Int = { _ in maximumBodyBytes }
@@ -64,28 +66,42 @@ package struct HTTPParser {
             guard count <= limit else { throw .tooLarge(limitBytes: limit) }
         }
         guard let bodyBytes else { return nil }
+        if chunks != nil, var request {
+            let body = try chunks?.append(rest) { () throws(HTTPRefusal) in try bodyLimit(request) }
+            guard let body else { return nil }
+            request.bodyBytes = body
+            return request
+        }
         line += rest.prefix(bodyBytes - line.count)
         guard line.count == bodyBytes else { return nil }
         request?.bodyBytes = exchange(&line, with: [])
         return request
     }
 
+    /// Returns true once, if the client waits for `100 Continue` before it sends the body.
+    mutating func takeExpectation() -> Bool { exchange(&expectsContinue, with: false) }
+
+    /// If `byte` ends the line, empties `line` and returns its content.
+    static func append(_ byte: UInt8, toLine line: inout [UInt8]) throws(HTTPRefusal) -> ArraySlice<UInt8>? {
+        let endsLine = byte == UInt8(ascii: "\n")
+        guard endsLine == (line.last == UInt8(ascii: "\r")) else { throw .malformed }
+        if endsLine { return exchange(&line, with: []).dropLast() }
+        guard byte >= 0x20 || "\r\t".utf8.contains(byte) else { throw .malformed }
+        line.append(byte)
+        return nil
+    }
+
     private mutating func appendToHead(_ byte: UInt8) throws(HTTPRefusal) {
         headBytes += 1
         guard headBytes <= Self.maximumHeadBytes else { throw .headTooLarge }
-        let endsLine = byte == UInt8(ascii: "\n")
-        guard endsLine == (line.last == UInt8(ascii: "\r")) else { throw .malformed }
-        guard endsLine else {
-            guard byte >= 0x20 || "\r\t".utf8.contains(byte) else { throw .malformed }
-            return line.append(byte)
-        }
-        let content = line.dropLast()
-        line = []
+        guard let content = try Self.append(byte, toLine: &line) else { return }
         if request == nil {
             // Empty lines before a request are ignored (RFC 9112, section 2.2).
             if !content.isEmpty { request = try Self.requestLine(content) }
         } else if content.isEmpty {
             bodyBytes = try announcedBodyBytes()
+            if request?.headers["transfer-encoding"] != nil { chunks = ChunkedBody() }
+            expectsContinue = request?.needsHost == true && request?.headers["expect"]?.lowercased() == "100-continue"
         } else {
             try addHeader(content)
         }
@@ -125,15 +141,18 @@ package struct HTTPParser {
         while let last = value.last, last <= 0x20 { value.removeLast() }
         let earlier = request?.headers.updateValue(String(decoding: value, as: UTF8.self), forKey: name)
         guard let earlier else { return }
-        guard name != "host", !Self.decisiveHeaders.contains(name) || earlier.utf8.elementsEqual(value) else {
-            throw .malformed
-        }
+        guard name != "host", name != "transfer-encoding",
+            !Self.decisiveHeaders.contains(name) || earlier.utf8.elementsEqual(value)
+        else { throw .malformed }
     }
 
     private func announcedBodyBytes() throws(HTTPRefusal) -> Int {
-        guard let request, request.headers["host"] != nil || !request.needsHost,
-            request.headers["transfer-encoding"] == nil
-        else { throw .malformed }
+        guard let request, request.headers["host"] != nil || !request.needsHost else { throw .malformed }
+        if let coding = request.headers["transfer-encoding"] {
+            guard coding.lowercased() == "chunked", request.method == .post, request.needsHost,
+                request.headers["content-length"] == nil
+            else { throw .malformed }
+        }
         guard let text = request.headers["content-length"] else { return 0 }
         guard text.allSatisfy(\.isNumber), let count = Int(text) else { throw .malformed }
         guard count == 0 || request.method == .post else { throw .bodyTooLarge }

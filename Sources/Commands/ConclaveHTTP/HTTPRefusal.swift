@@ -5,7 +5,7 @@ package struct HTTPRefusal: Error, Equatable {
     package init(_ status: String, _ advice: String) { response = HTTPResponse(status: status, body: advice + "\n") }
 
     package static let malformed = badRequest(
-        "Send HTTP/1.1 with one Host header, without chunks or conflicting headers."
+        "Send HTTP/1.1 with one Host header, without invalid chunks or conflicting headers."
     )
     package static let headTooLarge = Self(
         "431 Request Header Fields Too Large",

@@ -20,6 +20,11 @@ struct HTTPTests {
         "POST /faults HTTP/1.1\r\nHost: \(host)\r\n\(header)\r\nContent-Length: \(body.utf8.count)\r\n\r\n\(body)"
     }
 
+    private func chunked(_ body: String, _ header: String = "Accept: */*") -> String {
+        "POST /faults HTTP/1.1\r\nHost: localhost\r\n\(header)\r\nTransfer-Encoding: Chunked\r\n\r\n"
+            + body.replacing("|", with: "\r\n")
+    }
+
     private typealias Outcome = Result<Router.Route, HTTPRefusal>
 
     private func outcome(_ chunks: [[UInt8]], _ router: Router, isFromLoopback: Bool = true) -> Outcome? {
@@ -59,6 +64,25 @@ struct HTTPTests {
         }
         check(open, .failure(.headTooLarge), String(repeating: "a", count: HTTPParser.maximumHeadBytes + 1))
         check(open, .failure(.bodyTooLarge), get("/", "Content-Length: 1"), post(String(repeating: "a", count: 257)))
+    }
+
+    @Test("a body may have chunks, with the same limit")
+    func chunks() throws {
+        let heal = Outcome.success(.faults(FaultRequest(faults: [.fault(.heal)])))
+        check(open, heal, chunked("4|heal|0||"), chunked("01 ;a=b|h|3|eal|0|Origin: null||"))
+        #expect(outcome([Array(chunked("4|heal|0|").utf8)], open) == nil)
+        let long = String(repeating: "f", count: 255)
+        let trailers = String(repeating: "a|", count: 400)
+        for body in ["|", "+4|", "-0|", "4 4|", "4\nheal", "3|heal|", long + "|", "0|" + trailers] {
+            check(open, .failure(.malformed), chunked(body))
+        }
+        for header in ["Content-Length: 0", "Transfer-Encoding: gzip", "Transfer-Encoding: Chunked"] {
+            check(open, .failure(.malformed), chunked("0||", header))
+        }
+        check(open, .failure(.malformed), chunked("0||").replacing("HTTP/1.1", with: "HTTP/1.0"))
+        check(open, .failure(.bodyTooLarge), chunked("FF|\(long)|2|"), chunked("1|a|7fffffffffffffff|"))
+        var parser = HTTPParser()
+        #expect(try parser.append(Array(chunked("ff|\(long)|2|ab|0||").utf8)) { _ in 257 }?.body == long + "ab")
     }
 
     @Test("HEAD has the headers of GET, and starts no event stream")
@@ -185,6 +209,7 @@ struct HTTPTests {
         var random = TestRandom.seeded()
         let samples = [
             post("split 1 2\nwrite 1"), get("/metrics", "Authorization: Basic bWU6c2U6Y3JldA=="),
+            chunked("2;a|he|2|al|0|A: b||"),
             "HEAD http://localhost:1/metrics?a HTTP/1.0\r\nVia: a\r\nVia: b\r\n\r\n",
         ]
         for _ in 0..<testSize(quick: 500, full: 3000) {

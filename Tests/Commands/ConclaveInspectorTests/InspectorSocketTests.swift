@@ -101,6 +101,16 @@ struct InspectorSocketTests {
         await system.shutdown()
     }
 
+    @Test("a client that expects 100 Continue gets it, unless its head is refused")
+    func expectation() async throws {
+        let inspector = try Inspector.start(on: .loopback(port: 0), in: system, allowsChanges: true)
+        let heads = ["Content-Length: 2000", "Transfer-Encoding: chunked", "Content-Length: 2000000000"].map {
+            request("POST /api/import?kind=a&request=r", "Expect: 100-continue", $0)
+        }
+        #expect(await codes(inspector, heads) == [100, 100, 413])
+        await system.shutdown()
+    }
+
     @Test("a large body needs an allowed change, and is refused by its announced length")
     func bodies() async throws {
         let password = Secret("secret".utf8)
