@@ -8,6 +8,7 @@ package enum AdminAction: Equatable {
     case hash
     case snapshot
     case saveBackup(path: String)
+    case checkBackup(path: String)
     case add(id: Int, address: HostAddress, isLearner: Bool)
     case remove(id: Int)
     case promote(id: Int)

@@ -32,7 +32,7 @@ package struct AdminTable {
             var line = JSONLine()
             for (name, value) in zip(columns, row) where !value.isEmpty {
                 let name = name.replacing(" ", with: "_")
-                if ["hash", "incarnation", "encrypted_to"].contains(name) {
+                if ["hash", "incarnation", "encrypted_to", "file"].contains(name) {
                     line.add(name, value)
                 } else if let number = Int64(value) {
                     line.add(name, number)

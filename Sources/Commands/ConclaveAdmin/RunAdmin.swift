@@ -2,6 +2,7 @@ import ConclaveKeyValue
 import ConclaveNet
 package import ConclaveProgram
 import ConclaveRaft
+import ConclaveRaftLog
 import ConclaveText
 import Dispatch
 import Foundation
@@ -17,6 +18,7 @@ package func runAdmin(_ options: AdminOptions, write: (String) -> Void) throws(C
     case .status: return try showStatus(options, write)
     case .watchStatus: return watchStatus(options, write)
     case .saveBackup(let path): return try saveBackup(to: path, options, write)
+    case .checkBackup(let path): return try showBackup(path, options, write)
     case .members: return try showMembers(options, write)
     case .health: return try showHealth(options, write)
     case .hash: return try showHashes(options, write)
@@ -249,6 +251,15 @@ private func errors(in info: RESPReply) -> String {
 
 private func joined(_ errors: String?...) -> String {
     errors.compactMap(\.self).filter { !$0.isEmpty }.joined(separator: "; ")
+}
+
+private func showBackup(_ path: String, _ options: AdminOptions, _ write: (String) -> Void) throws(CommandFailure)
+    -> ExitCode
+{
+    let info = try openBackup(path).info
+    let row = [path, "\(info.sizeBytes)", "\(info.position.index.rawValue)", "\(info.position.term.rawValue)"]
+    write(AdminTable(["file", "bytes", "index", "term"], [row]).output(json: options.json))
+    return .success
 }
 
 private func showMembers(_ options: AdminOptions, _ write: (String) -> Void) throws(CommandFailure) -> ExitCode {

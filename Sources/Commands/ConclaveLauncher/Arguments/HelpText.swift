@@ -189,7 +189,10 @@ enum HelpText {
         the backup is complete and checked. To use it: conclave cluster --restore FILE --data EMPTY-DIR
         Exit codes: 0 saved, 1 no server could make a backup, 69 no server answers, 74 FILE cannot be written.
 
-        Without 'save', the command makes no backup and only shortens the logs.
+        With 'status FILE', reads a whole backup and checks its checksums. It needs no server, and also takes the backup
+        of an ActorCluster or a RaftNode. Exit codes: 0 intact, 65 damaged or not a backup, 74 FILE cannot be read.
+
+        Without a file, the command makes no backup and only shortens the logs.
         Each server takes its own snapshot. Without --endpoints and --port, asks all members of the cluster that has a
         server on port 7001, 7002 or 7003, all at the same time, and waits for up to 60 s. Exit codes: 0 all servers are
         done, 1 a server failed or did not answer, 69 no server answers.

@@ -37,7 +37,7 @@ package enum Verb: String, CaseIterable {
         case .demote: "turn a voter into a learner"
         case .change: "add, promote, demote and remove several servers in one step"
         case .transfer: "transfer leadership to another server"
-        case .snapshot: "save a backup, or take a snapshot on every server so that logs can be truncated"
+        case .snapshot: "save or check a backup, or take a snapshot on every server so that logs can be truncated"
         case .health: "check whether all servers are healthy"
         case .hash: "check whether all servers have the same data"
         case .recover: "start a new cluster from one server's data after a majority is lost"
@@ -63,7 +63,7 @@ package enum Verb: String, CaseIterable {
         case .transfer: "conclave transfer [ID] [options]"
         case .recover: "conclave recover --data DIR [--yes] [options]"
         case .inspect: "conclave inspect [WHAT] [options]"
-        case .snapshot: "conclave snapshot [save FILE] [options]"
+        case .snapshot: "conclave snapshot [save FILE | status FILE] [options]"
         case .status, .members, .health, .hash: "conclave \(rawValue) [options]"
         }
     }

@@ -13,8 +13,8 @@ extension AdminOptions {
         let passwordFile = try SecretFile("--password-file", in: arguments)
         password = passwordFile?.secret
         warning = passwordFile?.warning
-        if verb == .snapshot, let backup = arguments.words.last, let path = arguments.values["--password-file"],
-            InputFile(path).isReplaced(by: backup)
+        if arguments.words.first == "save", let backup = arguments.words.last,
+            let path = arguments.values["--password-file"], InputFile(path).isReplaced(by: backup)
         {
             throw UsageError(message: "the backup would replace the password in \(path). Pass another file", verb: verb)
         }
@@ -44,7 +44,7 @@ extension AdminAction {
         let counts: ClosedRange<Int> =
             switch verb {
             case .add: 2...2
-            case .snapshot where words.first == "save": 2...2
+            case .snapshot where ["save", "status"].contains(words.first): 2...2
             case .remove, .promote, .demote: 1...1
             case .change: 2...Int.max
             case .transfer: 0...1
@@ -58,6 +58,7 @@ extension AdminAction {
         case .members: self = .members
         case .health: self = .health
         case .hash: self = .hash
+        case .snapshot where words.first == "status": self = .checkBackup(path: words[1])
         case .snapshot: self = words.last.map { .saveBackup(path: $0) } ?? .snapshot
         case .add:
             let address = try parseAddress(words[1], what: "the address", verb: verb)
