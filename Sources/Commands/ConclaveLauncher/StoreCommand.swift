@@ -69,6 +69,8 @@ package enum StoreCommand {
             StandardStreams.writeOutput((verb.map(HelpText.text) ?? HelpText.overview) + "\n")
         case .version:
             StandardStreams.writeOutput("conclave \(conclaveVersion)\n")
+        case .completion(let shell):
+            StandardStreams.writeOutput(shell.script + "\n")
         case .cluster(let options):
             return try await runCluster(options)
         case .node(let options):

@@ -96,6 +96,7 @@ struct CommandLineTests {
             ("clutser", "did you mean 'cluster'?"),
             ("frobnicate", "choose one of: cluster, node, client"),
             ("--versoin", "did you mean '--version'?"),
+            ("completion csh", "bash|zsh|fish"),
             ("cluster extra", "unexpected argument"),
             ("cluster --prot 1", "did you mean --port?"),
             ("cluster --port", "--port needs a value: --port PORT"),
@@ -224,6 +225,17 @@ struct CommandLineTests {
         for bad in ["", "0", text + "0", String(text.dropLast()), "+" + text.dropFirst(), "é" + text.dropFirst(2)] {
             #expect(ClusterID(hex: bad) == nil, "\(bad)")
         }
+    }
+
+    @Test("completions have all verbs, subcommands and options", arguments: CompletionShell.allCases)
+    func completions(shell: CompletionShell) throws {
+        #expect(try CommandLineRequest(arguments: ["completion", shell.rawValue]) == .completion(shell))
+        let words = Set(shell.script.split { " '\n".contains($0) }.map(String.init))
+        for verb in Verb.allCases {
+            let options = verb.options.map { String($0.name.dropFirst(shell == .fish ? 2 : 0)) }
+            #expect(words.isSuperset(of: [verb.rawValue] + verb.subcommands + options), "\(verb)")
+        }
+        #expect(Set(Verb.inspect.subcommands).isSuperset(of: InspectRepair.Verb.allCases.map(\.rawValue)))
     }
 
     @Test("random arguments are parsed or refused, and never crash")

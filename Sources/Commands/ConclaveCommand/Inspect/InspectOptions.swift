@@ -96,11 +96,7 @@ struct InspectOptions: Equatable {
         case ("retry", 2): return .retryJob(kind: rest[0], key: rest[1])
         case ("cancel", 2): return .cancelJob(kind: rest[0], key: rest[1])
         default:
-            let known =
-                [
-                    "actors", "cluster", "kinds", "keys", "show", "set-aside", "jobs", "retry", "discard", "cancel",
-                    "count", "history",
-                ] + InspectRepair.Verb.allCases.map(\.rawValue)
+            let known = Verb.inspect.subcommands
             if known.contains(first) {
                 throw UsageError(message: "wrong number of arguments for '\(first)'", verb: .inspect)
             }

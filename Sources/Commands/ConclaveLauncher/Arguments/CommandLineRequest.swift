@@ -8,6 +8,7 @@ enum CommandLineRequest: Equatable {
     /// Nil means the overview.
     case help(Verb?)
     case version
+    case completion(CompletionShell)
     case cluster(ClusterOptions)
     case node(NodeOptions)
     case client(ClientOptions)
@@ -89,6 +90,7 @@ enum CommandLineRequest: Equatable {
         case .node: .node(try NodeOptions(scanned))
         case .client: .client(try ClientOptions(scanned))
         case .sim, .torture, .check, .inspect: .tool(scanned)
+        case .completion: .completion(try CompletionShell(scanned))
         case .recover: .recover(try RecoverOptions(scanned))
         case .status, .members, .add, .remove, .promote, .demote, .change, .transfer, .snapshot, .health, .hash:
             .admin(try AdminOptions(verb, scanned))

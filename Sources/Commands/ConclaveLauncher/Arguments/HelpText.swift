@@ -4,7 +4,7 @@ import ConclaveText
 
 enum HelpText {
     static var overview: String {
-        let verbs = Verb.allCases.map { "  \(padded($0.rawValue, to: 9))\($0.summary)" }.joined(separator: "\n")
+        let verbs = Verb.allCases.map { "  \(padded($0.rawValue, to: 12))\($0.summary)" }.joined(separator: "\n")
         return """
             conclave \(conclaveVersion): a replicated key-value store made of actors, for Redis clients (no Lua)
 
@@ -46,6 +46,7 @@ enum HelpText {
         case .snapshot: snapshotNotes
         case .recover: recoverNotes
         case .inspect: ToolVerbs.inspectNotes
+        case .completion: completionNotes
         }
     }
 
@@ -239,6 +240,14 @@ enum HelpText {
           conclave add 4 127.0.0.1:7104
 
         Exit codes: 0 added, 1 refused, with the reason, 4 unknown, 69 no server answers.
+        """
+
+    private static let completionNotes = """
+        Add the line for your shell to its startup file:
+
+          eval "$(conclave completion bash)"    # ~/.bashrc
+          eval "$(conclave completion zsh)"     # ~/.zshrc, after compinit
+          conclave completion fish | source     # ~/.config/fish/config.fish
         """
 
     private static let clientNotes = """

@@ -20,6 +20,7 @@ package enum Verb: String, CaseIterable {
     case hash
     case recover
     case inspect
+    case completion
 
     var summary: String {
         switch self {
@@ -42,6 +43,7 @@ package enum Verb: String, CaseIterable {
         case .hash: "check whether all servers have the same data"
         case .recover: "start a new cluster from one server's data after a majority is lost"
         case .inspect: "show the actors, servers and durable state of a program that has started an inspector"
+        case .completion: "print the script that completes verbs and options in bash, zsh or fish"
         }
     }
 
@@ -62,9 +64,26 @@ package enum Verb: String, CaseIterable {
         case .remove, .promote, .demote: "conclave \(rawValue) ID [options]"
         case .transfer: "conclave transfer [ID] [options]"
         case .recover: "conclave recover --data DIR [--yes] [options]"
+        case .completion: "conclave completion bash|zsh|fish"
         case .inspect: "conclave inspect [WHAT] [options]"
         case .snapshot: "conclave snapshot [save FILE | status FILE] [options]"
         case .status, .members, .health, .hash: "conclave \(rawValue) [options]"
+        }
+    }
+
+    /// The fixed words that may follow the verb.
+    package var subcommands: [String] {
+        switch self {
+        case .snapshot: ["save", "status"]
+        case .change: ["add", "promote", "demote", "remove"]
+        case .completion: CompletionShell.allCases.map(\.rawValue)
+        case .inspect:
+            [
+                "actors", "cluster", "kinds", "keys", "show", "set-aside", "jobs", "retry", "discard", "cancel",
+                "count", "history", "get", "send", "replace", "delete", "remove", "export", "import", "migrate",
+                "backup", "restore",
+            ]
+        default: []
         }
     }
 
@@ -78,6 +97,7 @@ package enum Verb: String, CaseIterable {
         case .torture: ToolVerbs.tortureOptions + [help]
         case .check: ToolVerbs.checkOptions + [help]
         case .recover: Self.recoverOptions + [help]
+        case .completion: [help]
         case .inspect: ToolVerbs.inspectOptions + [help]
         case .add: [OptionSpec(name: "--learner", help: "no vote until it is promoted")] + Self.adminOptions + [help]
         case .status:

@@ -73,7 +73,7 @@ extension AdminAction {
             }
             self = .change(words)
         case .transfer: self = .transfer(to: words.isEmpty ? nil : try id(0))
-        case .cluster, .node, .client, .sim, .torture, .check, .recover, .inspect:
+        case .cluster, .node, .client, .sim, .torture, .check, .recover, .inspect, .completion:
             preconditionFailure("'\(verb.rawValue)' is not an administrative command")
         }
     }
