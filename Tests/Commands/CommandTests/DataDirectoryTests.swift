@@ -259,7 +259,7 @@ struct DataDirectoryTests {
         let listener = try Socket.listen(on: .loopback(port: 0))
         defer { listener.shutdown() }
         let port = try #require(listener.localAddress?.port)
-        #expect(!PortCheck.isFree(port))
+        #expect(!PortCheck.isFree(port) && PortCheck.acceptsConnections(port, on: .loopback(port: 0)))
         var plan = ClusterPlan(ClusterOptions(nodes: 1), clusterID: .unnamed)
         plan.servers[0].clientPort = port
         let refusal = #expect(throws: CommandFailure.self) { try PortCheck.requireFree(plan) }

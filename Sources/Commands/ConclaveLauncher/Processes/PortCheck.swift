@@ -1,6 +1,8 @@
+import ConclaveAdmin
 internal import ConclaveNet
 import ConclaveProgram
 internal import ConclaveStoreNode
+import ConclaveSystem
 
 /// Checks that all ports of a plan are free before any server starts.
 enum PortCheck {
@@ -26,6 +28,14 @@ enum PortCheck {
 
     /// Whether a listener could use the port now. Closed connections of an earlier run do not prevent that.
     static func isFree(_ port: UInt16, on host: SocketAddress = .loopback(port: 0)) -> Bool {
-        (try? Socket.listen(on: host.with(port: port))) != nil
+        // On macOS, a listener on one address and one on all addresses can have the same port.
+        if !Platform.sharesBoundAddresses, acceptsConnections(port, on: host) { return false }
+        return (try? Socket.listen(on: host.with(port: port))) != nil
+    }
+
+    static func acceptsConnections(_ port: UInt16, on host: SocketAddress) -> Bool {
+        let socket = try? RESPClient.connect(host: host.host, port: port, patienceSeconds: 1)
+        socket?.close()
+        return socket != nil
     }
 }
