@@ -62,7 +62,7 @@ func retrying<Result: SignedInteger>(_ call: () -> Result) throws(Errno) -> Resu
 /// Like `checked`, but returns false if the file system does not have the operation, as SMB may not.
 func ifSupported(_ call: () -> Int32) throws(Errno) -> Bool {
     do { try checked(call) } catch {
-        guard [ENOTSUP, EOPNOTSUPP, ENOTTY].contains(error.rawValue) else { throw error }
+        guard [ENOTSUP, EOPNOTSUPP, ENOTTY, EINVAL].contains(error.rawValue) else { throw error }
         return false
     }
     return true

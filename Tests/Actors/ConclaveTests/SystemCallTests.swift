@@ -20,6 +20,7 @@ import Testing
     func unsupported() throws {
         #expect(try ifSupported { 0 })
         #expect(try !ifSupported { failing(with: ENOTSUP) })
+        #expect(try !ifSupported { failing(with: EINVAL) })
         #expect(throws: Errno.ioError) { try ifSupported { failing(with: EIO) } }
         #expect(throws: Errno.noSpace) { try ifSupported { failing(with: ENOSPC) } }
     }
