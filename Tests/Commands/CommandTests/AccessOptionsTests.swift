@@ -75,8 +75,11 @@ import Testing
     @Test("a cluster without a secret refuses to add a server on another host", .timeLimit(.minutes(2)))
     func otherHost() async throws {
         let cluster = try TestCluster.ofStore(1)
-        #expect(await cluster.conclave("add", "2", "10.0.0.2:7101").error.contains("--cluster-secret-file"))
-        #expect(await cluster.conclave("add", "2", "b.test:7101").error.contains("--cluster-secret-file"))
+        // Not `conclave add`, which would connect to these addresses to check their ports.
+        for address in ["10.0.0.2:7101", "b.test:7101"] {
+            let reply = try RawClient(cluster.clientAddress(cluster.running[0])).ask("RAFT.NODE ADD 2 \(address)")
+            #expect(reply.contains("--cluster-secret-file"))
+        }
         await cluster.shutdown()
     }
 }
