@@ -144,7 +144,7 @@ struct ClientTests {
             for script in [
                 "MULTI;SET a 1;SET o'neil 1;EXEC", "MULTI;SET a 1", "WATCH o'neil;MULTI;SET a 1;EXEC",
                 "MULTI';SET a 1;EXEC", "WATCH b;SET b x;MULTI;SET a 1;EXEC", "MULTI;INCR b;EXEC", "MULTI;SET a 1;QUIT",
-                "MULTI;SET a 1;CLIENT REPLY OFF;EXEC",
+                "MULTI;SET a 1;CLIENT REPLY OFF;EXEC", "MULTI x;SET a 1;EXEC", "WATCH;MULTI;SET a 1;EXEC",
             ] {
                 #expect(try run(script: script, options).code == .errorReply, "\(script)")
                 #expect(try run(script: "EXISTS a", options).last == .integer(0), "\(script)")

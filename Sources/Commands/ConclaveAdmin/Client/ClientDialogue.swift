@@ -65,6 +65,10 @@ struct ClientDialogue: ~Copyable {
                 // Stop here: without output, the replies to further commands would be lost.
                 guard outcome.isShown else { return .ioError }
                 note(outcome.code)
+                if outcome.code != .success, [.multi, .watch].contains(CommandName(words[0][...])) {
+                    let fault = "line \(line.number) has failed. Its transaction is not applied"
+                    throw CommandFailure(code: code, message: "\(fault), and no later line was sent")
+                }
                 continue
             }
             note(.errorReply)

@@ -42,11 +42,11 @@ private func runPrompt(_ options: ClientOptions, _ printer: ReplyPrinter) throws
         }
         guard let first = words.first else { continue }
         if ["quit", "exit"].contains(String(decoding: first, as: UTF8.self).lowercased()) { return .success }
-        var needsConnection = false
+        var needsConnection = [.multi, .watch].contains(CommandName(first[...]))
         do throws(CommandFailure) {
             var open: ClientDialogue
             if let kept = connection.take() { open = kept } else { open = try .init(options, show: printer.show) }
-            needsConnection = open.isInTransaction && CommandName(first[...]) != .exec
+            if open.isInTransaction { needsConnection = CommandName(first[...]) != .exec }
             if let objection = open.objection(to: words) {
                 StandardStreams.writeOutput(objection + "\n")
             } else {
