@@ -75,4 +75,15 @@ import Testing
         #expect(await hang.release())
         await system.shutdown()
     }
+
+    @Test("a task on taskExecutor can await its system's shutdown", .proves("task-1", "stop-16"))
+    func caller() async {
+        let system = ActorSystem("caller")
+        let returns = Journal<Bool>()
+        Task.detached(executorPreference: system.taskExecutor) {
+            await system.shutdown()
+            returns.note(true)
+        }
+        #expect(await returns.first(1) == [true])
+    }
 }

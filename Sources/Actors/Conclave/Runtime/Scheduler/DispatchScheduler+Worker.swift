@@ -217,8 +217,11 @@ extension DispatchScheduler {
             if polling.seat === seat { handPollingToDispatch() }
             return true
         }
-        if hasLeft { reportIfStopped() }
-        return hasLeft
+        guard hasLeft else { return false }
+        // The task that awaits the shutdown may prefer this executor. Its job must not stay in this seat's queues.
+        ThreadState.current.pointee.worker = nil
+        reportIfStopped()
+        return true
     }
 
     /// Called after a blocking handler returns. Parks the seat and returns false if enough other workers are awake.
