@@ -116,7 +116,9 @@ import Testing
     func shop() throws {
         let run = try Run("demo-shop", "--orders", "9")
         #expect(run.status == 0, "\(run.text)")
-        #expect(run.text.contains("sees order 3: shipped"))
+        // The payment service fails at random, so one order may use up its three attempts.
+        #expect(["shipped", "failed"].contains { run.text.contains("sees order 3: \($0)") }, "\(run.text)")
+        #expect((1...9).contains { run.text.contains(" \($0) orders were shipped") }, "\(run.text)")
         #expect(run.text.contains("✓ each order was charged once or not at all"))
         #expect(run.text.contains("✓ the stock adds up"))
     }
