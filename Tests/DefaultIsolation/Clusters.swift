@@ -4,12 +4,12 @@ import ConclaveInspector
 import Foundation
 
 /// The compiler does not check the isolation of a field when it writes the coding of `Basket`.
-private struct Prices: CompactCodable {
+nonisolated private struct Prices: CompactCodable {
     var cents: [Int] = []
 
     func write(to writer: inout CompactWriter) throws { try writer.write(unisolated(cents.filter { $0 > 0 })) }
     init(reading reader: inout CompactReader) throws { cents = try unisolated(reader.read()) }
-    nonisolated init() {}
+    init() {}
 }
 
 private struct Basket: DurableBehavior {

@@ -25,7 +25,13 @@ extension Counting {
 // error: crosses into main actor-isolated code
 struct Counter: Counting {}
 
-struct Visits: CompactCodable {
+/// No mistake: a program may code this type only on the main actor.
+struct LocalVisits: CompactCodable {
+    func write(to writer: inout CompactWriter) throws { try writer.write(visits) }
+    init(reading reader: inout CompactReader) {}
+}
+
+nonisolated struct Visits: CompactCodable {
     // error: main actor-isolated var 'visits'
     func write(to writer: inout CompactWriter) throws { try writer.write(visits) }
     init(reading reader: inout CompactReader) {}

@@ -24,7 +24,7 @@
 /// checks ``CompactReader/isAtEnd``. An enum writes a number for its case first, and throws if it reads an unknown one.
 ///
 /// The protocol supplies `Codable`. Other formats, such as JSON, show the values as an array.
-public protocol CompactCodable: Codable, SendableMetatype {
+public protocol CompactCodable: Codable {
     /// Writes the parts of this value.
     func write(to writer: inout CompactWriter) throws
 
