@@ -34,8 +34,9 @@ class AskPromise: TimerEntry, @unchecked Sendable {
 
     /// The request, if it may have to wait for room in a bounded mailbox.
     @exclusivity(unchecked) private final var request: RoomWaiter?
-    /// Fired when the ask fails. See `onFailure`.
-    private final let failureNotice = AtomicLazyReference<TimerEntry>()
+    /// Fired when the ask fails. See `onFailure`. Retained. Releasing and acquiring: it publishes the notice.
+    /// The thread sanitizer cannot see the ordering of an `AtomicLazyReference` in a debug build.
+    private final let failureNotice = Atomic<Unmanaged<TimerEntry>?>(nil)
 
     /// Stored by the thread that settles the ask, before it calls `conclude`.
     @exclusivity(unchecked) final var outcome: AskOutcome?
@@ -55,7 +56,10 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         if isFollowed, keyed == nil { system._withUnsafeGuaranteedRef { $0.openAsks.add(self) } }
     }
 
-    deinit { if place != 0 { asked.owningSystem._withUnsafeGuaranteedRef { $0.openAsks.remove(self) } } }
+    deinit {
+        if place != 0 { asked.owningSystem._withUnsafeGuaranteedRef { $0.openAsks.remove(self) } }
+        failureNotice.load(ordering: .acquiring)?.release()
+    }
 
     /// Delivers `outcome`. Called once.
     ///
@@ -90,7 +94,9 @@ class AskPromise: TimerEntry, @unchecked Sendable {
 
     /// Fires `notice` if the ask fails, before the asker learns of it. May fire it twice. Call this at most once.
     final func onFailure(_ notice: TimerEntry) {
-        _ = failureNotice.storeIfNil(notice)
+        let retained = Unmanaged.passRetained(notice)
+        let isFirst = failureNotice.compareExchange(expected: nil, desired: retained, ordering: .releasing).exchanged
+        if !isFirst { retained.release() }
         // Sequentially consistent: either this thread sees that the ask is settled, or `settle` sees the notice.
         atomicMemoryFence(ordering: .sequentiallyConsistent)
         if !isPending { notice.fire() }
@@ -105,7 +111,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
 
     private final func fireFailureNotice() {
         atomicMemoryFence(ordering: .sequentiallyConsistent)  // see `onFailure`
-        failureNotice.load()?.fire()
+        failureNotice.load(ordering: .acquiring)?.takeUnretainedValue().fire()
     }
 
     private final func settle(with outcome: AskOutcome) -> Bool {
