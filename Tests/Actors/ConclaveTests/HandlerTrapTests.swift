@@ -47,6 +47,25 @@
             }
         }
 
+        private actor TrapsInDeinit { isolated deinit { fatalError("planned") } }
+
+        @Test("an immediate task or a deinit that traps in a Swift actor fails its caller", .proves("worker-6"))
+        func nestedInSwiftActor() async {
+            await #expect(processExitsWith: .success) {
+                let traps: [@Sendable () -> Void] = [
+                    { _ = TrapsInDeinit() }, { _ = Task<Void, Never>.immediate { fatalError("planned") } },
+                ]
+                for threads in [ActorThreads.workers, .ownThread] {
+                    for trap in traps {
+                        let scene = Scene()
+                        let caller = try scene.spawn("caller", on: threads)
+                        caller.act { _ in await scene.shared.run { _ in trap() } }
+                        try await scene.expectRestart(of: caller)
+                    }
+                }
+            }
+        }
+
         @Test("a trap of a Swift actor's next caller fails only that caller's actor", .proves("worker-6", "task-11"))
         func nextCaller() async {
             await #expect(processExitsWith: .success) {

@@ -10,7 +10,7 @@ import Testing
     private let hang = HungCall()
 
     @Test(
-        "a shutdown does not wait for a killed handler outside of its turn",
+        "a shutdown returns beside a killed handler outside of its turn",
         .proves("stop-13", "task-12"),
         arguments: Place.allCases,
         [Duration.milliseconds(100), nil]
@@ -28,7 +28,8 @@ import Testing
         }
         await hang.begun()
         actor.kill()
-        await system.shutdown(within: nil)
+        // On `taskExecutor`, the handler cannot be told from a host's task, for which the shutdown waits.
+        await system.shutdown(within: place == .taskExecutor ? .milliseconds(300) : nil)
         #expect(await hang.release())
     }
 
@@ -85,5 +86,21 @@ import Testing
             returns.note(true)
         }
         #expect(await returns.first(1) == [true])
+    }
+
+    @Test("a shutdown waits for a task on taskExecutor beside an abandoned handler", .proves("stop-12"))
+    func besideAbandoned() async throws {
+        let system = ActorSystem("hung", workers: 2, failureOutput: .none)
+        let task = HungCall()
+        let actor = try system.spawn { AsyncPuppet() }
+        actor.act { _ in hang() }
+        await hang.begun()
+        actor.kill()
+        _ = try await actor.terminated()
+        Task.detached(executorPreference: system.taskExecutor) { task() }
+        await task.begun()
+        let time = await ContinuousClock().measure { await system.shutdown(within: .milliseconds(600)) }
+        #expect(time > .milliseconds(500))
+        for call in [hang, task] { #expect(await call.release()) }
     }
 }

@@ -137,14 +137,8 @@ final class AbandonedCode: @unchecked Sendable {
         self.incarnation = incarnation
         self.cell = cell
         hasTask = cell.relations?.handler != nil
+        if hasTask { HandlerTask.abandonedCount.add(1, ordering: .relaxed) }
         turn = Guarded(Turn(isTaken: isRunning))
-        countTask(1, of: cell)
-    }
-
-    private func countTask(_ change: Int, of cell: ActorCell) {
-        guard hasTask else { return }
-        HandlerTask.abandonedCount.add(change, ordering: .relaxed)
-        (cell.system.scheduler as? DispatchScheduler)?.abandonedTaskCount.add(change, ordering: .relaxed)
     }
 
     func enqueue(_ job: HandlerJob) {
@@ -184,7 +178,7 @@ final class AbandonedCode: @unchecked Sendable {
             thread.cutOff()
         }
         guard let cell = cell.take() else { preconditionFailure("abandoned code has ended twice") }
-        countTask(-1, of: cell)
+        if hasTask { HandlerTask.abandonedCount.subtract(1, ordering: .relaxed) }
         if incarnation.pointee.hasBehavior {
             thread.withAskFailure(.stopped(.killed)) {
                 cell.header.pointee.runtime.endBehavior(RunnableCell(incarnation), .killed)

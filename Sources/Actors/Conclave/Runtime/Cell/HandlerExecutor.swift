@@ -70,7 +70,7 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
         }
         let cell = header.pointee.cell
         let scheduler = cell.system.scheduler
-        let call = SwiftActorJob(job: RunnableJob(job, on: scheduler, cause: cause), caller: cell)
+        let call = SwiftActorJob(job: RunnableJob(job, on: scheduler, cause: cause), caller: cell, executor: self)
         // A task that calls a Swift actor is no longer current.
         let isTaskRunning = thread.hasTurn(of: incarnation) && withUnsafeCurrentTask { $0 != nil }
         if isTaskRunning, scheduler is DispatchScheduler {

@@ -48,6 +48,8 @@ struct RunningJob: ~Copyable {
     var executor: Unmanaged<HandlerExecutor>?
     /// The incarnation for which the job has the scheduling right, or the turn of its `AbandonedCode`.
     @usableFromInline var turn: IncarnationPointer?
+    /// Set instead of `executor` during a `SwiftActorJob`, which retains it.
+    var callingExecutor: Unmanaged<HandlerExecutor>?
     /// The executor of the task that has trapped on this thread, also outside of such a job. The task retains it.
     var trappedExecutor: Unmanaged<HandlerExecutor>?
     /// How many `HandlerLock`s the thread holds.
@@ -55,6 +57,9 @@ struct RunningJob: ~Copyable {
 }
 
 extension UnsafeMutablePointer where Pointee == ThreadState {
+    /// The executor to which Swift gave the running job, which may be a Swift actor's.
+    var jobExecutor: HandlerExecutor? { (pointee.job.executor ?? pointee.job.callingExecutor)?.takeUnretainedValue() }
+
     func runsJob(of executor: HandlerExecutor) -> Bool {
         pointee.job.executor?.toOpaque() == Unmanaged.passUnretained(executor).toOpaque()
     }

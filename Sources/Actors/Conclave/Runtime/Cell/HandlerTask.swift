@@ -47,7 +47,7 @@ struct HandlerTask {
             let mark = inherited
             if let mark, mark.isHandler(task) { return HandlerTask(executor: mark.executor, isChild: false) }
             // An `isolated deinit` hides the mark.
-            guard let executor = mark?.executor ?? ThreadState.current.pointee.job.executor?.takeUnretainedValue(),
+            guard let executor = mark?.executor ?? ThreadState.current.jobExecutor,
                 task.unownedTaskExecutor == executor.asUnownedTaskExecutor()
             else { return nil }
             return HandlerTask(executor: executor, isChild: true)

@@ -11,7 +11,7 @@ extension DispatchScheduler {
         // Without a free thread it uses a worker, because the Swift actor's other callers wait for it.
         if call.caller.header.pointee.runsOnOwnThread, ThreadBudget.take() {
             return runOnOwnThread(DispatchQueue(label: "conclave.call"), isReserved: true) {
-                self.runOnOwnThread(swiftActor: call.job)
+                self.runOnOwnThread(swiftActor: call)
             }
         }
         let item = WorkItem(call)
@@ -27,19 +27,15 @@ extension DispatchScheduler {
     func run(_ call: SwiftActorJob, on worker: WorkerPointer, _ thread: ThreadPointer) {
         worker.avoidNextSlot()
         worker.pointee.swiftActorCaller.store(.passUnretained(call.caller), ordering: .relaxed)
-        thread.enterJob()
-        call.job.run()
-        thread.leave()
+        call.run(on: thread)
         worker.pointee.swiftActorCaller.store(nil, ordering: .relaxed)
         withExtendedLifetime(call) {}
     }
 
-    private func runOnOwnThread(swiftActor job: RunnableJob) {
+    private func runOnOwnThread(swiftActor call: SwiftActorJob) {
         let thread = ThreadState.current
         lock.withLock { updateSeating { $0.beginSwiftActor(onOwnThread: UInt(bitPattern: thread)) } }
-        thread.enterJob()
-        job.run()
-        thread.leave()
+        call.run(on: thread)
     }
 
     // MARK: Jobs that hang
@@ -79,14 +75,13 @@ extension DispatchScheduler {
 
     /// Whether all remaining threads are abandoned, or run jobs that a shutdown does not wait for. Read under the lock.
     ///
-    /// A Swift actor's job may run any of the host's tasks. And any job may be an abandoned handler's, if one exists.
+    /// A Swift actor's job may run any of the host's tasks.
     var hasOnlyUnawaitedJobs: Bool {
         let now = MonotonicClock.now
         guard now >= endOfGrace else { return false }
-        let awaitsTasks = now < taskDeadline && abandonedTaskCount.load(ordering: .relaxed) == 0
         let occupied = seats.filter { seating[$0.index] != .absent && seating[$0.index] != .abandoned }
         // While tasks run, some workers are always between two jobs.
-        let leavesAll = !awaitsTasks && occupied.contains(where: \.isInJob)
+        let leavesAll = now >= taskDeadline && occupied.contains(where: \.isInJob)
         let unawaited = leavesAll ? occupied.count : occupied.count { $0.swiftActorCaller != nil }
         return seating.threadCount == seating.abandonedCount + seating.swiftActorThreads.count + unawaited
     }

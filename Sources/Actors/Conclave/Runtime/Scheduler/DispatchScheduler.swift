@@ -25,8 +25,6 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     private(set) var endOfGrace = UInt64.max
     /// When a shutdown stops waiting for the tasks on these workers.
     var taskDeadline = UInt64.max
-    /// The tasks of abandoned handlers that have not returned. Relaxed: a shutdown reads it repeatedly.
-    let abandonedTaskCount = Atomic(0)
     /// Outside threads that briefly retain one of this scheduler's actors: the watchdog and trap clean-up.
     var visitors = 0
     var watch: Watch

@@ -53,9 +53,19 @@ extension Scheduler {
 package struct SwiftActorJob: Sendable {
     let job: RunnableJob
     let caller: ActorCell
+    let executor: HandlerExecutor
 
     /// The job may end the task, the actor and the system before the scheduler returns.
     func schedule() { withExtendedLifetime(caller) { $0.system.scheduler.schedule(self) } }
+
+    func run(on thread: ThreadPointer) {
+        thread.pointee.job.callingExecutor = .passUnretained(executor)
+        thread.enterJob()
+        job.run()
+        thread.leave()
+        thread.pointee.job.callingExecutor = nil
+        withExtendedLifetime(self) {}
+    }
 }
 
 /// A job of a task: its code from one suspension to the next. Or a job of a Swift actor, which runs its callers.

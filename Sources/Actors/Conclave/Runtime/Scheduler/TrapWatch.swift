@@ -82,7 +82,7 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
             if isNested || withUnsafeCurrentTask(body: { $0 == nil }) {
                 owner ?? pointee.spawns.innermost?.pointee.spawner?.takeUnretainedValue()
             } else {
-                HandlerTask.current?.executor ?? (HandlerTask.inherited?.executor === owner ? owner : nil)
+                HandlerTask.current?.executor ?? (HandlerTask.inherited?.executor === jobExecutor ? jobExecutor : nil)
             }
         guard let culprit, culprit.header.pointee.cell.realScheduler({ $0.traps.areSurvived }) == true else {
             return false
