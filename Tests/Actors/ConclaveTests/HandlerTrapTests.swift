@@ -2,6 +2,7 @@
     import Conclave
     import ConclaveTestSupport
     import Dispatch
+    import Synchronization
     import Testing
 
     /// A trap in asynchronous code fails the actor whose task it is. Each test runs in a separate process.
@@ -64,6 +65,41 @@
                     }
                 }
             }
+        }
+
+        @globalActor private actor Global { static let shared = Global() }
+
+        @Global private final class TrapsWhenReleased {
+            isolated deinit { fatalError("planned") }
+
+            /// Another thread releases an instance, so its deinit waits in the Swift actor's queue, without a task.
+            static func enqueueDeinit() {
+                let instance = Mutex<TrapsWhenReleased?>(TrapsWhenReleased())
+                let released = DispatchSemaphore(value: 0)
+                DispatchQueue.global().async {
+                    instance.withLock { $0 = nil }
+                    released.signal()
+                }
+                released.wait()
+            }
+
+            static func call(suspends: Bool) async throws {
+                enqueueDeinit()
+                if suspends { try await untilCancelled() }
+            }
+        }
+
+        @Test("a queued deinit that traps fails the actor whose call runs it", .proves("worker-6"))
+        func queuedDeinit() async {
+            await #expect(processExitsWith: .success) { try await Self.expectRestartAfterDeinit(suspends: true) }
+            await #expect(processExitsWith: .success) { try await Self.expectRestartAfterDeinit(suspends: false) }
+        }
+
+        private static func expectRestartAfterDeinit(suspends: Bool) async throws {
+            let scene = Scene()
+            let caller = try scene.spawn("caller")
+            caller.act { _ in try await TrapsWhenReleased.call(suspends: suspends) }
+            try await scene.expectRestart(of: caller)
         }
 
         @Test("a trap of a Swift actor's next caller fails only that caller's actor", .proves("worker-6", "task-11"))

@@ -36,10 +36,14 @@ extension ActorCell {
     }
 
     /// Ends the incarnation and releases the scheduling right if its task has trapped outside of the actor's jobs.
+    ///
+    /// The job of a Swift actor may also trap after the handler that has called it has returned.
     func endIfTaskHasTrapped() -> Bool {
-        guard let signal = relations?.handlerExecutor?.trapSignal.load(ordering: .relaxed), signal != 0 else {
+        guard let executor = relations?.handlerExecutor, executor.trapSignal.load(ordering: .relaxed) != 0 else {
             return false
         }
+        if !incarnation.pointee.isAwaiting { guard case .running = life.phase else { return false } }
+        let signal = executor.trapSignal.exchange(0, ordering: .relaxed)
         endAfterTrap(.failed(ActorTrap.trapped(TrapSignal(number: signal))), isFirstStart: false)
         return true
     }

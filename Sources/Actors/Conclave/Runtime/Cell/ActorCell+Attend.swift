@@ -69,10 +69,8 @@ extension ActorCell {
             if isHandlerOver { attendToHandler() }
             if header.hasSystemMail || relations?.unreadMail.isEmpty == false { handleMail(in: incarnation) }
             if incarnation.pointee.isAbandoned { return .isAbandoned }
-            if incarnation.pointee.isAwaiting {
-                if lock == nil { lock = handlerLock }
-                if endIfTaskHasTrapped() { return .isDone }
-            }
+            if incarnation.pointee.isAwaiting, lock == nil { lock = handlerLock }
+            if endIfTaskHasTrapped() { return .isDone }
             if isHandlerOver { continue }  // `started` of a restart needs attention
             switch life.phase {
             case .starting:

@@ -80,7 +80,7 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
         let isNested = pointee.current?.pointee.isAwaiting == true
         let culprit: HandlerExecutor? =
             if isNested || withUnsafeCurrentTask(body: { $0 == nil }) {
-                owner ?? pointee.spawns.innermost?.pointee.spawner?.takeUnretainedValue()
+                owner ?? pointee.spawns.innermost?.pointee.spawner?.takeUnretainedValue() ?? jobExecutor
             } else {
                 HandlerTask.current?.executor ?? (HandlerTask.inherited?.executor === jobExecutor ? jobExecutor : nil)
             }
