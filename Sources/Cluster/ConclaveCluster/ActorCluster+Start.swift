@@ -127,6 +127,10 @@ private struct OpenedServer: Sendable {
         handshake.timing.electionNanoseconds = options.remote.patience.nanoseconds / 2  // see `linkPatience`
         var links = TCPTransport.Configuration(handshake: handshake, peers: [:])
         links.acceptsStrangers = true
+        // A server with other data may run under a member's id, and must not answer the calls for that member.
+        links.admits = { [status = node.server.status] peer in
+            status.current.configuration.record(of: peer.node)?.incarnation ?? peer.incarnation == peer.incarnation
+        }
         links.routes = actorRoutes
         // A server of release 0.2.0 states no timing, and expects an answer within 3 s.
         links.patience = options.remote.patience

@@ -262,6 +262,7 @@ public struct ActorClusterOptions: Sendable {
         raft.internals.runsAlone = runsAlone
         raft.internals.refusals = refusals
         raft.internals.warnsOfStateSize = false
+        raft.internals.raisesIndexAfterRestore = false
         raft.internals.serviceError = { ClusterError(.stopped, "Raft has stopped (\($0)). Restart the program") }
         // Jobs need the current version of the state machine, and a majority may found the cluster alone.
         raft.internals.ignoresUnseenFounders = raft.isNewCluster

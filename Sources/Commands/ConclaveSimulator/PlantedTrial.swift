@@ -191,6 +191,7 @@ extension PlantedBug {
     /// A part of the complaint that shows this bug. Nil if any complaint does.
     fileprivate var symptom: String? {
         switch self {
+        case .mixesClusters: "cluster identity"
         case .twiceAfterReconnect: "at most once"
         case .lostMonitor: "a monitor of"
         case .earlyEviction: "one owner"

@@ -18,6 +18,8 @@ package struct FaultInjection: Sendable {
     package var restored: @Sendable (RestoredState) -> RestoredState = { $0 }
     /// Other servers accept a server that lost its data. Servers only.
     package var admitsWipedServers = false
+    /// Frames lack the identity of their cluster, as in release 0.6.0. Servers only.
+    package var omitsIdentity = false
     /// Leaders change the voters at once, even if no majority of them answers. Servers only.
     package var skipsRollCall = false
     /// Whether a server skips the command at this position. Servers only.

@@ -28,6 +28,7 @@ extension PlantedBug {
         case .confirmsAnyRound: faultInjection.changeMessage = Self.claimLatestReadRound
         case .countsOldAcknowledgements: faultInjection.changeMessage = Self.claimCurrentSession
         case .ignoresEarlierTerms: faultInjection.changeMessage = Self.ignoreEarlierTerms
+        case .mixesClusters: faultInjection.omitsIdentity = true
         case .admitsWipedServers: faultInjection.admitsWipedServers = true
         case .appliesByChance: faultInjection.forgetsEffect = { id, place in id == NodeID(2) && place % 100 == 99 }
         case .believesInFewerVoters:

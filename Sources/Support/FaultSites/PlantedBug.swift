@@ -5,7 +5,7 @@ package enum PlantedBug: String, CaseIterable, FaultSite {
     case shortensOnEveryAppend, promisesBeforeDisk, asksForVotesBeforeDisk, forgetsVote, completesBeforeDisk
     case trustsLateCompletions, countsOldAcknowledgements, ignoresEarlierTerms, confirmsAnyRound
     case countsItselfWhenRemoved, admitsWipedServers, ignoresLostEntries, votesForAnyLog, believesInFewerVoters
-    case ignoresOutgoingVoters, appliesByChance
+    case ignoresOutgoingVoters, appliesByChance, mixesClusters
 
     // The store.
     case revivesExpiredKeys, expiresByOwnClock, tearsTransactions, losesWatches, skipsMessages

@@ -32,12 +32,15 @@ struct MembershipLinkTests {
 
     /// The membership of server 1, which tries an address for 10 ticks.
     private func membership(at port: UInt16, operatorRecords: [MemberRecord] = []) -> Membership {
-        Membership(
+        var state = ClusterIdentity(stored: nil, incarnation: 1, leader())
+        _ = state.receive(nil, from: n2, leaderTerm: nil)
+        let identity = SharedIdentity(state)
+        return Membership(
             own: record(n1, port, incarnation: 1),
             operatorRecords: operatorRecords,
             process: 1,
             patience: 10,
-            outbox: Outbox(transport: links),
+            outbox: Outbox(transport: links, identity: identity),
             incarnations: KnownIncarnations(.unknown)
         )
     }

@@ -67,7 +67,7 @@ import Testing
     /// them.
     static let takesMore: Set<PlantedBug> = [
         .asksForVotesBeforeDisk, .commitsOldTerms, .countsOldAcknowledgements, .admitsWipedServers, .appliesByChance,
-        .confirmsAnyRound,
+        .confirmsAnyRound, .mixesClusters,
     ]
 
     /// Seeds that caught bugs. The search starts there, or at 1.

@@ -8,6 +8,9 @@ package protocol PeerLinkOwner: Sendable {
     /// Returns the reason to refuse a peer with this introduction, or nil to accept the peer.
     func refusal(of introduction: [UInt8]) -> LinkRefusal?
 
+    /// Returns what to report if the peer with this introduction refuses the link.
+    func interpret(_ refusal: LinkRefusal, by introduction: [UInt8]) -> LinkRefusal
+
     /// Frames sent from now on arrive at the peer with this introduction.
     /// - Parameter local: this side's address on the connection.
     func linkUp(
@@ -29,6 +32,10 @@ package protocol PeerLinkOwner: Sendable {
 
     /// A long transfer makes progress: the peer has read more of it. See `ProgressNotice`.
     func bytesDelivered()
+}
+
+extension PeerLinkOwner {
+    package func interpret(_ refusal: LinkRefusal, by introduction: [UInt8]) -> LinkRefusal { refusal }
 }
 
 /// The owner of the receiving end.

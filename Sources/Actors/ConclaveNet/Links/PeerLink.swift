@@ -339,7 +339,7 @@ package struct PeerLink: Behavior {
             guard let answer = try greeting.decode(io.received.bytes) else { return }
             io.received.removeFirst(greeting.sizeBytes)
             if let refusal = answer.refusal {
-                fail(.refusedByPeer(refusal), context)
+                fail(.refusedByPeer(owner.interpret(refusal, by: answer.introduction)), context)
                 return
             }
             guard let version = greeting.commonVersion(with: answer) else { throw .version }

@@ -24,5 +24,7 @@ package struct ProtocolVersion: RawRepresentable, Hashable, Comparable, Sendable
     package static let v7 = ProtocolVersion(rawValue: 7)
     /// A follower takes a window of snapshot chunks.
     package static let v8 = ProtocolVersion(rawValue: 8)
-    package static let spoken = v3...v8
+    /// Each frame between Raft servers ends with the identity of the sender's cluster.
+    package static let v9 = ProtocolVersion(rawValue: 9)
+    package static let spoken = v3...v9
 }

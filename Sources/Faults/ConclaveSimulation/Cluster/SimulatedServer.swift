@@ -169,7 +169,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
 
     static var cluster: ClusterID { ClusterID(high: 1, low: 2) }
 
-    private static var logOptions: WriteAheadLog.Options {
+    static var logOptions: WriteAheadLog.Options {
         var options = WriteAheadLog.Options()
         options.segmentSizeBytes = 1 << 18
         options.zeroAheadBytes = 0

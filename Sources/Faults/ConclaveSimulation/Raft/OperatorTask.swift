@@ -8,6 +8,8 @@ struct OperatorTask: Sendable {
         /// Replaces two servers. `areMembers`: the newcomers were added, without votes.
         case swap(newcomers: [NodeID], areMembers: Bool)
         case demote(Demotion)
+        /// Adds a server with another cluster's data by mistake, and removes it again.
+        case addStranger(NodeID?, removeAt: Duration?)
     }
 
     struct Demotion: Sendable {
@@ -38,7 +40,7 @@ struct OperatorTask: Sendable {
     func replaces(_ place: Int) -> Bool {
         switch kind {
         case .replace, .swap: places.contains(place)
-        case .transfer, .demote: false
+        case .transfer, .demote, .addStranger: false
         }
     }
 

@@ -364,6 +364,10 @@ final class WatchedTransport: Transport {
         try transport.start(under: context, sink: WatchedSink(id: id, sink: sink, watch: watch))
     }
 
+    func version(of peer: NodeID) -> ProtocolVersion {
+        watch.faultInjection.omitsIdentity ? .v8 : transport.version(of: peer)
+    }
+
     func setPeers(_ peers: [NodeID: HostAddress]) { transport.setPeers(peers) }
 
     func send(_ frame: [UInt8], to receiver: NodeID) {

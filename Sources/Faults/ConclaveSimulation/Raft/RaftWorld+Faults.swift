@@ -19,7 +19,9 @@ extension RaftWorld: FaultTarget {
         case .loseWrites(let place): loseWrites(place)
         case .oldCopy(let place): restoreCopy(place)
         case .wipe(let place): wipe(place)
-        case .replace(let place): addTask(.replace(number(of: place), isLost: false))
+        case .replace(let place):
+            addTask(.replace(number(of: place), isLost: false))
+            planStranger()
         case .swap(let one, let other):
             if id(one) != id(other) { addTask(.swap(number(of: one), number(of: other))) }
         case .demote(let place): if isWhole { addTask(.demote(number(of: place))) }

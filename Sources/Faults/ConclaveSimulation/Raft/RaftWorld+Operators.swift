@@ -42,6 +42,7 @@ extension RaftWorld {
         case .swap(let newcomers, let areMembers):
             await swap(task.places.map(server(in:)), newcomers, areMembers: areMembers, &random)
         case .demote(let demotion): await demote(server(in: task.places[0]), demotion, &random)
+        case .addStranger(let id, let removeAt): await addStranger(id, removeAt: removeAt, &random)
         case .replace(let isLost, let newcomer, let oldIsRemoved, let newIsAdded):
             let old = server(in: task.places[0])
             if isLost, !oldIsRemoved {
@@ -152,7 +153,7 @@ extension RaftWorld {
     // MARK: Votes
 
     /// How long a request may still take effect after it failed, for example on a paused machine.
-    private static var longestRequest: Duration { .seconds(10) }
+    static var longestRequest: Duration { .seconds(10) }
 
     private func demote(_ id: NodeID, _ demotion: OperatorTask.Demotion, _ random: inout SimulationRandom) async {
         var demotion = demotion
@@ -179,7 +180,7 @@ extension RaftWorld {
         return leaders.max { $0.term < $1.term }.map(\.configuration.members)
     }
 
-    private func update(_ kind: OperatorTask.Kind) { withState { $0.operatorTasks[0].kind = kind } }
+    func update(_ kind: OperatorTask.Kind) { withState { $0.operatorTasks[0].kind = kind } }
 
     private func retire(_ id: NodeID) {
         crash(id, losesPower: true, isFault: false)
@@ -187,7 +188,7 @@ extension RaftWorld {
     }
 
     /// Sends a request to a random server. Returns whether this attempt or an earlier one succeeded.
-    private func ask(_ command: AdminCommand, _ random: inout SimulationRandom) async -> Bool {
+    func ask(_ command: AdminCommand, _ random: inout SimulationRandom) async -> Bool {
         guard let id = ids.randomElement(using: &random), let server = server(id) else { return false }
         let result: AdminResult = await withCheckedContinuation { continuation in
             server.administrate(command, AdminCompletion { continuation.resume(returning: $0) })

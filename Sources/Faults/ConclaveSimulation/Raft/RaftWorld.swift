@@ -19,6 +19,7 @@ final class RaftWorld<Workload: ClusterWorkload>: Sendable {
         var places: [NodeID] = []
         /// Servers that operators have started and that have no place yet.
         var newcomers: [NodeID] = []
+        var hasStranger = false
         var lastID: UInt64
         var operatorTasks: [OperatorTask] = []
         var unawareOfLoss: Set<NodeID> = []

@@ -1,5 +1,6 @@
 import ConclaveNet
 import RaftCore
+import Synchronization
 
 enum MembershipMessage: Sendable {
     /// From now on, frames reach this incarnation of a peer.
@@ -218,7 +219,7 @@ struct Membership {
             introduced[own.id] = own
             followed = nil
         }
-        if core.role == .leader { administration.proposeOwnChange(introduced.filter { isConnected($0.value) }, &core) }
+        if core.role == .leader { administration.proposeOwnChange(introduced.filter { mayRecord($0.value) }, &core) }
         if now >= nextSwitchAt {
             nextSwitchAt = now + patience
             switchAddresses()
@@ -228,9 +229,11 @@ struct Membership {
         follow(core)
     }
 
-    /// Whether the record is from this server or from a connected one.
-    private func isConnected(_ record: MemberRecord) -> Bool {
-        record.id == own?.id || (incarnationsUp[record.id] != nil && incarnationsUp[record.id] == record.incarnation)
+    /// Whether the record is from this server, or from a connected one that has this cluster's data.
+    private func mayRecord(_ record: MemberRecord) -> Bool {
+        if record.id == own?.id { return true }
+        guard let incarnation = incarnationsUp[record.id], incarnation == record.incarnation else { return false }
+        return outbox.identity.state.withLock { $0.mayRecord(record.id, incarnation: incarnation) }
     }
 
     /// A transport may lose the introduction and keep its link. Only that message brings the client address to the log.

@@ -17,6 +17,8 @@ package struct NodeInternals: Sendable {
     package var memoryOption = "memoryLimitBytes"
     /// False if the program warns of the state's size itself.
     package var warnsOfStateSize = true
+    /// See `IndexJump`. False if the state machine raises its own tokens.
+    package var raisesIndexAfterRestore = true
     /// See `ConsensusOptions.waitsForLeader`. A `RaftClient` retries instead.
     package var waitsForLeader = false
     /// See `ConsensusOptions.memberLimit`.

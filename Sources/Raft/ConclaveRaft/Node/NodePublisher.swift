@@ -69,6 +69,7 @@ final class NodePublisher: NodeObserver {
         case .linkFailed(let peer, let failure, _):
             var level = failure.concernsSecret ? LogLine.Level.error : .debug
             if case .unresolved = failure { level = .warning }
+            if case .refusedByPeer(.byStranger) = failure { level = .warning }
             let isNews = level != .debug && troubledPeers.withLock { $0.updateValue(level, forKey: peer) != level }
             log(isNews ? level : .debug, "the link to \(peer) failed: \(failure)")
         case .peerConnectionEnded(_, let failure): log(.debug, "a connection to this node ended: \(failure)")

@@ -117,18 +117,19 @@ public final class RaftNetwork: Sendable {
         }
     }
 
-    private func refused(_ link: Link, _ station: Station) {
+    private func refused(_ link: Link, _ station: Station, by other: Station, _ refusal: LinkRefusal) {
+        guard station.sink.interpret(refusal, by: other.handshake) != .byStranger else { return }
         if state.withLock({ $0.refused.insert(link).inserted }) { station.onRefusal(link.to) }
     }
 
     /// Connects a link for its first frame. Returns false if one of the two nodes refuses the other.
     private func connect(_ link: Link, _ sender: Station, _ receiver: Station) -> Bool {
-        if receiver.sink.refusal(of: sender.handshake) != nil {
-            refused(link, sender)
+        if let refusal = receiver.sink.refusal(of: sender.handshake) {
+            refused(link, sender, by: receiver, refusal)
             return false
         }
-        if sender.sink.refusal(of: receiver.handshake) != nil {
-            refused(Link(from: link.to, to: link.from), receiver)
+        if let refusal = sender.sink.refusal(of: receiver.handshake) {
+            refused(Link(from: link.to, to: link.from), receiver, by: sender, refusal)
             return false
         }
         if state.withLock({ $0.up.insert(link).inserted }) {

@@ -271,6 +271,9 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
         let disk: any Disk
         do { disk = try storage.completeDisk(createIfMissing: true) } catch { throw RaftNodeError(.storage, error) }
         configuration.logOptions = storage.logOptions
+        if options.internals.raisesIndexAfterRestore, let time = try storage.restoreTime() {
+            configuration.lowestIndex = min(LogIndex(time), IndexJump.highestIndex)
+        }
         configuration.options.limits.reportsDiscardedEntries = disk is PosixDisk
         configuration.founders = transport.addingAddresses(to: configuration.founders)
         configuration.own = transport.record(of: options.id, clientAddress: options.internals.clientAddress)

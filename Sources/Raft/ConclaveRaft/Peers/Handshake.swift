@@ -8,7 +8,7 @@ package import RaftCore
 package struct Handshake: Hashable, Sendable {
     private static let sizeBytes = 64
 
-    /// 128 random bits, chosen when the cluster is founded. Servers of different clusters refuse each other.
+    /// The `ClusterID`. Servers with different ids refuse each other.
     package var cluster: UInt128
     package var node: NodeID
     /// Chosen at random when the data is created, so it changes if a server loses its data (rule P28).
@@ -75,6 +75,11 @@ extension LinkRefusal {
     package static let timing = LinkRefusal(
         7,
         "reads under a lease need the same drift of clocks and the same heartbeat on all servers, and these differ"
+    )
+    /// Never sent. It replaces `incarnation` if the server that refuses is the stranger. See `ClusterIdentity`.
+    package static let byStranger = LinkRefusal(
+        8,
+        "the two servers have data of different clusters. A server can only join with an empty data directory"
     )
 
     package static let ofServers: [LinkRefusal] = [.wrongCluster, .wrongNode, .unknownNode, .incarnation, .timing]

@@ -21,6 +21,8 @@ package final class TCPTransport: Transport {
         /// Whether servers outside `peers` may connect. They may be members that this server does not know yet. The
         /// sink can still refuse them.
         package var acceptsStrangers = false
+        /// False refuses a server because of its data directory, whatever the sink says.
+        package var admits: @Sendable (Handshake) -> Bool = { _ in true }
         /// Peers must prove that they know this secret. Without it, the transport connects only to loopback addresses.
         package var secret: Secret?
         /// Also accepted, and offered to peers that refuse `secret`.
@@ -48,6 +50,10 @@ package final class TCPTransport: Transport {
             self.peers = peers.mapValues { HostAddress($0) }
         }
 
+        fileprivate func check(with sink: any TransportSink) -> @Sendable (Handshake) -> LinkRefusal? {
+            { [admits] in admits($0) ? sink.refusal(of: $0) : .incarnation }
+        }
+
         fileprivate func terms(toReach node: NodeID) -> SecretExchange.Terms? {
             secret.map {
                 SecretExchange.Terms($0, old: oldSecret, acceptingSide: "\(handshake.cluster)/\(node.rawValue)")
@@ -70,6 +76,8 @@ package final class TCPTransport: Transport {
         var linkCounts: [NodeID: Int] = [:]
         /// See `numericAddress(for:)`.
         var numericAddresses: [NodeID: SocketAddress] = [:]
+        /// See `version(of:)`.
+        var versions: [NodeID: ProtocolVersion] = [:]
         /// From where each peer without a link has connected. The link may start later, and find no name server.
         var sources: [NodeID: SocketAddress] = [:]
         /// For each peer, the last address that was reported as an `AddressOverride`.
@@ -152,12 +160,21 @@ package final class TCPTransport: Transport {
 
     package func numericAddress(for peer: NodeID) -> SocketAddress? { state.withLock { $0.numericAddresses[peer] } }
 
+    package func version(of peer: NodeID) -> ProtocolVersion {
+        state.withLock { $0.versions[peer] } ?? ProtocolVersion.spoken.upperBound
+    }
+
     private func address(of peer: NodeID) -> HostAddress? { state.withLock { $0.peers[peer] } }
 
     private func linked(_ peer: NodeID, speaking version: ProtocolVersion, from local: SocketAddress?) {
         let address = version >= .v6 ? nil : localAddress?.isWildcard == false ? localAddress : local
-        state.withLock { $0.numericAddresses[peer] = address }
+        state.withLock { state in
+            state.numericAddresses[peer] = address
+            state.versions[peer] = version
+        }
     }
+
+    private func unlinked(_ peer: NodeID) { state.withLock { $0.versions[peer] = nil } }
 
     private func peerConnected(_ peer: NodeID, from source: SocketAddress?) {
         // A link whose name does not resolve tries the source's host, which would bypass a route.
@@ -217,6 +234,7 @@ package final class TCPTransport: Transport {
             expected: configuration.acceptsStrangers
                 ? .anyBut(configuration.handshake.node) : .anyOf(Set(configuration.peers.keys)),
             sink: sink,
+            check: configuration.check(with: sink),
             census: census,
             refusals: configuration.refusals,
             onEvent: configuration.onEvent,
@@ -278,11 +296,13 @@ package final class TCPTransport: Transport {
                 peer: peer,
                 own: configuration.handshake,
                 sink: sink,
+                check: configuration.check(with: sink),
                 census: census,
                 refusals: configuration.refusals,
                 address: { [weak self] in self?.address(of: peer) ?? address },
                 onEvent: configuration.onEvent,
-                onLinked: { [weak self] in self?.linked(peer, speaking: $0, from: $1) }
+                onLinked: { [weak self] in self?.linked(peer, speaking: $0, from: $1) },
+                onUnlinked: { [weak self] in self?.unlinked(peer) }
             )
             let count = state.withLock { state in
                 state.linkCounts[peer, default: 0] += 1
@@ -334,17 +354,23 @@ private struct LinkToPeer: PeerLinkOwner {
     let peer: NodeID
     let own: Handshake
     let sink: any TransportSink
+    let check: @Sendable (Handshake) -> LinkRefusal?
     let census: LinkCensus
     let refusals: RefusalLog?
     let address: @Sendable () -> HostAddress
     let onEvent: @Sendable (NetworkEvent) -> Void
     let onLinked: @Sendable (ProtocolVersion, _ local: SocketAddress?) -> Void
+    let onUnlinked: @Sendable () -> Void
 
     private var dialled: RefusalList.Peer { RefusalList.Peer(peer, address: "\(address())", isInbound: false) }
 
     func refusal(of introduction: [UInt8]) -> LinkRefusal? {
         let handshake = Handshake(introduction)
-        return own.refusal(of: handshake, expecting: .exactly(peer)) ?? sink.refusal(of: handshake)
+        return own.refusal(of: handshake, expecting: .exactly(peer)) ?? check(handshake)
+    }
+
+    func interpret(_ refusal: LinkRefusal, by introduction: [UInt8]) -> LinkRefusal {
+        sink.interpret(refusal, by: Handshake(introduction))
     }
 
     func linkUp(
@@ -364,6 +390,7 @@ private struct LinkToPeer: PeerLinkOwner {
 
     func linkDown(_ failure: LinkFailure, wasEncrypted: Bool) {
         census.add(-1, to: peer, isEncrypted: wasEncrypted)
+        onUnlinked()
         sink.linkDown(peer, failure)
     }
 
@@ -381,6 +408,7 @@ private struct ConnectionsFromPeers: PeerConnectionOwner {
     let own: Handshake
     let expected: Handshake.Expected
     let sink: any TransportSink
+    let check: @Sendable (Handshake) -> LinkRefusal?
     let census: LinkCensus
     let refusals: RefusalLog?
     let onEvent: @Sendable (NetworkEvent) -> Void
@@ -396,7 +424,7 @@ private struct ConnectionsFromPeers: PeerConnectionOwner {
 
     func accept(_ introduction: [UInt8], isEncrypted: Bool) throws(LinkRefusal) -> AcceptedPeer {
         let handshake = Handshake(introduction)
-        if let refusal = own.refusal(of: handshake, expecting: expected) ?? sink.refusal(of: handshake) {
+        if let refusal = own.refusal(of: handshake, expecting: expected) ?? check(handshake) {
             throw refusal
         }
         refusals?.noteAccepted(caller(handshake.node))
@@ -411,7 +439,12 @@ private struct ConnectionsFromPeers: PeerConnectionOwner {
     }
 
     func connectionEnded(_ introduction: [UInt8]?, _ failure: LinkFailure) {
-        let node = introduction.map { Handshake($0).node }
+        let handshake = introduction.map(Handshake.init)
+        let node = handshake?.node
+        var failure = failure
+        if let handshake, case .refusedByPeer(let refusal) = failure {
+            failure = .refusedByPeer(sink.interpret(refusal, by: handshake))
+        }
         refusals?.note(failure, of: caller(node))
         onEvent(.peerConnectionEnded(node, failure))
     }

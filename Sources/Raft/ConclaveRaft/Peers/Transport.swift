@@ -30,6 +30,9 @@ package protocol Transport: AnyObject, Sendable {
     /// This server's IP address, if the linked peer is too old to resolve host names. Nil for all other peers.
     func numericAddress(for peer: NodeID) -> SocketAddress?
 
+    /// The protocol of the link to `peer`. Without a link, the newest one.
+    func version(of peer: NodeID) -> ProtocolVersion
+
     /// Sends a frame of at least 1 byte. Returns at once. Without a link the frame is dropped.
     func send(_ frame: [UInt8], to peer: NodeID)
 
@@ -50,6 +53,8 @@ extension Transport {
     package func isEncrypted(_ peer: NodeID) -> Bool { false }
 
     package func numericAddress(for peer: NodeID) -> SocketAddress? { nil }
+
+    package func version(of peer: NodeID) -> ProtocolVersion { ProtocolVersion.spoken.upperBound }
 
     /// For in-process transports, where all servers run the same build.
     package func send(_ frame: [UInt8], to peer: NodeID, since version: ProtocolVersion) { send(frame, to: peer) }
@@ -82,6 +87,9 @@ package protocol TransportSink: Sendable {
 
     /// Why to refuse a server of this cluster, for example because of its incarnation. Nil to accept it.
     func refusal(of handshake: Handshake) -> Handshake.Refusal?
+
+    /// Returns what to report if that server refuses this one.
+    func interpret(_ refusal: Handshake.Refusal, by handshake: Handshake) -> Handshake.Refusal
 }
 
 extension TransportSink {
@@ -92,4 +100,6 @@ extension TransportSink {
     package func bytesDelivered(to peer: NodeID) {}
 
     package func refusal(of handshake: Handshake) -> Handshake.Refusal? { nil }
+
+    package func interpret(_ refusal: Handshake.Refusal, by handshake: Handshake) -> Handshake.Refusal { refusal }
 }

@@ -45,32 +45,6 @@ package enum StateOccasion: Sendable {
 /// Receives a state machine, and the last entry that it should include.
 package typealias StateObserver = @Sendable (any StateMachine, LogIndex, StateOccasion) -> Void
 
-/// The state at the start or after a leader's snapshot.
-struct AppliedState<Machine: StateMachine> {
-    var machine: Machine
-    var sessions = SessionTable()
-    var configuration: Configuration
-    var last = LogPosition.start
-
-    var memoryBytes: Int { machine.memoryBytes + sessions.memoryBytes }
-}
-
-extension AppliedState {
-    /// Restores a snapshot into the machine that the server was started with.
-    /// - Throws: `LogError` for a damaged file, and errors of the machine.
-    init(_ fresh: Machine, snapshot info: SnapshotInfo, from files: SnapshotFiles) throws {
-        let reader = try files.read(info)
-        let sessions = try SessionTable(decoding: try reader.sessions())
-        try Machine.require(version: sessions.versionInUse)
-        var machine = fresh
-        try machine.restoreSnapshot { take in try reader.readState(take) }
-        guard let configuration = Configuration(decoding: try reader.configuration()) else {
-            throw WireError.badConfiguration
-        }
-        self.init(machine: machine, sessions: sessions, configuration: configuration, last: info.position)
-    }
-}
-
 /// Owns the state machine. After each start of the server, applies every entry exactly once, in order.
 struct Applier<Machine: StateMachine>: Behavior {
     typealias Message = ApplierMessage
@@ -191,7 +165,7 @@ struct Applier<Machine: StateMachine>: Behavior {
     {
         switch consume message {
         case .apply(let entries, let completions, let consensus):
-            for position in entries.indices { try apply(entries[position], completions[position]) }
+            for position in entries.indices { try state.apply(entries[position], completions[position], status) }
             try state.machine.batchEnded()
             status.setApplied(applied, sizeBytes: state.memoryBytes)
             checkSize(context)
@@ -314,91 +288,7 @@ struct Applier<Machine: StateMachine>: Behavior {
         if alarm?.isDue(sizeBytes: bytes, after: last, at: system.clock.steadyNow) == true { onNearLimit(bytes) }
     }
 
-    // MARK: Entries
-
-    private mutating func apply(_ entry: LogEntry, _ completion: Completion?) throws {
-        precondition(entry.index == applied.next, "entry \(entry.index) was to be applied after \(applied)")
-        switch entry.kind {
-        case .noop: break
-        case .configuration:
-            guard let configuration = Configuration(decoding: entry.payload) else { throw WireError.badConfiguration }
-            state.configuration = configuration
-        case .command: try applyCommand(entry, completion)
-        }
-        state.last = LogPosition(index: entry.index, term: entry.term)
-    }
-
-    private mutating func applyCommand(_ entry: LogEntry, _ completion: Completion?) throws {
-        let (header, commandStart) = try ProposalHeader.decode(entry.payload)
-        if header.version > state.sessions.versionInUse {
-            try Machine.require(version: header.version)
-            state.sessions.versionInUse = header.version
-            status.setVersionInUse(header.version)
-        }
-        let command = entry.payload[commandStart...]
-        guard case .command = header.purpose else { return try applySession(header, command, entry.index, completion) }
-        let response = try state.machine.apply(command, at: entry.index, wantsResponse: completion != nil)
-        if let completion { succeed(completion, response) }
-    }
-
-    private func succeed(_ completion: Completion, _ response: Machine.Response) {
-        // If the state shrank, publish its size now, because the client may add data right after a deletion. Growth is
-        // published at the end of the batch, because the batch's entries count as unapplied until then.
-        status.shrinkState(toBytes: state.memoryBytes)
-        unsafeDowncast(completion, to: CommandCompletion<Machine>.self).succeed(response)
-    }
-
-    private mutating func applySession(
-        _ header: ProposalHeader,
-        _ command: ArraySlice<UInt8>,
-        _ index: LogIndex,
-        _ completion: Completion?
-    ) throws {
-        state.sessions.advance(to: header.stamp)
-        status.setLogTime(state.sessions.time)
-        switch header.purpose {
-        case .command: preconditionFailure("a command without a session")
-        case .registerSession:
-            let session = state.sessions.register(at: index)
-            if let completion { unsafeDowncast(completion, to: SessionCompletion.self).succeed(session) }
-        case .keepSessionAlive(let session):
-            let isAlive = state.sessions.keepAlive(session)
-            guard let completion else { return }
-            if isAlive {
-                unsafeDowncast(completion, to: SessionCompletion.self).succeed(session)
-            } else {
-                completion.fail(.session(.unknownSession))
-            }
-        case .endSession(let session):
-            state.sessions.end(session)
-            if let completion { unsafeDowncast(completion, to: SessionCompletion.self).succeed(session) }
-        case .sessionCommand(let label):
-            let result = try applyOnce(label, command, at: index)
-            guard let completion else { return }
-            switch result {
-            case .success(let response): succeed(completion, response)
-            case .failure(let refusal): completion.fail(.session(refusal))
-            }
-        }
-    }
-
-    /// Applies a session's command, or returns the response of an earlier attempt.
-    private mutating func applyOnce(
-        _ label: SessionCommand,
-        _ command: ArraySlice<UInt8>,
-        at index: LogIndex
-    ) throws -> Result<Machine.Response, SessionRefusal> {
-        switch state.sessions.admit(label) {
-        case .answered(let answer):
-            // The state does not depend on this. An error would stop every server here, also after each restart.
-            return Result { try Machine.decode(response: answer) }.mapError { _ in .answerForgotten }
-        case .refused(let refusal): return .failure(refusal)
-        case .new:
-            let response = try state.machine.apply(command, at: index, wantsResponse: true)
-            state.sessions.record(Machine.encode(response), of: label)
-            return .success(response)
-        }
-    }
+    // MARK: Queries
 
     private mutating func answerWaiting() {
         let applied = applied

@@ -2,6 +2,7 @@ import Conclave
 import ConclaveNet
 import ConclaveRaftLog
 import RaftCore
+import Synchronization
 
 /// Owns the `RaftCore` and executes its output.
 ///
@@ -168,6 +169,7 @@ struct Consensus: Behavior {
         case .bytesArrived(let peer): core.bytesArrived(from: peer)
         case .bytesDelivered(let peer): core.bytesDelivered(to: peer)
         case .health(let message): handle(message, context)
+        case .report(let event): onEvent(event)
         case .timerFired: checkTimeouts()
         case .inspect(let isTracing, let reply): reply(inspect(isTracing: isTracing, at: context.now.nanoseconds))
         }
@@ -526,6 +528,7 @@ struct Consensus: Behavior {
     private mutating func perform(_ output: RaftOutput, _ context: borrowing Context<ConsensusMessage>) {
         let myself = context.myself
         observed.trace?.record(output, at: context.now.nanoseconds)
+        if !output.events.isEmpty { outbox.identity.state.withLock { $0.follow(core) } }
         for message in output.messages { outbox.send(message) }
         if output.snapshotToInstall != nil { beginInstall() }
         write(output, myself)

@@ -41,6 +41,8 @@ enum ConsensusMessage: RoutineMessage, Sendable {
     case bytesDelivered(to: NodeID)
     case membership(MembershipMessage)
     case health(HealthMessage)
+    /// A connection's warning or error, for the server's owner.
+    case report(RaftEvent)
     case timerFired
     case inspect(isTracing: Bool, @Sendable (ConsensusInspection) -> Void)
 }

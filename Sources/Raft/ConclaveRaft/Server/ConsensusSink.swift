@@ -1,6 +1,7 @@
 import Conclave
 import ConclaveNet
 import RaftCore
+import Synchronization
 
 /// Decodes and checks frames on the connection's actor, so that consensus gets only valid messages.
 struct ConsensusSink: TransportSink {
@@ -25,13 +26,16 @@ struct ConsensusSink: TransportSink {
     let consensus: ActorRef<ConsensusMessage>
     let id: NodeID
     let incarnations: KnownIncarnations
+    let identity: SharedIdentity
     let status: StatusBoard
     /// The version of the state machine.
     let version: UInt32
     let canApply: @Sendable (ArraySlice<UInt8>) -> Bool
 
     func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID) throws {
-        switch try WireCodec.decode(frame) {
+        let (message, stamp) = try WireCodec.decodeStamped(frame)
+        guard try admits(message, stamp, from: peer) else { return }
+        switch consume message {
         case .raft(let message):
             guard message.from == peer, message.to == id else {
                 throw Misdirected(message: .raft(message))
@@ -80,6 +84,17 @@ struct ConsensusSink: TransportSink {
         }
     }
 
+    /// A stranger's introduction passes, because the link back to it lets both servers report the mistake.
+    private func admits(_ message: WireMessage, _ stamp: IdentityStamp?, from peer: NodeID) throws -> Bool {
+        let leaderTerm = message.leaderTerm
+        if let leaderTerm { try check(leaderTerm) }
+        let verdict = identity.state.withLock { $0.receive(stamp, from: peer, leaderTerm: leaderTerm) }
+        if verdict == .accept { return true }
+        if let event = verdict.event(about: peer) { consensus.send(.report(event)) }
+        if case .introduction = message { return true }
+        return false
+    }
+
     /// Once in the log, an unreadable command would stop this server, even after a restart.
     private func canRead(_ payload: [UInt8]) throws -> Bool {
         let (header, commandStart) = try ProposalHeader.decode(payload)
@@ -108,9 +123,26 @@ struct ConsensusSink: TransportSink {
         return incarnations.admit(handshake.node, handshake.incarnation, isFounded: isFounded) ? nil : .incarnation
     }
 
+    func interpret(_ refusal: Handshake.Refusal, by other: Handshake) -> Handshake.Refusal {
+        guard refusal == .incarnation else { return refusal }
+        let isAtFault = identity.state.withLock { $0.isAtFault(refusedBy: other.node, incarnation: other.incarnation) }
+        return isAtFault ? refusal : .byStranger
+    }
+
     func linkDown(_ peer: NodeID, _ reason: LinkFailure) {
         var hasMoved = false
         if case .moved = reason { hasMoved = true }
         consensus.send(.linkDown(peer, hasMoved: hasMoved))
+    }
+}
+
+extension WireMessage {
+    /// The sender's term, if the message may carry a leader's data.
+    fileprivate var leaderTerm: Term? {
+        guard case .raft(let message) = self else { return nil }
+        switch message.kind {
+        case .appendEntries, .installSnapshot: return message.term
+        default: return nil
+        }
     }
 }

@@ -2,6 +2,7 @@ import Conclave
 import ConclaveNet
 import ConclaveRaftLog
 import RaftCore
+import Synchronization
 
 /// One output's entries and state, and the messages to send once they are durable.
 struct LogWrite: Sendable {
@@ -95,9 +96,12 @@ struct LogWriter: Behavior {
     /// The state's memory when the last snapshot of this server began.
     private var stateBytesAtAttempt = 0
     private var reclamation: Reclamation
+    /// The `ClusterIdentity` on the disk.
+    private var storedIdentity: UInt64?
 
     init(
         _ log: WriteAheadLog,
+        storedIdentity: UInt64?,
         background: BackgroundSync?,
         outbox: Outbox,
         snapshots: Snapshots,
@@ -105,6 +109,7 @@ struct LogWriter: Behavior {
         gauge: DiskGauge
     ) {
         self.log = log
+        self.storedIdentity = storedIdentity
         self.background = background
         self.outbox = outbox
         self.snapshots = snapshots
@@ -125,6 +130,7 @@ struct LogWriter: Behavior {
     mutating func receive(_ message: consuming LogWriterMessage, _ context: borrowing Context<LogWriterMessage>) throws
     {
         if backlog > 0 { backlog -= 1 }
+        if case .write = message, !log.isSyncing { try storeIdentity() }
         switch consume message {
         case .synced: try finishSync(context)
         // No limit: these messages would otherwise wait in the mailbox.
@@ -227,6 +233,15 @@ struct LogWriter: Behavior {
     var isCaughtUp: Bool { writes == 0 && postponed.isEmpty }
 
     // MARK: Appending
+
+    /// A full disk must still take votes and deletions. The configuration vouches for the server until a later attempt.
+    private mutating func storeIdentity() throws {
+        guard let identity = outbox.identity.state.withLock({ $0.identity }), identity != storedIdentity else { return }
+        let fits = try usingDisk {
+            try unlessDiskIsFull { () throws(LogError) in try log.storeClusterIdentity(identity) }
+        }
+        if fits { storedIdentity = identity }
+    }
 
     private mutating func append(_ write: LogWrite) throws {
         guard postponed.isEmpty, try take(write) else {
@@ -485,25 +500,3 @@ struct LogWriter: Behavior {
 
 /// Runs blocking disk I/O. Another thread replaces this worker meanwhile.
 private func usingDisk<Result>(_ body: () throws -> Result) throws -> Result { try runBlocking(body) }
-
-/// Encodes messages and passes them to the transport. Any thread may use it.
-struct Outbox: Sendable {
-    let transport: any Transport
-
-    func send(_ message: RaftMessage) {
-        send(.raft(message), to: message.to)
-    }
-
-    func forward(_ proposal: ForwardedProposal, to leader: NodeID) {
-        send(.proposal(proposal), to: leader)
-    }
-
-    func send(_ message: WireMessage, to server: NodeID) {
-        let frame = WireCodec.encode(message)
-        if message.isUrgent {
-            transport.sendUrgent(frame, to: server, since: message.since)
-        } else {
-            transport.send(frame, to: server, since: message.since)
-        }
-    }
-}

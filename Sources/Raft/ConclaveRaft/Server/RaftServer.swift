@@ -53,7 +53,8 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
         random: () -> UInt64 = { UInt64.random(in: .min ... .max) },
         in system: ActorSystem
     ) throws {
-        let (log, recovered) = try configuration.openLog(on: disk)
+        var (log, recovered) = try configuration.openLog(on: disk)
+        let storedIdentity = try log.readClusterIdentity()
         configuration.onOpen(recovered)
         identity = recovered.identity
         recoveryNotes = recovered.notes
@@ -62,6 +63,10 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
         let seed = random()
         let process = random()
         let machine = machine()
+        if try IndexJump(log, recovered, configuration)?.run(with: machine) == true {
+            log.markEndAndClose()
+            (log, recovered) = try configuration.openLog(on: disk)
+        }
         let transport = try network(Handshake(recovered.identity, timing: configuration.options.leaseTiming))
 
         let options = configuration.options.withinMemory
@@ -91,6 +96,8 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
             snapshot: recovered.snapshot,
             logEnd: LogPosition(index: core.lastIndex, term: core.term),
             incarnations: KnownIncarnations(core.configuration),
+            identity: SharedIdentity(ClusterIdentity(stored: storedIdentity, incarnation: identity.incarnation, core)),
+            storedIdentity: storedIdentity,
             transport: transport,
             status: status,
             disk: self.disk,

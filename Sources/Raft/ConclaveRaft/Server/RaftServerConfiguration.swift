@@ -17,6 +17,8 @@ package struct RaftServerConfiguration: Sendable {
     package var runsAlone = false
     /// See `RaftNodeOptions.adoptedTerm`.
     package var adoptedTerm: Term?
+    /// See `IndexJump`.
+    var lowestIndex = LogIndex.zero
     /// The incarnation that an empty disk gets. Nil draws one.
     package var newIncarnation: UInt64?
     /// This server's record, or nil to skip introductions. Has no address if the transport routes by id. The server

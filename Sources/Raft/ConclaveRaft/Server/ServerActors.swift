@@ -25,6 +25,8 @@ struct ServerActors<Machine: StateMachine>: Sendable {
     /// The last index and the server's term at the start.
     let logEnd: LogPosition
     let incarnations: KnownIncarnations
+    let identity: SharedIdentity
+    let storedIdentity: UInt64?
     let transport: any Transport
     let status: StatusBoard
     let disk: DiskGauge
@@ -39,7 +41,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
     private var warn: @Sendable (String) -> Void { { [onEvent = configuration.onEvent] in onEvent(.warning($0)) } }
 
     func start(under node: borrowing Context<Never>) throws -> References {
-        let outbox = Outbox(transport: transport)
+        let outbox = Outbox(transport: transport, identity: identity)
         let thread = SnapshotThread(runsInline: configuration.writesSnapshotsInline)
         let keeper = try node.spawn("snapshots", options: Self.blocking) {
             [files, snapshot, warn, delay = configuration.snapshotDelay] in
@@ -78,6 +80,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                 consensus: consensus,
                 id: configuration.id,
                 incarnations: incarnations,
+                identity: identity,
                 status: status,
                 version: Machine.storedVersion,
                 canApply: Machine.canApply
@@ -106,7 +109,15 @@ struct ServerActors<Machine: StateMachine>: Sendable {
         var options = Self.blocking
         if background != nil { options.runsOn = .workers }
         let writer = Handover(
-            LogWriter(log, background: background, outbox: outbox, snapshots: snapshots, status: status, gauge: disk)
+            LogWriter(
+                log,
+                storedIdentity: storedIdentity,
+                background: background,
+                outbox: outbox,
+                snapshots: snapshots,
+                status: status,
+                gauge: disk
+            )
         )
         guard let probe = configuration.probe else { return try node.spawn("log", options: options) { writer.take() } }
         return try node.spawn("log", options: options) { ProbedLogWriter(writer.take(), outbox, probe) }

@@ -109,7 +109,7 @@ struct SnapshotKeeper: Behavior {
         }
     }
 
-    private static func write(
+    static func write(
         _ job: SnapshotJob,
         to create: (LogPosition) throws -> SnapshotWriter,
         on thread: SnapshotThread

@@ -95,11 +95,14 @@ package enum WireError: Error, Hashable, Sendable {
     case badRequest
     case badRefusal
     case badCommand
+    case badStamp
 }
 
 /// The encoding, little endian: kind (1), from (8), to (8), term (8), then the fields of the kind in order. An optional
 /// starts with a byte that is 0 or 1. Entries are encoded as a count (4), then each entry's term (8), kind (1),
 /// size (4) and payload. Their indexes follow from the previous position.
+///
+/// From protocol 9, an `IdentityStamp` follows the message.
 package enum WireCodec {
     private enum Kind {
         static let preVoteRequest: UInt8 = 1
@@ -177,6 +180,12 @@ package enum WireCodec {
                 writer.put(error)
             }
         }
+    }
+
+    static func encode(_ message: WireMessage, stamp: IdentityStamp?) -> [UInt8] {
+        var writer = WireWriter(continuing: encode(message))
+        if let stamp { writer.put(stamp) }
+        return writer.bytes
     }
 
     private static func encode(_ request: RemoteRequest, id: UInt64) -> [UInt8] {
@@ -295,7 +304,7 @@ package enum WireCodec {
     }
 
     private static func encoded(kind: UInt8, reserving size: Int, _ body: (inout WireWriter) -> Void) -> [UInt8] {
-        var writer = WireWriter(reserving: size)
+        var writer = WireWriter(reserving: size + IdentityStamp.sizeBytes)
         writer.put(kind)
         body(&writer)
         return writer.bytes
@@ -305,6 +314,12 @@ package enum WireCodec {
 
     /// Decodes one frame. Reads the memory only during the call.
     package static func decode(_ frame: UnsafeRawBufferPointer) throws(WireError) -> WireMessage {
+        try decodeStamped(frame).message
+    }
+
+    static func decodeStamped(_ frame: UnsafeRawBufferPointer) throws(WireError)
+        -> (message: WireMessage, stamp: IdentityStamp?)
+    {
         var reader = WireReader(frame)
         let kind: UInt8 = try reader.take()
         let message: WireMessage
@@ -341,8 +356,9 @@ package enum WireCodec {
             reader.latestTerm = term
             message = .raft(RaftMessage(from: from, to: to, term: term, kind: try decode(kind, &reader)))
         }
+        let stamp: IdentityStamp? = reader.remaining == IdentityStamp.sizeBytes ? try reader.takeStamp() : nil
         guard reader.remaining == 0 else { throw .trailingBytes(reader.remaining) }
-        return message
+        return (message, stamp)
     }
 
     private static func decode(_ kind: UInt8, _ reader: inout WireReader) throws(WireError) -> RaftMessage.Kind {

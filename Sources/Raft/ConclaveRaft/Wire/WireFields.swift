@@ -7,6 +7,8 @@ struct WireWriter {
 
     init(reserving size: Int) { bytes.reserveCapacity(size) }
 
+    init(continuing bytes: consuming [UInt8]) { self.bytes = bytes }
+
     mutating func put<Number: FixedWidthInteger>(_ number: Number) {
         withUnsafeBytes(of: number.littleEndian) { bytes.append(contentsOf: $0) }
     }

@@ -1,6 +1,6 @@
 package import RaftCore
 
-/// The id of a cluster: 128 bits, chosen at random when the cluster is founded.
+/// The id that a cluster's owner has chosen, such as the hash of its name. Unrelated clusters may have the same id.
 package struct ClusterID: Hashable, Sendable, CustomStringConvertible {
     package let high: UInt64
     package let low: UInt64

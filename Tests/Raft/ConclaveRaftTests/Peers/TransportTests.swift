@@ -167,7 +167,7 @@ extension Loopback {
             var hello = HandshakeTests.hello
             var versions = ProtocolVersion.spoken
             switch expected {
-            case .version: versions = ProtocolVersion(rawValue: 9)...ProtocolVersion(rawValue: 9)
+            case .version: versions = ProtocolVersion(rawValue: 99)...ProtocolVersion(rawValue: 99)
             case .wrongCluster: hello.cluster = 1
             case .unknownNode: hello.node = NodeID(3)
             default: hello.incarnation = HandshakeTests.strangeIncarnation

@@ -1,0 +1,70 @@
+// An operator's mistake: a server that was first tried alone is added to the cluster (rule P28).
+
+internal import Conclave
+internal import ConclaveActorSimulation
+internal import ConclaveRaft
+internal import ConclaveRaftLog
+internal import RaftCore
+
+extension RaftWorld {
+    /// In a quarter of the seeds, the mistake follows the first replacement.
+    func planStranger() {
+        guard simulation.seed % 4 == 3 else { return }
+        withState { state in
+            if exchange(&state.hasStranger, with: true) { return }
+            state.operatorTasks.append(OperatorTask(places: [], kind: .addStranger(nil, removeAt: nil)))
+        }
+    }
+
+    func addStranger(_ id: NodeID?, removeAt: Duration?, _ random: inout SimulationRandom) async {
+        guard let id else { return update(.addStranger(startStranger(), removeAt: nil)) }
+        guard let removeAt else {
+            let record = MemberRecord(id, peerAddress: Self.address(of: id), isToBePromoted: true)
+            guard await ask(.add(record), &random) else { return }
+            return update(.addStranger(id, removeAt: simulation.time + Self.longestRequest))
+        }
+        for member in ids where server(member)?.status.current.configuration.record(of: id)?.incarnation != nil {
+            simulation.fail("cluster identity: server \(member) has recorded server \(id) of another cluster")
+        }
+        guard simulation.time >= removeAt, await ask(.remove(id), &random) else { return }
+        withState { _ = $0.operatorTasks.removeFirst() }
+    }
+
+    /// Starts a cluster of one server with the same cluster id. The checkers of this cluster do not watch it.
+    private func startStranger() -> NodeID {
+        let id = withState { state in
+            state.lastID += 1
+            return NodeID(state.lastID)
+        }
+        var configuration = RaftServerConfiguration(
+            id: id,
+            cluster: Host.cluster,
+            founders: Configuration(voters: [id])
+        )
+        configuration.isNewCluster = true
+        configuration.newIncarnation = site.draw { $0.next() }
+        configuration.own = MemberRecord(id, peerAddress: Self.address(of: id))
+        configuration.logOptions = Host.logOptions
+        configuration.writesSnapshotsInline = true
+        configuration.onEvent = { [weak simulation = site.simulation] event in
+            guard case .leaderChanged(let leader?, _) = event, leader != id else { return }
+            simulation?.fail("cluster identity: server \(id) of another cluster follows server \(leader)")
+        }
+        do {
+            _ = try simulation.machine("server-\(id.rawValue)") { [configuration, unowned site] machine in
+                _ = try RaftServer(
+                    configuration,
+                    machine: RegisterMachine(forgets: { _ in false }, onState: { _, _ in }, onApply: { _ in }),
+                    disk: MemoryDisk(location: "disk of \(id)"),
+                    network: { site.network.transport(of: id, incarnation: $0.incarnation, on: machine) },
+                    clock: nil,
+                    random: { site.draw { $0.next() } },
+                    in: machine.system
+                )
+            }
+        } catch {
+            simulation.fail("server \(id) cannot start: \(error)")
+        }
+        return id
+    }
+}

@@ -1,0 +1,28 @@
+import ConclaveNet
+import RaftCore
+import Synchronization
+
+/// Encodes messages and passes them to the transport. Any thread may use it.
+struct Outbox: Sendable {
+    let transport: any Transport
+    let identity: SharedIdentity
+
+    func send(_ message: RaftMessage) {
+        send(.raft(message), to: message.to)
+    }
+
+    func forward(_ proposal: ForwardedProposal, to leader: NodeID) {
+        send(.proposal(proposal), to: leader)
+    }
+
+    func send(_ message: WireMessage, to server: NodeID) {
+        let stamp = transport.version(of: server) >= .v9 ? identity.state.withLock { $0.stamp(for: server) } : nil
+        let frame = WireCodec.encode(message, stamp: stamp)
+        let since = stamp == nil ? message.since : max(message.since, .v9)
+        if message.isUrgent {
+            transport.sendUrgent(frame, to: server, since: since)
+        } else {
+            transport.send(frame, to: server, since: since)
+        }
+    }
+}

@@ -1,0 +1,50 @@
+/// The identity of the cluster that a log belongs to (rule P28).
+///
+/// Like an `EndMark`, it is the name of an empty file. It changes atomically, and releases up to 0.6.0 ignore it.
+struct ClusterMark {
+    private static let prefix = "CLUSTER-1-"
+
+    /// A recovery by an older release leaves the mark of the old log in place.
+    var incarnation: UInt64
+    var identity: UInt64
+
+    var name: String { "\(Self.prefix)\(hexadecimal(incarnation))-\(hexadecimal(identity))" }
+}
+
+extension ClusterMark {
+    init?(name: String) {
+        guard name.hasPrefix(Self.prefix) else { return nil }
+        let numbers = name.dropFirst(Self.prefix.count).split(separator: "-").compactMap { UInt64($0, radix: 16) }
+        guard numbers.count == 2 else { return nil }
+        self.init(incarnation: numbers[0], identity: numbers[1])
+        guard self.name == name else { return nil }
+    }
+}
+
+extension WriteAheadLog {
+    /// Reads what `storeClusterIdentity` has stored. Nil if there is nothing.
+    package func readClusterIdentity() throws(LogError) -> UInt64? {
+        do { return try clusterMark()?.identity } catch { throw .io(error) }
+    }
+
+    /// Returns when the identity is durable.
+    /// - Throws: `LogError.diskFull` if a later call may succeed. `LogError.failed` as in `sync`.
+    package func storeClusterIdentity(_ cluster: UInt64) throws(LogError) {
+        try requireHealthy()
+        let name = ClusterMark(incarnation: identity.incarnation, identity: cluster).name
+        do {
+            if let old = try clusterMark()?.name {
+                if old != name { try disk.rename(old, to: name) }
+            } else {
+                disk.close(try disk.create(name))
+            }
+        } catch {
+            throw stop(after: error.isShortage ? .diskFull(error) : .failed(error))
+        }
+        do { try disk.syncDirectory() } catch { throw stop(after: .failed(error)) }
+    }
+
+    private func clusterMark() throws(DiskError) -> ClusterMark? {
+        try disk.list().compactMap(ClusterMark.init).first { $0.incarnation == identity.incarnation }
+    }
+}
