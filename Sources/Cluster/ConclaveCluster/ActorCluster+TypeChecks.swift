@@ -46,7 +46,7 @@ extension ActorCluster {
         replica.view.hostWaits.add(kind, local.own) { [weak self] table in
             // A small kind without a conflict needs no task and no read.
             var batch = SampleCheck.Batch(of: kind, from: 0, keys: 256, in: table)
-            batch.keepConflicts(with: outline, version: Actor.version)
+            batch.keepConflicts(with: outline, of: Actor.self)
             if batch.shards.isEmpty && batch.end == ShardID.count { return }
             self?.beginCheck(of: Actor.self, kind: kind, outline: outline)
         }
@@ -98,7 +98,7 @@ extension ActorCluster {
                 // While a batch is kept, turns must copy its shards. So it ends before the rest.
                 var batch = try await self.batch(of: kind, from: next)
                 began = system.clock.now
-                if let outline { batch.keepConflicts(with: outline, version: type.version) }
+                if let outline { batch.keepConflicts(with: outline, of: type) }
                 next = try await examine(batch, with: sample) ? batch.end : ShardID.count
             }
             try Task.checkCancellation()
@@ -150,7 +150,8 @@ extension ActorCluster {
         for finding in new {
             let fields = ["kind": finding.kind, "key": finding.key, "effect": finding.effect.description]
             let preface = finding.isProblem ? "this build does not fit the stored data: " : ""
-            let level: LogLine.Level = finding.isProblem ? .error : finding.effect == .unchecked ? .warning : .info
+            let isWarning = finding.effect == .unchecked || finding.effect == .altered
+            let level: LogLine.Level = finding.isProblem ? .error : isWarning ? .warning : .info
             local.log(level, preface + finding.description, fields)
         }
     }

@@ -11,6 +11,9 @@ package final class FieldAudit {
         package let neighbours: [String]?
     }
 
+    /// Reads an encoded number or string that a type has refused. Returns nil if it cannot.
+    package typealias ScalarReader = (any Decodable.Type, [UInt8]) -> (any Decodable)?
+
     package internal(set) var mismatch: Mismatch?
     /// The fields that the type neither reads nor writes, and may not drop.
     package internal(set) var unknown: [String] = []
@@ -18,8 +21,18 @@ package final class FieldAudit {
     package internal(set) var hasUnknownInElements = false
     /// False if no change of the value can keep them.
     package internal(set) var canKeepUnknown = true
-    /// The fields that have a value, and that the type drops.
+    /// The fields that have a value, and that the type removes. A turn may retain them.
     package internal(set) var dropped: [String] = []
+    /// Those of them that the ``FieldRule`` does not list.
+    package internal(set) var unlisted: [String] = []
+    /// The fields whose loss the rule refuses.
+    package var refused: [String] = []
+    /// The fields that an earlier change has retained, and that stay.
+    package internal(set) var retained: [String] = []
+    /// The fields that the type writes without reading them, each with a digest of its stored values.
+    package internal(set) var overwritten: [String: UInt64] = [:]
+    /// The fields that the type reads as a `Date`, and that no `Date` has written.
+    package internal(set) var numbersAsDates: [String] = []
     /// Whether the type also has a field that the writer did not know, or has caught the error of a dropped field.
     package internal(set) var mayReplaceDropped = false
     /// Whether `init(from:)` has caught the error of an unknown or a dropped field.
@@ -27,8 +40,31 @@ package final class FieldAudit {
     /// The fields that come from the defaults.
     package internal(set) var defaulted: [String] = []
     var dictionaryPaths: Set<UInt64> = []
+    /// The paths of the fields that the type asks for, and that the writer did not know.
+    private var addedPaths: Set<UInt64> = []
+    let readScalar: ScalarReader?
 
-    package init() {}
+    /// - Parameter readScalar: For bytes that come from JSON, where a date or a `Decimal` has another form.
+    package init(readScalar: ScalarReader? = nil) { self.readScalar = readScalar }
+
+    /// The added fields that differ between two decodings of the value. Sorted.
+    package func varyingDefaults<Value: Encodable>(of value: Value, decodeAgain: () throws -> Value) throws -> [String]
+    {
+        guard !addedPaths.isEmpty else { return [] }
+        func digests(_ value: Value) throws -> [String: UInt64] {
+            var bytes: [UInt8] = []
+            try WireFormat.encode(value, into: &bytes, context: nil, for: .digest)
+            return bytes.withUnsafeBytes { bytes in
+                let input = WireBytes(checked: bytes)
+                let fields = input.nestedFields(dictionaries: dictionaryPaths).filter { addedPaths.contains($0.path) }
+                return Dictionary(fields.map { ($0.name, input.contentDigest(at: $0.offset)) }) { $0 &+ $1 }
+            }
+        }
+        let first = try digests(value)
+        guard !first.isEmpty else { return [] }
+        let second = try digests(decodeAgain())
+        return first.keys.filter { first[$0] != second[$0] }.sorted()
+    }
 
     func noteFailure(_ error: any Error, in bytes: [UInt8]) {
         var path: [any CodingKey] = []
@@ -45,9 +81,28 @@ package final class FieldAudit {
         mismatch = Mismatch(field: field.isEmpty ? nil : field, cause: "\(error)", neighbours: neighbours)
     }
 
-    func noteDecoding(of bytes: [UInt8], _ log: ReadLog, added: [[[UInt8]]]) {
+    func noteDecoding(of bytes: [UInt8], _ log: ReadLog, added: [[[UInt8]]], stored: [UInt8]) {
         defaulted = added.map { $0.map { String(decoding: $0, as: UTF8.self) }.joined(separator: ".") }
-        if !log.dictionaries.isEmpty { dictionaryPaths = Survey(bytes, log).dictionaryPaths }
+        if log.dictionaries.isEmpty && log.absences.isEmpty && log.numbersAsDates.isEmpty { return }
+        let survey = Survey(bytes, log)
+        dictionaryPaths = survey.dictionaryPaths
+        let note = stored.withUnsafeBytes { WriterNote(in: WireBytes(checked: $0)) }
+        addedPaths = Set(survey.absent.filter { !note.isNil($0) })
+        numbersAsDates = Set(survey.fields(at: log.numbersAsDates.map(Int.init).sorted()).map(\.name)).sorted()
+    }
+
+    func record(_ unread: UnreadFields, in survey: Survey) {
+        noteDropped(unread.removed.map(\.value), in: survey)
+        noteUnknown(unread.all(to: .keep).map(\.value), in: survey)
+        mayReplaceDropped = unread.seemsReplaced
+        unlisted = dropped.filter { !unread.rule.lists($0) }
+        refused = unread.all(to: .refuse).names
+        retained = unread.all(to: .retain).filter(\.field.wasRetained).names
+        survey.bytes.withUnsafeBytes { bytes in
+            for (value, field) in unread.entries where field.isOverwritten && !field.isNil {
+                overwritten[field.name, default: 0] &+= WireBytes(checked: bytes).contentDigest(at: value.offset)
+            }
+        }
     }
 
     func noteUnknown(_ values: [Survey.Unread], in survey: Survey) {
@@ -57,11 +112,10 @@ package final class FieldAudit {
         hasUnknownInElements = fields.contains(where: \.isInElement)
     }
 
-    func noteDropped(_ values: [Survey.Unread], in survey: Survey, lacksFields: Bool) {
+    func noteDropped(_ values: [Survey.Unread], in survey: Survey) {
         let values = values.filter { survey.bytes[$0.offset] != Tag.null }
         dropped = Set(survey.fields(of: values).map(\.name)).sorted()
         hasCaughtErrors = values.contains { $0.kind == .failed }
-        mayReplaceDropped = hasCaughtErrors || (lacksFields && !values.isEmpty)
     }
 
     /// The names in the record at `path`.
@@ -82,28 +136,29 @@ package final class FieldAudit {
 }
 
 extension Survey {
-    /// One for each path among `values`.
-    fileprivate func fields(of values: [Unread]) -> [(name: String, isInElement: Bool)] {
-        var paths = Set<UInt64>()
-        return bytes.withUnsafeBytes { bytes in
-            values.filter { paths.insert($0.path).inserted }.map { field(at: $0.offset, WireBytes(checked: bytes)) }
-        }
-    }
+    typealias NamedField = (name: String, isInElement: Bool)
 
-    private func field(at target: Int, _ input: WireBytes) -> (name: String, isInElement: Bool) {
-        var names: [String] = []
-        var isInElement = false
-        var offset = 0
-        while offset != target,
-            let child = input.children(at: offset, isDictionary: true).last(where: { $0.offset <= target })
-        {
-            if let field = child.field {
-                if !marks[offset].contains(.dictionary) { names.append(input.name(of: field)) }
-            } else if !marks[offset].contains(.pairs) {
-                isInElement = true
+    /// One for each of `values`.
+    func fields(of values: [Unread]) -> [NamedField] { fields(at: values.map(\.offset)) }
+
+    /// One for each offset. The offsets must ascend, and none may be inside the value of another.
+    fileprivate func fields(at targets: [Int]) -> [NamedField] {
+        var fields: [NamedField] = []
+        func hasTarget(before end: Int) -> Bool { fields.count < targets.count && targets[fields.count] < end }
+        func collect(_ offset: Int, _ name: String?, _ isInElement: Bool, _ input: WireBytes) {
+            let end = input.end(at: offset)
+            let children = hasTarget(before: offset + 1) ? [] : input.children(at: offset, isDictionary: true)
+            for child in children where hasTarget(before: input.end(at: child.offset)) {
+                var inner = name
+                if let field = child.field, !marks[offset].contains(.dictionary) {
+                    inner = (name.map { $0 + "." } ?? "") + input.name(of: field)
+                }
+                let isElement = child.field == nil && !marks[offset].contains(.pairs)
+                collect(child.offset, inner, isInElement || isElement, input)
             }
-            offset = child.offset
+            while hasTarget(before: end) { fields.append((name ?? "self", isInElement)) }
         }
-        return (names.isEmpty ? "self" : names.joined(separator: "."), isInElement)
+        if !targets.isEmpty { bytes.withUnsafeBytes { collect(0, nil, false, WireBytes(checked: $0)) } }
+        return fields
     }
 }

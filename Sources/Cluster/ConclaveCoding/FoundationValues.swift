@@ -36,6 +36,8 @@ extension Reading {
         switch tag(at: place) {
         case Tag.double where T.self == Date.self:
             return cast(Date(timeIntervalSinceReferenceDate: try read(Double.self, at: place)))
+        case ..<Tag.null where T.self == Date.self, Tag.float where T.self == Date.self:
+            log?.numbersAsDates.append(Int32(place.offset))
         case Tag.bytes where T.self == Data.self:
             return cast(Data(input[input.content(at: place.offset)]))
         case Tag.string where T.self == UUID.self:

@@ -6,6 +6,15 @@ struct Graft {
     /// It cannot be decided where an unknown value belongs.
     struct Ambiguity: Error {}
 
+    enum Mode {
+        /// Each unknown value needs its place.
+        case unchanged
+        /// An unknown value may go with its container.
+        case changed
+        /// A value without a certain place goes too. One whose name the build uses gets `FieldRule.retainedSuffix`.
+        case retaining
+    }
+
     private struct Side {
         let survey: Survey
         let input: WireBytes
@@ -31,21 +40,25 @@ struct Graft {
     private let old: Side
     private let new: Side
     private let unknown: [Survey.Unread]
-    private let allowsRemoval: Bool
+    private let mode: Mode
 
     /// Returns the bytes of `new` with the `unknown` values of `old`. Throws ``Ambiguity``.
-    ///
-    /// Without `allowsRemoval`, it also throws if a container of an unknown value is gone.
-    static func copy(_ unknown: [Survey.Unread], from old: Survey, into new: Survey, allowsRemoval: Bool) throws
-        -> [UInt8]
-    {
+    static func copy(_ unknown: [Survey.Unread], from old: Survey, into new: Survey, mode: Mode) throws -> [UInt8] {
         try old.bytes.withUnsafeBytes { oldBytes in
             try new.bytes.withUnsafeBytes { newBytes in
                 let old = Side(survey: old, input: WireBytes(checked: oldBytes))
                 let new = Side(survey: new, input: WireBytes(checked: newBytes))
-                return try Graft(old: old, new: new, unknown: unknown, allowsRemoval: allowsRemoval).merge(0, 0)
+                return try Graft(old: old, new: new, unknown: unknown, mode: mode).merge(0, 0)
             }
         }
+    }
+
+    /// Whether the type has read the same values in both.
+    static func readsSame(_ first: Survey, _ second: Survey) -> Bool {
+        func fingerprint(_ survey: Survey) -> UInt64 {
+            survey.bytes.withUnsafeBytes { Side(survey: survey, input: WireBytes(checked: $0)).fingerprint(at: 0) }
+        }
+        return fingerprint(first) == fingerprint(second)
     }
 
     /// The first unknown value at `source` or inside it.
@@ -55,6 +68,12 @@ struct Graft {
     }
 
     private func merge(_ source: Int, _ target: Int) throws -> [UInt8] {
+        do { return try mergeAll(source, target) } catch is Ambiguity where mode == .retaining {
+            return Array(new.value(at: target))
+        }
+    }
+
+    private func mergeAll(_ source: Int, _ target: Int) throws -> [UInt8] {
         guard let first = firstUnknown(in: source) else { return Array(new.value(at: target)) }
         if first.offset == source {
             guard old.value(at: source).elementsEqual(new.value(at: target)) else { throw Ambiguity() }
@@ -69,7 +88,7 @@ struct Graft {
     }
 
     private func requireRemoval() throws {
-        guard allowsRemoval else { throw Ambiguity() }
+        guard mode != .unchanged else { throw Ambiguity() }
     }
 
     private func mergeFields(_ source: Int, _ target: Int) throws -> [UInt8] {
@@ -79,6 +98,18 @@ struct Graft {
         func add(_ child: Survey.Child, of side: Side, _ value: some Sequence<UInt8>) {
             guard let name = child.field?.name else { return }
             content += WireBytes.length(name.count) + side.input[name] + value
+        }
+        var renamed: [UInt8] = []
+        for child in sources where mode == .retaining {
+            guard let value = firstUnknown(in: child.offset), value.offset == child.offset, value.kind != .field,
+                let field = child.field
+            else { continue }
+            pending[child.name] = nil
+            let name = Array(old.input[field.name]) + Array(FieldRule.retainedSuffix.utf8)
+            // In a dictionary, the new name would be a new key.
+            guard !old.survey.marks[source].contains(.dictionary), old.input.value(named: name, at: source) == nil
+            else { continue }
+            renamed += WireBytes.length(name.count) + name + old.value(at: child.offset)
         }
         for child in new.children(at: target) {
             let source = pending.removeValue(forKey: child.name)
@@ -95,7 +126,7 @@ struct Graft {
             }
             add(child, of: old, old.value(at: child.offset))
         }
-        return content
+        return content + renamed
     }
 
     private func mergeElements(_ source: Int, _ target: Int) throws -> [UInt8] {
@@ -137,6 +168,7 @@ struct Graft {
             groups[key]?.used += 1
             for part in 0..<step { matches[index + part] = sources[group.members[group.used] + part] }
         }
+        var uncertain = Set<Int>()
         for (members, used) in groups.values {
             guard members.contains(where: { sources[$0..<$0 + step].contains { firstUnknown(in: $0) != nil } }) else {
                 continue
@@ -147,8 +179,10 @@ struct Graft {
             // A new element may be the missing one, changed. Of equal elements, any may be the missing one.
             let first = old.value(at: sources[members[0]])
             let areAlike = members.allSatisfy { old.value(at: sources[$0]).elementsEqual(first) }
-            guard step == 2 || (!hasNewElement && (used == 0 || areAlike)) else { throw Ambiguity() }
+            if step == 2 || (!hasNewElement && (used == 0 || areAlike)) { continue }
+            guard mode == .retaining else { throw Ambiguity() }
+            if !areAlike { uncertain.formUnion(members.map { sources[$0] }) }
         }
-        return matches
+        return matches.map { $0.map(uncertain.contains) == true ? nil : $0 }
     }
 }

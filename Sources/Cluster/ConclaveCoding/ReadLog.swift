@@ -8,6 +8,7 @@ final class ReadLog {
 
     /// Whether `pairLists` is filled. That takes a search at run time for each list.
     let findsPairs: Bool
+    let readScalar: FieldAudit.ScalarReader?
     // SAFETY: no access to these properties spans a call of a user's code, so accesses cannot overlap.
     /// The values that were read, and the containers that were opened. If all the content of a container was read at
     /// once, the complement of its offset follows.
@@ -19,11 +20,16 @@ final class ReadLog {
     @exclusivity(unchecked) var dictionaries: [Int32] = []
     /// The lists in which the keys and values of a dictionary alternate.
     @exclusivity(unchecked) var pairLists: [Int32] = []
+    /// The integers and `Float`s that the type has read as a `Date`. No `Date` has written those.
+    @exclusivity(unchecked) var numbersAsDates: [Int32] = []
     /// Whether an instance of a class was decoded.
     @exclusivity(unchecked) var hasObjects = false
     @exclusivity(unchecked) private var lastRead = -1
 
-    init(findsPairs: Bool) { self.findsPairs = findsPairs }
+    init(findsPairs: Bool, readScalar: FieldAudit.ScalarReader? = nil) {
+        self.findsPairs = findsPairs
+        self.readScalar = readScalar
+    }
 
     /// Makes room for the reads of a usual value of this size.
     func expect(bytes: Int) { reads.reserveCapacity(32 + bytes / 16) }

@@ -58,10 +58,21 @@ final class Reading {
 
     @inline(__always)
     func read<T: Decodable>(_ type: T.Type, at place: Place) throws -> T {
-        do { return try value(type, at: place) } catch {
-            log?.failures.append(Int32(place.offset))
-            throw error
+        do { return try value(type, at: place) } catch { return try recover(from: error, at: place) }
+    }
+
+    /// Throws the error, unless the log has another way to read the value.
+    @inline(never)
+    private func recover<T: Decodable>(from error: any Error, at place: Place) throws -> T {
+        if let readScalar = log?.readScalar, !isHalted, !place.isRawByte, tag(at: place) < Tag.list,
+            let found = readScalar(T.self, Array(input[place.offset..<input.end(at: place.offset)])),
+            let value = found as? T
+        {
+            noteRead(at: place.offset)
+            return value
         }
+        log?.failures.append(Int32(place.offset))
+        throw error
     }
 
     private func value<T: Decodable>(_ type: T.Type, at place: Place) throws -> T {

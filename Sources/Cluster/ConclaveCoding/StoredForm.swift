@@ -2,6 +2,7 @@
 ///
 /// A field is the build's own if the build reads or writes it. Missing fields get their defaults, and unknown ones are
 /// kept. An unknown field, together with a missing one that the writer did not know, counts as a renaming.
+/// ``FieldRule`` decides which fields go.
 package struct StoredForm<Value: Codable> {
     package enum Problem: Error {
         /// The type cannot decode the bytes.
@@ -10,6 +11,8 @@ package struct StoredForm<Value: Codable> {
         case renamed(String)
         /// The new value has no certain place for these unknown fields.
         case wouldLose(String)
+        /// The ``FieldRule`` refuses the loss of these fields.
+        case unlisted([String])
     }
 
     private struct Kept {
@@ -32,6 +35,8 @@ package struct StoredForm<Value: Codable> {
 
     /// Nil if the build knows all stored fields.
     private var kept: Kept?
+    /// See `FieldRule.Action.retain`.
+    private var retained: Kept?
     /// False if the value that was last opened or rewritten decodes without an instance of a class.
     package private(set) var mayHoldObjects = true
 
@@ -43,27 +48,36 @@ package struct StoredForm<Value: Codable> {
     /// - Parameters:
     ///   - audit: Is filled with the reasons for the result.
     ///   - defaults: Returns the encoded value that supplies missing fields. It is called only if one is missing.
-    ///   - mayDrop: Whether an unread field was removed on purpose. It gets nil for a value that has no name, or
+    ///   - mayDrop: Whether the build may remove an unread field. It gets nil for a value that has no name, or
     ///     that the type failed to read.
     package mutating func open(
         _ stored: [UInt8],
+        rule: @autoclosure () -> FieldRule = FieldRule(),
         audit: FieldAudit? = nil,
         defaults: () throws -> [UInt8],
         mayDrop: (FieldPath?) -> Bool
     ) throws -> Value {
         let decoded: Decoded
-        do { decoded = try Self.decode(stored, defaults: defaults) } catch {
+        do { decoded = try Self.decode(stored, readScalar: audit?.readScalar, defaults: defaults) } catch {
             if case Problem.undecodable(let cause) = error { audit?.noteFailure(cause, in: stored) }
             throw error
         }
-        audit?.noteDecoding(of: decoded.bytes, decoded.log, added: decoded.added)
+        Self.note(decoded.added, in: decoded.bytes, decoded.log)
+        audit?.noteDecoding(of: decoded.bytes, decoded.log, added: decoded.added, stored: stored)
         mayHoldObjects = decoded.log.hasObjects
         if decoded.log.isPlainlyComplete(for: decoded.bytes) { return decoded.value }
-        Self.note(decoded.added, in: decoded.bytes, decoded.log)
         let survey = Survey(decoded.bytes, decoded.log)
         if survey.unread.isEmpty { return decoded.value }
         let note = stored.withUnsafeBytes { WriterNote(in: WireBytes(checked: $0)) }
-        try keep(survey, note, of: decoded.value, hasDefaults: !decoded.added.isEmpty, audit, mayDrop)
+        var unread = UnreadFields(survey, note, rule: rule(), mayDrop: mayDrop)
+        if audit == nil, unread.all(to: .drop).count == unread.entries.count { return decoded.value }
+        unread.markOverwritten(try survey.paths(writtenBy: decoded.value, context: nil))
+        audit?.record(unread, in: survey)
+        if case let refused = unread.all(to: .refuse), !refused.isEmpty { throw Problem.unlisted(refused.names) }
+        if case let values = unread.all(to: .retain).map(\.value), !values.isEmpty {
+            retained = Kept(survey: survey, unknown: values, note: note)
+        }
+        try keep(unread, survey, note, of: decoded.value, hasDefaults: !decoded.added.isEmpty, audit)
         return decoded.value
     }
 
@@ -86,31 +100,79 @@ package struct StoredForm<Value: Codable> {
         let survey = Survey(decoded.bytes, decoded.log)
         met.add(survey)
         guard includesUnread else { return survey.knownPaths }
-        return survey.knownPaths.union(survey.unread.filter { $0.kind == .field }.map(\.path))
+        let note = stored.withUnsafeBytes { WriterNote(in: WireBytes(checked: $0)) }
+        let unread = survey.unread.filter { $0.kind == .field && !note.isRetained($0.path) }
+        return survey.knownPaths.union(unread.map(\.path))
+    }
+
+    /// The fields of `old` that `new` lacks, and that the type does not ask for. Sorted. It decodes only `new`.
+    ///
+    /// As in a turn, a field may go with the record or the enum case that holds it.
+    package static func fields(of old: [UInt8], unknownIn new: [UInt8], defaults: () throws -> [UInt8]) throws
+        -> [String]
+    {
+        let decoded = try decode(new, defaults: defaults)
+        let survey = Survey(decoded.bytes, decoded.log)
+        let known = survey.knownPaths.union(survey.unread.map(\.path))
+        let own = new.withUnsafeBytes { WireBytes(checked: $0).nestedFields(dictionaries: survey.dictionaryPaths) }
+        let enums = Set(own.filter(\.mayBeCase).map(\.parent))
+        return old.withUnsafeBytes { old in
+            // Malformed bytes have no fields.
+            guard let input = try? WireBytes(checking: old) else { return [] }
+            let note = WriterNote(in: input)
+            let lost = input.nestedFields(dictionaries: survey.dictionaryPaths).filter { field in
+                if known.contains(field.path) || input[field.offset] == Tag.null { return false }
+                if note.isDerived(field.path) && !note.isRetained(field.path) { return false }
+                if field.mayBeCase && enums.contains(field.parent) { return false }
+                return known.contains(Digest.join(field.parent, Digest.record))
+            }
+            return Set(lost.map(\.name)).sorted()
+        }
+    }
+
+    /// The stored fields that the type asks for in its own encoding too, but does not write. Sorted.
+    ///
+    /// - Parameters:
+    ///   - value: What `open` has made of `stored`.
+    ///   - bytes: The encoding of that value.
+    package static func fields(of stored: [UInt8], unwrittenBy value: Value, encodedAs bytes: [UInt8]) throws
+        -> [String]
+    {
+        func names(_ bytes: [UInt8]) -> UInt64 { bytes.withUnsafeBytes { WireBytes(checked: $0).digestOfNames() } }
+        if stored == bytes || names(stored) == names(bytes) { return [] }
+        let log = ReadLog(findsPairs: false)
+        // `rewrite` refuses bytes that the type cannot decode.
+        guard (try? check(bytes, log)) != nil, !log.absences.isEmpty else { return [] }
+        let survey = Survey(bytes, log)
+        let unwritten = Set(survey.absent).subtracting(try survey.paths(writtenBy: value, context: nil))
+        guard !unwritten.isEmpty else { return [] }
+        let fields = stored.withUnsafeBytes {
+            WireBytes(checked: $0).nestedFields(dictionaries: survey.dictionaryPaths)
+        }
+        return Set(fields.filter { unwritten.contains($0.path) && stored[$0.offset] != Tag.null }.map(\.name)).sorted()
     }
 
     /// Returns the bytes to store for the encoding of a changed value. Throws a ``Problem``.
     ///
     /// - Parameters:
-    ///   - limit: The writer's note is left out if the result would be larger with it.
+    ///   - limit: The writer's note and the retained values are left out if the result would be larger with them.
     ///   - notesDerivedFields: If false, a value with fields that its type does not read gets no note. Release 0.2.0
     ///     changes such a value only if the bytes have the size of its own.
     package mutating func rewrite(_ bytes: [UInt8], limit: Int, notesDerivedFields: Bool) throws -> [UInt8] {
         let log = ReadLog(findsPairs: false)
         let isComplete = try Self.check(bytes, log)
         mayHoldObjects = log.hasObjects
-        if isComplete && kept == nil && log.absences.allSatisfy({ $0.record == 0 }) {
+        if isComplete && kept == nil && retained == nil && log.absences.allSatisfy({ $0.record == 0 }) {
             return log.absences.isEmpty
                 ? bytes : WriterNote(absentAtTop: log.absences).attached(to: bytes, limit: limit)
         }
-        let survey = Survey(bytes, log)
-        var result = bytes
+        let retained = retained.take()
+        var survey = Survey(bytes, log)
         var note = WriterNote(survey)
         if let old = kept {
             guard old.hasPlace,
-                let merged = try? Graft.copy(old.unknown, from: old.survey, into: survey, allowsRemoval: true)
+                let merged = try? Graft.copy(old.unknown, from: old.survey, into: survey, mode: .changed)
             else { throw Problem.wouldLose(old.survey.describe(old.unknown)) }
-            result = merged
             note.addNilFields(of: old.note)
             let log = ReadLog(findsPairs: true)
             _ = try Self.check(merged, log)
@@ -118,12 +180,36 @@ package struct StoredForm<Value: Codable> {
             let paths = Set(old.unknown.map(\.path))
             let unknown = next.unread.filter { paths.contains($0.path) }
             kept = unknown.isEmpty ? nil : Kept(survey: next, unknown: unknown, note: old.note)
+            survey = next
         } else if !notesDerivedFields && !survey.unread.isEmpty
             && !survey.unread.contains(where: { $0.kind == .failed })
         {
             return bytes
         }
-        return note.attached(to: result, limit: limit)
+        if notesDerivedFields, let retained, let stored = add(retained, to: survey, note, limit: limit) {
+            return stored
+        }
+        return note.attached(to: survey.bytes, limit: limit)
+    }
+
+    /// The bytes to store with the retained values. Nil if those do not fit, or would change what the type reads.
+    private mutating func add(_ old: Kept, to survey: Survey, _ note: WriterNote, limit: Int) -> [UInt8]? {
+        let log = ReadLog(findsPairs: true)
+        guard let merged = try? Graft.copy(old.unknown, from: old.survey, into: survey, mode: .retaining),
+            (try? Self.check(merged, log)) != nil, case let next = Survey(merged, log), Graft.readsSame(survey, next)
+        else { return nil }
+        let others = Set(survey.unread.map(\.path))
+        let values = next.unread.filter { !others.contains($0.path) }
+        var note = note
+        for value in values { note.addRetained(value.path) }
+        // A corrected build must not take its nil optionals for renamed ones.
+        note.addNilFields(of: old.note)
+        let stored = note.attached(to: merged, limit: .max)
+        guard !values.isEmpty, stored.count <= limit, values.allSatisfy({ note.isRetained($0.path) }) else {
+            return nil
+        }
+        retained = Kept(survey: next, unknown: values, note: old.note)
+        return stored
     }
 
     /// The paths of the fields that the type reads or writes for `value`, sorted. Dictionary keys are not fields.
@@ -141,12 +227,16 @@ package struct StoredForm<Value: Codable> {
     }
 
     /// Takes each field that `stored` lacks from `defaults`.
-    private static func decode(_ stored: [UInt8], defaults: () throws -> [UInt8]) throws -> Decoded {
+    private static func decode(
+        _ stored: [UInt8],
+        readScalar: FieldAudit.ScalarReader? = nil,
+        defaults: () throws -> [UInt8]
+    ) throws -> Decoded {
         var bytes = stored
         var added = [[[UInt8]]]()
         var source: [UInt8]?
         while true {
-            let log = ReadLog(findsPairs: true)
+            let log = ReadLog(findsPairs: true, readScalar: readScalar)
             do {
                 let value = try WireFormat.decode(Value.self, from: bytes, context: nil, log: log)
                 return Decoded(value: value, bytes: bytes, added: added, log: log)
@@ -186,31 +276,17 @@ package struct StoredForm<Value: Codable> {
     }
 
     private mutating func keep(
+        _ unread: UnreadFields,
         _ survey: Survey,
         _ note: WriterNote,
         of value: Value,
         hasDefaults: Bool,
-        _ audit: FieldAudit?,
-        _ mayDrop: (FieldPath?) -> Bool
+        _ audit: FieldAudit?
     ) throws {
-        var unknown = survey.unread.filter { unread in
-            let isPlaceholder = unread.kind == .positional && survey.bytes[unread.offset] == Tag.null
-            let field = unread.kind == .field ? FieldPath(path: unread.path, parent: unread.parent) : nil
-            return !isPlaceholder && !note.isDerived(unread.path) && !mayDrop(field)
-        }
-        if unknown.isEmpty && audit == nil { return }
-        let own = try survey.paths(writtenBy: value, context: nil)
-        func isOwn(_ unread: Survey.Unread) -> Bool { unread.kind != .failed && own.contains(unread.path) }
-        unknown.removeAll(where: isOwn)
-        if let audit {
-            let stays = Set(unknown.map(\.offset))
-            let dropped = survey.unread.filter { !stays.contains($0.offset) && !isOwn($0) && !note.isDerived($0.path) }
-            audit.noteDropped(dropped, in: survey, lacksFields: !survey.absent.allSatisfy(note.isNil))
-            audit.noteUnknown(unknown, in: survey)
-        }
+        let unknown = unread.all(to: .keep).map(\.value)
         if unknown.isEmpty { return }
         let candidates = unknown.filter { $0.kind == .field || hasDefaults }
-        guard candidates.isEmpty || survey.absent.allSatisfy(note.isNil) else {
+        guard candidates.isEmpty || !unread.lacksFields else {
             throw Problem.renamed(survey.describe(candidates))
         }
         var bytes: [UInt8] = []
@@ -218,7 +294,7 @@ package struct StoredForm<Value: Codable> {
         try WireFormat.encode(value, into: &bytes, context: nil, for: .transport)
         let hasPlace =
             (try? Self.check(bytes, log)) != nil
-            && (try? Graft.copy(unknown, from: survey, into: Survey(bytes, log), allowsRemoval: false)) != nil
+            && (try? Graft.copy(unknown, from: survey, into: Survey(bytes, log), mode: .unchanged)) != nil
         audit?.canKeepUnknown = hasPlace
         kept = Kept(survey: survey, unknown: unknown, note: note, hasPlace: hasPlace)
     }

@@ -240,7 +240,7 @@ extension WireFormat {
         }
         if log.isPlainlyComplete(for: bytes) { return value }
         let survey = Survey(bytes, log)
-        audit?.noteDropped(survey.unread.filter { $0.kind == .failed }, in: survey, lacksFields: false)
+        audit?.noteDropped(survey.unread.filter { $0.kind == .failed }, in: survey)
         var unknown = survey.unread.filter { $0.kind != .failed && bytes[$0.offset] != Tag.null }
         if unknown.isEmpty { return value }
         let own = try survey.paths(writtenBy: value, context: encodingContext())

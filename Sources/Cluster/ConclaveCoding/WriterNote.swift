@@ -3,6 +3,9 @@
 /// The note is a field before the first field of the first record, and has the same name. The last field of a name
 /// counts, so no decoder sees the note. Its value is bytes: C0 DE, then four bytes for each entry, lowest first.
 /// An entry is the upper 31 bits of a path, and a bit that says whether the field is `derived`.
+///
+/// A retained field has two derived entries: its path, and its path with the step `Digest.record`. Releases up to 0.6.0
+/// know only the first, so they drop the field and refuse nothing.
 struct WriterNote {
     private static var magic: [UInt8] { [0xC0, 0xDE] }
     private static var mostEntries: Int { 1024 }
@@ -42,6 +45,14 @@ struct WriterNote {
 
     /// Whether the writer wrote this field, but does not read it.
     func isDerived(_ path: UInt64) -> Bool { find(Self.entry(path, isDerived: true)).isFound }
+
+    /// Whether the writer has only retained this field: see `FieldRule.Action.retain`.
+    func isRetained(_ path: UInt64) -> Bool { isDerived(path) && isDerived(Digest.join(path, Digest.record)) }
+
+    mutating func addRetained(_ path: UInt64) {
+        insert(Self.entry(path, isDerived: true))
+        insert(Self.entry(Digest.join(path, Digest.record), isDerived: true))
+    }
 
     mutating func addNilFields(of other: WriterNote) {
         for entry in other.entries where entry & 1 == 0 { insert(entry) }

@@ -5,6 +5,7 @@ public import Conclave
 ///
 ///     struct Counter: DurableBehavior {
 ///         static let kind = "counter"
+///         static let listsAllRemovedFields = true
 ///         enum Message: Codable { case add(Int, Reply<Int>) }
 ///         var total = 0
 ///
@@ -23,11 +24,12 @@ public import Conclave
 ///
 /// A field is *unknown* to a build that neither reads nor writes it. The build preserves such a field until a turn
 /// removes the struct, dictionary entry, enum case or element that holds it, or calls ``Turn/delete()``. To remove a
-/// field from stored state, raise ``version``.
+/// field from stored state, raise ``version`` and list the field in ``removedFields``.
 ///
 /// A build refuses a turn that could lose data. The turn fails with `incompatible` if:
 ///
 /// - The state has a higher version, or cannot be decoded.
+/// - The type declares ``listsAllRemovedFields``, and the state would lose a field that is not listed.
 /// - A field seems renamed: the state has an unknown field, and this build has a field that the state's writer did not
 ///   know.
 /// - `init(from:)` has caught an error in decoding a value, and the turn would overwrite that value.
@@ -47,9 +49,9 @@ public protocol DurableBehavior: Codable, SendableMetatype {
     ///
     /// Adding a field needs no new version. State of a higher version is refused and kept.
     ///
-    /// State of a lower version loses the fields that this build does not know. There is one exception, which protects
-    /// a rollback within a version. The cluster records the fields of every build that has hosted this version, and a
-    /// recorded field is kept.
+    /// State of a lower version loses the fields that this build does not know, as far as ``listsAllRemovedFields``
+    /// allows. One exception protects a rollback within a version: the cluster records the fields of every build that
+    /// has hosted this version, and a recorded field is kept.
     ///
     /// The record has the fields of the value of `init()`. To add those inside collections, optionals and enums, the
     /// first build of a version surveys the states of lower versions, while it runs turns. If that survey has met no
@@ -61,8 +63,17 @@ public protocol DurableBehavior: Codable, SendableMetatype {
 
     /// The fields that you have removed on purpose by raising ``version``, such as `items.note`; none by default.
     ///
-    /// A ``TypeReport`` does not report their loss. The list has no effect on turns.
+    /// Use the stored names. Keep a name in the list as long as a state, a backup or an export may have that field. A
+    /// ``TypeReport`` does not report the loss of these fields.
     static var removedFields: Set<String> { get }
+
+    /// Whether a stored field is dropped only if ``removedFields`` lists it; false by default. Set it in each new type.
+    ///
+    /// If true, any other loss is refused with `incompatible`, the field and the remedy: by the checks of types, turns,
+    /// reads, indexes, feeds, imports, repairs and migrations. The state stays unchanged.
+    ///
+    /// If false, a raised ``version`` also removes fields that are not listed. <doc:TypeChecks> has both rules.
+    static var listsAllRemovedFields: Bool { get }
 
     /// Whether a request id that comes again with other arguments is refused with `invalid`; false by default.
     ///
@@ -102,6 +113,9 @@ extension DurableBehavior {
 
     /// None.
     public static var removedFields: Set<String> { [] }
+
+    /// A raised version may also remove fields that are not listed.
+    public static var listsAllRemovedFields: Bool { false }
 
     /// Only the case of a retried message is compared.
     public static var comparesRetriedArguments: Bool { false }

@@ -44,7 +44,7 @@ final class OpenedState<Actor: DurableBehavior> {
         var defaults: [UInt8]?
         let value: Actor
         do {
-            value = try form.open(stored.bytes, audit: audit) {
+            value = try form.open(stored.bytes, rule: Actor.fieldRule, audit: audit) {
                 let bytes = try Self.encode(Actor(), limit: .max)
                 defaults = bytes
                 return bytes
@@ -59,20 +59,24 @@ final class OpenedState<Actor: DurableBehavior> {
         self.form = form
         self.defaults = defaults
         baseline = willSave ? try Self.encode(value, limit: .max) : []
+        // A read has the value of a field that `encode(to:)` forgets, so it need not pay for this.
+        if willSave || audit != nil {
+            let refused = try value.refusedFields(unwrittenOf: stored, encoded: willSave ? baseline : nil)
+            audit?.refused = refused
+            guard refused.isEmpty else { throw Self.refusal(actor, StoredForm<Actor>.Problem.unlisted(refused)) }
+        }
         self.value = consume value
     }
 
-    /// Like `init`, but refuses an older state whose dropped fields seem renamed. A turn drops them.
+    /// Like `init`, but refuses an older state whose dropped fields seem renamed. A turn retains them.
     static func withoutRenames(_ stored: StoredState, of actor: ActorKey, recorded: Set<UInt64>, willSave: Bool) throws
         -> OpenedState
     {
         let audit = stored.version < version ? FieldAudit() : nil
         let opened = try OpenedState(stored, of: actor, fieldsOfVersion: recorded, willSave: willSave, audit: audit)
-        guard let audit, audit.mayReplaceDropped else { return opened }
-        let lost = audit.dropped.filter { !Actor.removedFields.contains($0) }
-        guard !lost.isEmpty else { return opened }
-        let advice = "Keep a renamed field's stored name with CodingKeys, or list a removed field in `removedFields`"
-        throw unusable(actor, "would lose fields that seem renamed: \(lost.joined(separator: ", "))", advice)
+        guard let audit, audit.mayReplaceDropped, !audit.unlisted.isEmpty else { return opened }
+        let lost = audit.unlisted.joined(separator: ", ")
+        throw unusable(actor, "would lose fields that seem renamed: \(lost)", FieldTexts.remedyForLoss)
     }
 
     var mayHoldObjects: Bool { form.mayHoldObjects }
@@ -106,19 +110,15 @@ final class OpenedState<Actor: DurableBehavior> {
 
     /// The state to store for the value as it was opened or last saved, with this build's version. Throws like `save`.
     func rewritten() throws -> StoredState {
-        let limit = DurableLimit.stateBytes
         let stored: [UInt8]
         do {
-            stored = try form.rewrite(baseline, limit: limit, notesDerivedFields: areFieldsDeclared)
+            stored = try form.stateBytes(for: baseline, notesDerivedFields: areFieldsDeclared)
         } catch StoredForm<Actor>.Problem.undecodable(let error) {
             throw ClusterError(.invalid, "the new state of \(actor) cannot be decoded again: \(error)")
         } catch {
             throw Self.refusal(actor, error)
         }
-        guard stored.count <= limit else {
-            throw ClusterError(.limit, "a durable actor's state has at most \(limit) bytes. Split the data")
-        }
-        return StoredState(version: Self.version, bytes: stored)
+        return try Actor.state(withBytes: stored)
     }
 
     private static func encode(_ value: Actor, limit: Int) throws -> [UInt8] {
@@ -138,11 +138,41 @@ final class OpenedState<Actor: DurableBehavior> {
         case .wouldLose(let fields):
             let advice = "Upgrade this server, or raise `version` if the fields were removed on purpose"
             return unusable(actor, "has fields that this build does not know and cannot keep: \(fields)", advice)
+        case .unlisted(let fields):
+            return unusable(actor, FieldTexts.loss(ofUnlisted: fields), FieldTexts.remedyForUnlisted)
         case .undecodable(let error): cause = error
         case nil: break
         }
         let advice = "Make a new field optional, or read the old form in init(from:)"
         return unusable(actor, "is unreadable for this build: \(cause)", advice)
+    }
+}
+
+extension DurableBehavior {
+    static var fieldRule: FieldRule { FieldRule(removed: removedFields, isComplete: listsAllRemovedFields) }
+
+    /// The fields of this value's stored state that `encode(to:)` leaves out, and that the rule protects.
+    func refusedFields(unwrittenOf stored: StoredState, encoded: [UInt8]? = nil) throws -> [String] {
+        guard Self.listsAllRemovedFields else { return [] }
+        let bytes = try encoded ?? encodeDurable(self, as: "a durable actor's state", limit: .max)
+        return try StoredForm.fields(of: stored.bytes, unwrittenBy: self, encodedAs: bytes)
+            .filter { Self.fieldRule.refusesLoss(of: $0) }
+    }
+
+    static func state(withBytes bytes: [UInt8]) throws(ClusterError) -> StoredState {
+        let limit = DurableLimit.stateBytes
+        guard bytes.count <= limit else {
+            throw ClusterError(.limit, "a durable actor's state has at most \(limit) bytes. Split the data")
+        }
+        return StoredState(version: UInt64(clamping: version), bytes: bytes)
+    }
+}
+
+extension StoredForm where Value: DurableBehavior {
+    /// Like `rewrite`. A type that lists all removed fields needs the note, or it would refuse its derived fields.
+    mutating func stateBytes(for bytes: [UInt8], notesDerivedFields: Bool) throws -> [UInt8] {
+        if Value.listsAllRemovedFields { return try rewrite(bytes, limit: .max, notesDerivedFields: true) }
+        return try rewrite(bytes, limit: DurableLimit.stateBytes, notesDerivedFields: notesDerivedFields)
     }
 }
 

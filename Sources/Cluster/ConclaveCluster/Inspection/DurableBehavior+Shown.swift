@@ -16,6 +16,7 @@ extension DurableBehavior {
             hasOtherFields = true
             return true
         }
+        if (try? value?.refusedFields(unwrittenOf: stored)) != [] { hasOtherFields = true }
         return value.flatMap { ShownValue($0, stored: hasOtherFields || lacksFields ? stored.bytes : nil) }
     }
 

@@ -12,13 +12,15 @@ extension DurableBehavior {
         guard stored.version <= UInt64(clamping: version) else { return nil }
         var form = StoredForm<Self>()
         var hasOtherFields = false
-        let value = try? form.open(stored.bytes) {
+        let value = try? form.open(stored.bytes, rule: fieldRule) {
             try encodeDurable(Self(), limit: .max)
         } mayDrop: { _ in
             hasOtherFields = true
             return stored.version < UInt64(clamping: version)
         }
-        guard let value, let json = try? TypedJSON.text(of: value) else { return nil }
+        guard let value, (try? value.refusedFields(unwrittenOf: stored)) == [],
+            let json = try? TypedJSON.text(of: value)
+        else { return nil }
         guard mustBeExact else { return json }
         guard !hasOtherFields, let copy = try? TypedJSON.read(Self.self, from: json, dates: .refused),
             let digest = try? WireFormat.contentDigest(of: value)
@@ -30,22 +32,27 @@ extension DurableBehavior {
     static func editableJSON(of stored: StoredState, _ actor: ActorKey) -> String? {
         let audit = FieldAudit()
         guard let opened = try? OpenedState<Self>(stored, of: actor, willSave: false, audit: audit),
-            audit.dropped.isEmpty, audit.canKeepUnknown
+            audit.dropped.isEmpty, audit.retained.isEmpty, audit.canKeepUnknown
         else { return shownState(stored)?.json }
         return try? TypedJSON.text(of: opened.value)
     }
 
-    /// The state for a line of an import.
+    /// The state for a line of an import, and the fields of the line that it lacks.
     ///
     /// - Parameter writer: the version of the build that has exported it. As for stored state, missing fields then come
     ///   from `init()`, and a lower version may lose fields.
-    static func state(importing tree: JSONTree, writer: UInt64?, dates: NumericDates) throws -> StoredState {
+    static func state(importing tree: JSONTree, writer: UInt64?, dates: NumericDates) throws -> (
+        state: StoredState, dropped: [String]
+    ) {
         let own = UInt64(clamping: version)
         guard writer ?? 0 <= own else { throw higherVersion(writer ?? 0) }
-        let value = try TypedJSON.decode(Self.self, from: tree, mayDrop: writer ?? own < own, dates: dates) {
+        let value = try TypedJSON.decode(Self.self, from: tree, mayDrop: true, dates: dates) {
             writer == nil ? nil : try? JSONTree(parsing: Array(TypedJSON.text(of: Self()).utf8))
         }
-        return try stored(value)
+        let isExact = try writer ?? own == own && tree.matches(TypedJSON.requireAll(of: tree, in: value))
+        let dropped = isExact ? [] : try fields(of: tree, lostIn: value)
+        try requireListed(dropped, lostBy: "the state")
+        return (try stored(value), dropped)
     }
 
     /// The state that replaces `old`. As in a turn, it keeps the fields that this build does not know.
@@ -61,13 +68,20 @@ extension DurableBehavior {
     ) throws -> (state: StoredState, isFresh: Bool, hints: TypeHints) {
         guard old.version <= UInt64(clamping: version) else { throw higherVersion(old.version) }
         let audit = FieldAudit()
+        // An empty record would stand for a member of release 0.2.0, beside which there are no repairs.
+        let recorded = fieldsOfVersion.isEmpty ? fieldsOnceHosted([:]) : fieldsOfVersion
         guard mayOpen,
-            let opened = try? OpenedState<Self>(old, of: actor, fieldsOfVersion: fieldsOfVersion, audit: audit),
+            let opened = try? OpenedState<Self>(old, of: actor, fieldsOfVersion: recorded, audit: audit),
             audit.canKeepUnknown
         else {
             let value = try TypedJSON.decode(Self.self, from: tree, dates: NumericDates(inUnreadable: old.bytes))
             if audit.hasCaughtErrors { try TypedJSON.requireValues(of: tree, in: value) }
-            return (try stored(value), true, TypeHints(of: value))
+            let new = try stored(value)
+            if listsAllRemovedFields {
+                let lost = try fields(of: tree, lostIn: value) + fields(of: old, lostIn: new, mayOpen: mayOpen)
+                try requireListed(lost, lostBy: "the state of \(actor)")
+            }
+            return (new, true, TypeHints(of: value))
         }
         let dates = NumericDates(of: opened.value)
         var hints = TypeHints(of: opened.value)
@@ -75,7 +89,7 @@ extension DurableBehavior {
         do { edited = try TypedJSON.decode(Self.self, from: tree, dates: dates) } catch {
             // The inspector shows the stored form if the type has other fields than the state. A default must not take
             // the place of a value that the operator has seen.
-            guard !audit.mayReplaceDropped || Set(audit.dropped).isSubset(of: removedFields),
+            guard !audit.mayReplaceDropped || audit.unlisted.isEmpty,
                 let shown = try? JSONTree(parsing: Array(untypedJSON(old.bytes).utf8)),
                 let typed = try? JSONTree(parsing: Array(TypedJSON.text(of: opened.value).utf8))
             else { throw error }
@@ -105,10 +119,10 @@ extension DurableBehavior {
         let limit = DurableLimit.stateBytes
         let bytes = try encodeDurable(value, as: "a durable actor's state", limit: limit)
         var form = StoredForm<Self>()
-        guard let noted = try? form.rewrite(bytes, limit: limit, notesDerivedFields: true) else {
+        guard let noted = try? form.stateBytes(for: bytes, notesDerivedFields: true) else {
             throw ClusterError(.invalid, "the type cannot decode this state again once it is stored")
         }
-        return StoredState(version: UInt64(clamping: version), bytes: noted)
+        return try state(withBytes: noted)
     }
 
     private static func higherVersion(_ found: UInt64) -> ClusterError {

@@ -30,7 +30,7 @@ extension ActorCluster {
 /// | `invalid`, `limit` | the JSON or another argument cannot be used, or the cluster is full |
 /// | `notFound` | the key, the job or the kind does not exist, or this server has no type for it |
 /// | `conflict` | the value has changed since it was read, or it is in use |
-/// | `incompatible` | the state has a higher version, or a server of release 0.3.0 is a member |
+/// | `incompatible` | the state has a higher version or would lose a field, or a server of release 0.3.0 is a member |
 /// | `noMajority`, `timeout`, `stopped` | the cluster has not answered |
 ///
 /// A `timeout` limits each step of a call, of which there are up to four. See <doc:WhenSomethingGoesWrong>.
@@ -51,7 +51,7 @@ public struct DurableRepairs: Sendable {
         public internal(set) var wasRepeated = false
         /// The number of states or jobs that were replaced, removed or imported.
         public internal(set) var count = 0
-        /// Up to 20 fields of an unreadable value that its replacement lacks.
+        /// Up to 20 fields of an unreadable value that its replacement lacks, or up to 100 that an import drops.
         public internal(set) var droppedFields: [String] = []
         /// What the handler has done with each reply of a message.
         public internal(set) var answers: [Answer] = []
@@ -153,7 +153,8 @@ public struct DurableRepairs: Sendable {
     /// Replaces a state, if it still has this revision. Its timers and messages stay.
     ///
     /// As in a turn, stored fields that this server's type does not know are kept. If the type cannot read the old
-    /// state, nothing of it is kept, and ``Receipt/droppedFields`` names what is lost.
+    /// state, nothing of it is kept, and ``Receipt/droppedFields`` names what is lost. With
+    /// ``DurableBehavior/listsAllRemovedFields``, the loss of an unknown field that is not listed is refused.
     @discardableResult
     public func replaceState(
         _ key: String,

@@ -1,4 +1,5 @@
 import ConclaveClusterState
+import ConclaveText
 
 #if canImport(FoundationEssentials)
     import FoundationEssentials
@@ -22,6 +23,21 @@ struct ImportProgress: Codable, Sendable {
     var openExports = 0
     /// Whether a line has the key by which the table knows an earlier import with this request id.
     var hasEarlierKey = false
+    /// Optional, because the progress from a server of release 0.6.0 lacks it.
+    var droppedFields: [String]?
+
+    private static let droppedLimit = 100
+
+    /// Warns of each field once.
+    mutating func add(dropped fields: [String], line: UInt64) {
+        for field in fields.map({ $0.printable(limitBytes: 130) }) where droppedFields?.contains(field) != true {
+            guard droppedFields?.count ?? 0 < Self.droppedLimit else {
+                return plan.warn("the import drops more fields than these \(Self.droppedLimit)")
+            }
+            droppedFields = (droppedFields ?? []) + [field]
+            plan.warn("the import drops the field '\(field)', first in line \(line). This build does not keep it")
+        }
+    }
 
     var encoded: [UInt8] {
         let encoder = JSONEncoder()

@@ -116,11 +116,14 @@ package struct StateImport: Sendable {
         if !replaces, let index = found.states.firstIndex(where: { $0 != nil }) {
             return try RepairAnswer(result: .exists, number: rows[index].entry.line).receipt(for: .importPart(part))
         }
+        var replaced: [(old: StoredState, new: ImportPart.Entry)] = []
         for (row, (state, fields)) in zip(rows, zip(found.states, try await differences(replacements))) {
             guard state?.version != row.entry.state.version || !fields.isEmpty else { continue }
             try plan(row, replacing: state, fields, origin: found.origin)
             part.entries.append(row.entry)
+            if let state { replaced.append((state, row.entry)) }
         }
+        try await planLosses(of: replaced)
         guard isLast else { return try await pass(repairs.isDryRun ? nil : part, checksPlans: found.checksPlans) }
         return try await commit(part, checksPlans: found.checksPlans)
     }
@@ -182,7 +185,8 @@ package struct StateImport: Sendable {
         }
         var plan = progress.plan
         plan.identify(request, progress.content, progress.replaced.value)
-        let receipt = DurableRepairs.Receipt(count: progress.keyCount, plan: plan)
+        let dropped = progress.droppedFields?.sorted() ?? []
+        let receipt = DurableRepairs.Receipt(count: progress.keyCount, droppedFields: dropped, plan: plan)
         guard try repairs.mayCommit(plan) else {
             await abandon()
             return receipt
@@ -206,7 +210,10 @@ package struct StateImport: Sendable {
     private mutating func note(_ lines: [StateLine], of part: ImportPart) throws {
         for line in lines {
             if let mark = line.mark { progress.openExports += mark == .begins ? 1 : -1 }
-            if line.entry != nil { progress.keyCount += 1 }
+            if let entry = line.entry {
+                progress.keyCount += 1
+                progress.add(dropped: line.droppedFields, line: entry.line)
+            }
             let named = line.entry.map { ($0.key, $0.line) } ?? line.removed.map { ($0.key, $0.line) }
             guard let (key, number) = named, let other = lineOfKey.updateValue(number, forKey: key) else { continue }
             _ = try RepairAnswer(result: .duplicate, number: number, otherLine: other).receipt(for: .importPart(part))
@@ -271,6 +278,23 @@ package struct StateImport: Sendable {
         } catch is CoderTrap {
             let place = current.withLock { $0 }.map { "line \($0)" } ?? "a line from \(first) on"
             throw ClusterError(.invalid, "\(place): the program's Codable code has trapped for this state")
+        }
+    }
+
+    /// Refuses or reports the fields of replaced states that this build does not know.
+    private mutating func planLosses(of replaced: [(old: StoredState, new: ImportPart.Entry)]) async throws {
+        guard !replaced.isEmpty, let type = repairs.type(of: kind) else { return }
+        let digest = replaced.reduce(request.digest) { $0.mixed &+ $1.old.bytes.revision }
+        let find = { [repairs, timeout] (mayOpen: Bool) async throws -> [[String]] in
+            try await repairs.cluster.isolated(digest &+ (mayOpen ? 1 : 0), timeout: timeout) {
+                try replaced.map { try type.fields(of: $0.old, lostIn: $0.new.state, mayOpen: mayOpen) }
+            }
+        }
+        let losses: [[String]]
+        do { losses = try await find(true) } catch is CoderTrap { losses = try await find(false) }
+        for (change, fields) in zip(replaced, losses) {
+            try type.requireListed(fields, lostBy: "line \(change.new.line): the stored state")
+            progress.add(dropped: fields, line: change.new.line)
         }
     }
 

@@ -41,6 +41,8 @@ struct StateLine: Sendable {
     /// The `DurableTable.origin` of the export. A revision means nothing in another cluster.
     var cluster: String?
     var mark: Mark?
+    /// The fields of the line that `entry` lacks.
+    var droppedFields: [String] = []
     var removed: (key: ClusterName, line: UInt64, removal: Removal)?
 
     /// With a type, it runs the program's code.
@@ -120,7 +122,9 @@ struct StateLine: Sendable {
             throw ClusterError(.notFound, "this server has no type for the kind \(kind). Ask one that hosts it")
         }
         let isOldExport = version != nil && result.revision == nil && tree["kind"] == nil
-        let state = try type.state(importing: json, writer: version, dates: isOldExport ? .withoutText : .refused)
+        let dates: NumericDates = isOldExport ? .withoutText : .refused
+        let (state, dropped) = try type.state(importing: json, writer: version, dates: dates)
+        result.droppedFields = dropped
         result.entry = ImportPart.Entry(key: key, line: line, state: state)
         return result
     }

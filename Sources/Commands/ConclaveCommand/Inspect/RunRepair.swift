@@ -88,7 +88,8 @@ struct RepairRun {
         lines += report.answers.map { $0.valueJSON.map { "answer: \($0)" } ?? "no answer: \($0.error ?? "")" }
         if !report.droppedFields.isEmpty, !repair.isDryRun {
             lines.append(
-                "these fields of the unreadable value are gone: " + report.droppedFields.joined(separator: ", ")
+                "these unread fields are gone: "
+                    + report.droppedFields.joined(separator: ", ")
             )
         }
         return (lines.map(\.printable) + (report.plan?.stepLines ?? [])).map { $0 + "\n" }.joined()

@@ -27,9 +27,13 @@ final class SampleCheck: @unchecked Sendable {
         }
 
         /// Removes all but the states that conflict with the outline, or have a higher version. It decodes nothing.
-        mutating func keepConflicts(with outline: Outline, version: Int) {
+        ///
+        /// A type that lists all removed fields may refuse any state of a lower version, so those stay too.
+        mutating func keepConflicts(with outline: Outline, of type: any DurableBehavior.Type) {
+            let own = UInt64(clamping: type.version)
+            let versions = (type.listsAllRemovedFields ? own : 0)...own
             shards = shards.compactMap { shard in
-                let states = shard.states.filter { $1.version > version || outline.conflicts(with: $1.bytes) }
+                let states = shard.states.filter { !versions.contains($1.version) || outline.conflicts(with: $1.bytes) }
                 return states.isEmpty ? nil : KeyedParts(shard.id, states: states)
             }
         }

@@ -1,6 +1,5 @@
 import ConclaveClusterState
 import ConclaveCoding
-import ConclaveText
 
 /// How one stored value differs from this build's type. The code of turns and jobs decides, and this explains it.
 struct TypeDifference: Sendable {
@@ -31,21 +30,38 @@ extension TypeDifference {
         fieldsOfVersion: Set<UInt64>,
         audit: FieldAudit
     ) -> [Self] {
+        let value: Actor
         do {
-            _ = try OpenedState<Actor>(
+            value = try OpenedState<Actor>(
                 stored,
                 of: actor,
                 fieldsOfVersion: fieldsOfVersion,
                 willSave: false,
                 audit: audit
-            )
+            ).value
         } catch {
             if stored.version > UInt64(clamping: Actor.version) { return [higher(stored.version, than: Actor.version)] }
+            if !audit.refused.isEmpty { return [unlisted(audit.refused)] }
             return [audit.unknown.isEmpty ? unreadable(audit, error) : renamed(audit)]
         }
         guard audit.canKeepUnknown else { return [unkeepable(audit)] }
-        let lost = audit.dropped.filter { !Actor.removedFields.contains($0) }
-        return (lost.isEmpty ? [] : [dropped(lost, audit)]) + (audit.unknown.isEmpty ? [] : [kept(audit)])
+        var found: [Self] = []
+        if !audit.unlisted.isEmpty { found.append(dropped(audit.unlisted, audit)) }
+        if !audit.unknown.isEmpty { found.append(kept(audit)) }
+        if !audit.retained.isEmpty { found.append(retained(audit.retained)) }
+        // A type without the declaration passes the checks of release 0.6.0 with these differences.
+        let severity: Severity = Actor.listsAllRemovedFields ? .problem : .note
+        if !audit.numbersAsDates.isEmpty { found.append(numbersAsDates(audit.numbersAsDates, severity)) }
+        do {
+            let fields = try audit.varyingDefaults(of: value) {
+                try Actor.read(stored, of: actor, recorded: fieldsOfVersion)
+            }
+            if !fields.isEmpty { found.append(varying(fields, severity)) }
+        } catch {
+            let cause = "has defaults that cannot be compared: \(error)"
+            found.append(Self(effect: .unchecked, severity: .note, cause: cause, remedy: "Correct the type's coding"))
+        }
+        return found
     }
 
     /// For a stored message, or the input of a job.
@@ -146,13 +162,42 @@ extension TypeDifference {
     private static func dropped(_ fields: [String], _ audit: FieldAudit) -> Self {
         var cause = "loses \(list(fields)) at its next change, because it has a lower version"
         if !audit.defaulted.isEmpty { cause += ". It gets the default of \(list(audit.defaulted))" }
+        if audit.mayReplaceDropped { cause += ". Where it can, a turn retains the old values for a corrected build" }
         return Self(
             effect: .dropped,
             severity: audit.mayReplaceDropped ? .problem : .doubt,
             fields: fields,
             cause: cause,
-            remedy: "Keep a renamed field's stored name with CodingKeys, or list a removed field in `removedFields`"
+            remedy: FieldTexts.remedyForLoss
         )
+    }
+
+    private static func unlisted(_ fields: [String]) -> Self {
+        let cause = "is refused, because it \(FieldTexts.loss(ofUnlisted: fields))"
+        return Self(
+            effect: .refused,
+            severity: .problem,
+            fields: fields,
+            cause: cause,
+            remedy: FieldTexts.remedyForUnlisted
+        )
+    }
+
+    private static func retained(_ fields: [String]) -> Self {
+        let cause = "retains the old values of fields that seem replaced: \(list(fields))"
+        return Self(effect: .kept, severity: .note, fields: fields, cause: cause, remedy: FieldTexts.remedyForUnlisted)
+    }
+
+    private static func numbersAsDates(_ fields: [String], _ severity: Severity) -> Self {
+        let cause = "has numbers that this build reads as dates, in seconds since 2001: \(list(fields))"
+        let remedy = "Keep the stored type, or convert the number in init(from:)"
+        return Self(effect: .altered, severity: severity, fields: fields, cause: cause, remedy: remedy)
+    }
+
+    private static func varying(_ fields: [String], _ severity: Severity) -> Self {
+        let cause = "lacks fields whose default differs between reads, the feed and a turn: \(list(fields))"
+        let remedy = "Give the field a constant default, or make it optional and set it in a turn"
+        return Self(effect: .altered, severity: severity, fields: fields, cause: cause, remedy: remedy)
     }
 
     private static func kept(_ audit: FieldAudit) -> Self {
@@ -171,8 +216,5 @@ extension TypeDifference {
         audit.defaulted.isEmpty ? "an optional field of this build" : list(audit.defaulted)
     }
 
-    private static func list(_ fields: [String]) -> String {
-        let shown = fields.prefix(16).map { "'\($0.printable(limitBytes: 130))'" }.joined(separator: ", ")
-        return fields.count > 16 ? "\(shown) and \(fields.count - 16) more" : shown
-    }
+    private static func list(_ fields: [String]) -> String { FieldTexts.list(fields) }
 }

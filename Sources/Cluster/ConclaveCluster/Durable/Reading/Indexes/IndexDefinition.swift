@@ -73,8 +73,9 @@ final class IndexDefinition: Sendable, CustomStringConvertible {
         case .failure(let error):
             let (values, isPlain) = Self.values(of: converter.fields, in: found.state.bytes, topNames)
             let refusal = ClusterError(error.reason, "\(self) is incomplete, because \(error)")
-            // After `limit`, the state may be sound, and have other values than the stored ones.
-            guard isPlain, error.reason != .limit else { return Listing(entries: .failure(refusal)) }
+            // After `limit` or a refused loss, the state may be sound, and have other values than the stored ones.
+            let mayBeRefusedLoss = converter.type.listsAllRemovedFields && found.state.version < converter.version
+            guard isPlain, error.reason != .limit, !mayBeRefusedLoss else { return Listing(entries: .failure(refusal)) }
             return Listing(entries: entries(for: found.key, values, in: found.state.bytes))
         }
     }
