@@ -11,6 +11,7 @@ private nonisolated let renewal = JobKind("renewal", input: Int.self, outcome: S
 
 private struct Subscription: DurableBehavior {
     static let kind = "subscription"
+    static let listsAllRemovedFields = true
     enum Message: Codable { case begin, bill, charged(JobOutcome<Done>) }
     var month = 0
     var paid = 0

@@ -10,6 +10,7 @@ import Testing
 
 private struct Library: DurableAgentState {
     static let kind = "library"
+    static let listsAllRemovedFields = true
     static let functions: [any AgentFunction<Library>.Type] = [Lend.self]
     var readers: [String: String] = [:]
 }

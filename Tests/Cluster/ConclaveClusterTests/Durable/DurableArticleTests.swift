@@ -29,6 +29,7 @@ private struct Account: DurableBehavior {
 
 private struct Session: DurableBehavior {
     static let kind = "session"
+    static let listsAllRemovedFields = true
     enum Message: Codable { case visit, expire }
     var visits = 0
 
@@ -44,6 +45,7 @@ private struct Session: DurableBehavior {
 
 private struct Report: DurableBehavior {
     static let kind = "report"
+    static let listsAllRemovedFields = true
     enum Message: Codable { case begin, midnight }
 
     mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {

@@ -11,6 +11,7 @@ private nonisolated let charge = JobKind("charge", input: Int.self, outcome: Inv
 
 private struct Invoice: DurableBehavior {
     static let kind = "invoice"
+    static let listsAllRemovedFields = true
     enum Message: Codable { case pay(cents: Int), charged(JobOutcome<String>) }
     var outcome: JobOutcome<String>?
 
@@ -26,6 +27,7 @@ private nonisolated let report = JobKind("report", input: Date.self, outcome: Ni
 
 private struct Nightly: DurableBehavior {
     static let kind = "nightly"
+    static let listsAllRemovedFields = true
     enum Message: Codable { case begin, due, reported(JobOutcome<Done>) }
     var next: Date?
     var isBusy = false

@@ -9,6 +9,7 @@ import Testing
 
 private struct Booking: DurableBehavior {
     static let kind = "booking"
+    static let listsAllRemovedFields = true
     enum Message: Codable { case book(show: String, prices: [Decimal], Reply<Done>), refund(Reply<Done>) }
     var show = "", prices: [Decimal] = [], isRefunded = false
     var total: Decimal { isRefunded ? 0 : prices.reduce(0, +) }

@@ -21,6 +21,7 @@ private struct FirstOrder: DurableBehavior {
 
 private struct Order: DurableBehavior {
     static let kind = "order"
+    static let listsAllRemovedFields = true
     static let version = 1
     var customer = ""
     var items: [String] = []
