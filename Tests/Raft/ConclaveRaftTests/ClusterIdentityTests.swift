@@ -108,6 +108,19 @@ struct ClusterIdentityTests {
         #expect(verdicts == [false, false, true, true])
     }
 
+    @Test("a corrected mistake no longer counts, and a founder that began again is told")
+    func laterAdvice() {
+        var healthy = Server(1, identity: 7)
+        _ = healthy.state.isAtFault(refusedBy: NodeID(2), incarnation: 202)
+        #expect(healthy.hear(Server(2, identity: 7)) == .accept)
+        var founder = Server(1, voters: [1], base: 200).state
+        let verdicts = [
+            healthy.state.isAtFault(refusedBy: NodeID(3), incarnation: 203),
+            founder.isAtFault(refusedBy: NodeID(2), incarnation: 102),
+        ]
+        #expect(verdicts == [false, true])
+    }
+
     @Test("a stamp keeps its value on the wire, and a damaged one changes no message")
     func bytes() throws {
         let message = WireMessage.notMember(LogIndex(5))

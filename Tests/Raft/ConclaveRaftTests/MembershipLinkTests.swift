@@ -108,7 +108,7 @@ struct MembershipLinkTests {
     func metBeforeFounding() {
         let two = NodeID(2)
         let known = KnownIncarnations(Configuration(voters: [n1, n2, n3]))
-        #expect(known.admit(two, 7, isFounded: false) && known.admit(two, 8, isFounded: false))
+        #expect(known.admit(two, 7, isBound: false) && known.admit(two, 8, isBound: false))
         #expect(!known.admit(two, 7) && known.admit(two, 8))
     }
 

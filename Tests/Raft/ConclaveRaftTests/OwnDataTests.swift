@@ -45,6 +45,8 @@ import Testing
 
     private let folder = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
     private let network = RaftNetwork()
+    /// The ports of nodes 1 and 2. Without them, the nodes use `network`.
+    private var ports: [RaftPort] = []
 
     init() throws { try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true) }
 
@@ -65,7 +67,7 @@ import Testing
             options,
             machine: Tokens(),
             storage: storage(name),
-            transport: .inMemory(network),
+            transport: ports.isEmpty ? .inMemory(network) : .tcp(ports[Int(number) - 1], peers: [:]),
             in: system
         )
         return Server(system: system, node: node, client: try RaftClient([node], in: system), problems: problems)
@@ -73,6 +75,8 @@ import Testing
 
     @Test("P28: a node that was tried alone is refused, and keeps its data", arguments: [false, true])
     func triedAlone(lacksIdentity: Bool) async throws {
+        ports = [try RaftPort(), try RaftPort()]
+        let address = try HostAddress("127.0.0.1:\(ports[1].number)")
         var stranger = try start(2, in: "trial")
         let own = try await stranger.submit()
         await stranger.system.shutdown()
@@ -83,8 +87,9 @@ import Testing
         stranger = try start(2, in: "trial")
         let founder = try start(1, in: "real")
         for _ in 0..<5 { try await founder.submit() }
-        async let added: Void = founder.client.add(NodeID(2), timeout: .seconds(100))
+        async let added: Void = founder.client.add(NodeID(2), at: address, timeout: .seconds(100))
         #expect(await stranger.problems.contains { $0.contains("move its data directory away") })
+        #expect(await founder.problems.contains { $0.contains("server 2 has the data of another cluster") })
         #expect(try await stranger.client.query(0, timeout: .seconds(60)) == own)
         #expect(founder.node.status.voters == [NodeID(1)])
 

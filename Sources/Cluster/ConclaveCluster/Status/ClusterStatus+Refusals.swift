@@ -64,6 +64,6 @@ extension ClusterStatus.Refusal {
     private static let reasons: [(LinkRefusal, Reason)] = [
         (.wrongSecret, .secret), (.secretMissing, .secret), (.encryptionMissing, .encryption),
         (.wrongCluster, .otherCluster), (.wrongRecipient, .otherServer), (.wrongNode, .otherServer),
-        (.version, .version), (.incarnation, .storage), (.badMagic, .otherProgram),
+        (.version, .version), (.incarnation, .storage), (.byStranger, .storage), (.badMagic, .otherProgram),
     ]
 }

@@ -41,7 +41,7 @@ struct ClusterIdentity: Sendable {
     init(stored: UInt64?, incarnation: UInt64, _ core: RaftCore) {
         id = core.id
         self.incarnation = incarnation
-        if core.lastIndex > .zero { identity = stored }
+        if core.term > .zero { identity = stored }
         // A sole voter is about to lead, and must not take another leader's identity first.
         if core.configuration.voters == [id], !core.awaitsFounding { identity = identity ?? incarnation }
         follow(core)
@@ -73,6 +73,7 @@ struct ClusterIdentity: Sendable {
     mutating func receive(_ other: IdentityStamp?, from peer: NodeID, leaderTerm: Term?) -> Verdict {
         if isMember(peer) { lastStamps.updateValue(other, forKey: peer) }
         if let other, !accepts(other, from: peer) { return reject(peer, isLeader: leaderTerm != nil) }
+        refusing.remove(peer)
         if let leaderTerm, leaderTerm >= term {
             term = leaderTerm
             identity = other?.identity ?? identity
@@ -87,6 +88,12 @@ struct ClusterIdentity: Sendable {
         return last.map { $0.identity == identity && $0.incarnation == incarnation } ?? true
     }
 
+    /// Whether this member may have voted or acknowledged entries here. If not, it may return with an empty directory.
+    func mayHaveTakenPart(_ member: NodeID) -> Bool {
+        guard let last = lastStamps[member] else { return configuration.isVoter(member) }
+        return last.map { accepts($0, from: member) } ?? true
+    }
+
     /// A peer knows this server's id with another data directory. Returns whether this server is the one to replace.
     ///
     /// Servers of two clusters refuse each other. The side with fewer servers is then the stranger.
@@ -94,6 +101,8 @@ struct ClusterIdentity: Sendable {
         guard listing(of: id) == .recorded(incarnation: incarnation),
             listing(of: peer) != .recorded(incarnation: other)
         else { return true }
+        // This server may have lost its data, and founded a second cluster.
+        if configuration.voters == [id], !isMember(peer) { return true }
         if refusing.count < Self.strangerLimit { refusing.insert(peer) }
         return refusing.count > configuration.voters.count { !refusing.contains($0) }
     }

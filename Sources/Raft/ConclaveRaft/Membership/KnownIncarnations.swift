@@ -39,13 +39,13 @@ final class KnownIncarnations: Sendable {
     func follow(_ configuration: Configuration) { known.withLock { $0.follow(configuration) } }
 
     /// Returns false if `peer` is known with another data directory. Remembers a member's first incarnation.
-    /// - Parameter isFounded: false while this server waits for its cluster to be founded. Until then, a founder may
-    ///   restart with an empty directory. Otherwise the others would refuse it and wait for it forever.
-    func admit(_ peer: NodeID, _ incarnation: UInt64, isFounded: Bool = true) -> Bool {
+    /// - Parameter isBound: false before the cluster is founded, and for a server that has not taken part in it. Such a
+    ///   server may restart with an empty directory. Otherwise the others would refuse it and wait for it forever.
+    func admit(_ peer: NodeID, _ incarnation: UInt64, isBound: Bool = true) -> Bool {
         known.withLock { known in
             if let written = known.written[peer] { return written == incarnation }
             guard known.unwritten.contains(peer) else { return true }
-            if isFounded, let met = known.met[peer] { return met == incarnation }
+            if isBound, let met = known.met[peer] { return met == incarnation }
             known.met[peer] = incarnation
             return true
         }

@@ -120,7 +120,8 @@ struct ConsensusSink: TransportSink {
 
     func refusal(of handshake: Handshake) -> Handshake.Refusal? {
         let isFounded = !status.current.awaitsFounding
-        return incarnations.admit(handshake.node, handshake.incarnation, isFounded: isFounded) ? nil : .incarnation
+        let isBound = isFounded && identity.state.withLock { $0.mayHaveTakenPart(handshake.node) }
+        return incarnations.admit(handshake.node, handshake.incarnation, isBound: isBound) ? nil : .incarnation
     }
 
     func interpret(_ refusal: Handshake.Refusal, by other: Handshake) -> Handshake.Refusal {

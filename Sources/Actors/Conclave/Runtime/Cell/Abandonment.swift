@@ -42,8 +42,9 @@ extension ActorCell {
         guard let executor = relations?.handlerExecutor, executor.trapSignal.load(ordering: .relaxed) != 0 else {
             return false
         }
-        if !incarnation.pointee.isAwaiting { guard case .running = life.phase else { return false } }
         let signal = executor.trapSignal.exchange(0, ordering: .relaxed)
+        // The incarnation that made the call is ending or has ended, and the next one must not fail for it.
+        if !incarnation.pointee.isAwaiting { guard case .running = life.phase else { return false } }
         endAfterTrap(.failed(ActorTrap.trapped(TrapSignal(number: signal))), isFirstStart: false)
         return true
     }
