@@ -69,5 +69,8 @@ private struct Request: ConnectionBehavior {
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) { context.stop() }
 
+    /// The caller retries if the server is down.
+    mutating func inputEnded(_ failure: SocketError?, _ context: borrowing Context<Message>) { context.stop() }
+
     mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) { replies.finish() }
 }

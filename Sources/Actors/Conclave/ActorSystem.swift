@@ -240,6 +240,7 @@ public final class ActorSystem: @unchecked Sendable {
         if let root {
             let deadline = time.map { timers.deadline(after: $0) }
             shutdownDeadline.store(max(1, deadline ?? .max), ordering: .relaxed)
+            if let deadline { root.childTable?.takeUnretainedValue().limitDraining(from: timers.now, to: deadline) }
             let timeout = deadline.map { deadline in
                 let entry = TimerCallback { _ in root.kill() }
                 timers.add(entry, deadline: deadline)

@@ -88,6 +88,15 @@ public struct Context<Message>: ~Copyable {
         }
     }
 
+    /// Makes all children stop at once when this incarnation ends. Like a supervisor, it then waits as long as they
+    /// need, unless it was spawned with a `shutdown` option.
+    package func stopChildrenTogether() {
+        call { cell in
+            cell.children.stopTogether = true
+            cell.children.areAwaitedWithoutTimeout = !cell.hasChosenShutdown
+        }
+    }
+
     /// The paths of the live children, in start order.
     public var children: [String] { call { $0.relations?.children?.all.map(\.path) ?? [] } ?? [] }
 

@@ -80,6 +80,7 @@ package struct HTTPConnection: ConnectionBehavior {
     }
 
     package mutating func started(_ context: borrowing Context<Message>) {
+        connection.dropOutputAtShutdown()
         context.after(Self.patience, send: .timedOut)
         unproven.add(context.myself, from: connection.remoteAddress)
     }
@@ -130,6 +131,8 @@ package struct HTTPConnection: ConnectionBehavior {
         // A client that has half-closed the connection can still read the response.
         if failure != nil || !getsResponse { context.stop() }
     }
+
+    package mutating func outputFailed(_ failure: SocketError, _ context: borrowing Context<Message>) { context.stop() }
 
     package mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         switch consume message {

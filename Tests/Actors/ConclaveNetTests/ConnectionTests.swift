@@ -40,9 +40,55 @@ private enum Documentation {
         _ = try await system.terminated()
     }
 
+    static func publicAddress() throws -> SocketAddress {
+        let address = try SocketAddress("0.0.0.0:7400", loopbackOnly: false)
+        return address
+    }
+
     static func connect(_ system: ActorSystem) throws {
         let client = try system.connect(to: .loopback(port: 7400)) { Client(connection: $0) }
         client.send([1])
+    }
+}
+
+private struct Lines: ConnectionBehavior {
+    typealias Message = Never
+    let connection: Connection
+    var line: [UInt8] = []
+
+    mutating func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Never>) throws {
+        for byte in bytes {
+            if byte == UInt8(ascii: "\n") {
+                try connection.send(line.reversed() + [byte])
+                line = []
+            } else if line.count < 1000 {
+                line.append(byte)
+            } else {
+                try connection.send(Array("line too long\n".utf8))
+                return connection.finish()
+            }
+        }
+    }
+}
+
+private struct Subscriber: ConnectionBehavior {
+    typealias Message = Never
+    let connection: Connection
+    let deliver: @Sendable ([UInt8]) -> Void
+
+    func connectionOpened(_ context: borrowing Context<Never>) throws {
+        connection.enableKeepAlive()
+        try connection.send(Array("subscribe\n".utf8))
+    }
+
+    func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Never>) { deliver(bytes) }
+}
+
+private func subscribe(port: UInt16, in system: ActorSystem, deliver: @escaping @Sendable ([UInt8]) -> Void) throws {
+    var options = SpawnOptions(restart: .permanent, backoff: RestartBackoff(.milliseconds(100), upTo: .seconds(10)))
+    options.restartsWithoutLimit = true
+    try system.connect(toHost: HostAddress("localhost:\(port)"), timeout: .seconds(5), options: options) {
+        Subscriber(connection: $0, deliver: deliver)
     }
 }
 
@@ -144,7 +190,7 @@ extension Loopback {
             }
             silent.send(
                 .init { connection in
-                    for size in [60_000, 60_000, 40_000] {
+                    for size in [60_000, 100_001, 40_000] {
                         do throws(OutputFull) {
                             try connection.send([UInt8](repeating: 1, count: size))
                             results.add(nil)
@@ -157,6 +203,35 @@ extension Loopback {
             #expect(await results.next() == nil)
             #expect(await results.next()?.limitBytes == 100_000)
             #expect(await results.next() == nil)
+            await system.shutdown()
+        }
+
+        @Test("the guide's server answers lines, and refuses one that is too long")
+        func lines() async throws {
+            let client = try RawClient(to: listen { Lines(connection: $0) })
+            for part in ["ab", "c\n", String(repeating: "x", count: 1001)] {
+                _ = send(Array(part.utf8), on: client.socket)
+            }
+            #expect(client.untilClosed() == Array("cba\nline too long\n".utf8))
+            await system.shutdown()
+        }
+
+        @Test("the guide's client reconnects after a refusal, and after each end")
+        func reconnect() async throws {
+            let (reserved, port) = try Socket.reservePort()
+            defer { withExtendedLifetime(reserved) {} }
+            let failures = Inbox<Void>()
+            system.onEvent { if case .actorFailed = $0 { failures.add(()) } }
+            let news = Inbox<[UInt8]>()
+            try subscribe(port: port, in: system) { news.add($0) }
+            await failures.next()
+            let listener = try Socket.listen(on: .loopback(port: port))
+            for round: UInt8 in 1...2 {
+                let server = try RawClient(acceptedBy: listener)
+                #expect(server.read(10) == 10)
+                _ = send([round], on: server.socket)
+                #expect(await news.next() == [round])
+            }
             await system.shutdown()
         }
 

@@ -12,7 +12,7 @@ private struct Reporter: ConnectionBehavior {
     let sizes: Inbox<Int>
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-        sizes.add(connection.io.received.allocatedBytes + connection.io.outgoing.allocatedBytes)
+        sizes.add(connection.allocatedBytes)
     }
 
     mutating func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Message>) throws {
@@ -23,6 +23,19 @@ private struct Reporter: ConnectionBehavior {
 
 extension Loopback {
     @Suite("Quiet connections") struct QuietConnectionTests {
+        @Test("a connection frees its buffers after large exchanges", arguments: [1, 40])
+        func largeBuffers(rounds: Int) async throws {
+            let server = try HookServer(Hooks(received: { connection, bytes, _ in try connection.send(bytes) }))
+            let (client, actor) = try await server.connect()
+            for _ in 0..<rounds {
+                client.write(50_000)
+                #expect(client.read(50_000) == 50_000)
+            }
+            while await actor.inspect({ $0.allocatedBytes }) > 0 { try Task.checkCancellation() }
+            await server.system.shutdown()
+            withExtendedLifetime(client) {}
+        }
+
         @Test("a connection keeps no buffers after a short exchange")
         func noBuffers() async throws {
             let system = ActorSystem("quiet", workers: 1)

@@ -5,6 +5,7 @@ package struct Acceptor {
     /// Connections to accept before yielding to other actors.
     private static let acceptsPerTurn = 64
     private static let retryDelay = Duration.milliseconds(100)
+    private static let warningInterval = Duration.seconds(10)
 
     private let socket: Socket
     private let maximumConnections: Int
@@ -12,6 +13,9 @@ package struct Acceptor {
     private let onEvent: @Sendable (ListenerEvent) -> Void
     private var watch: WatchedListener?
     private var isRetrying = false
+    /// False if the owner reports the events itself.
+    var logsEvents = false
+    private var warnings: [String: WarningLimit] = [:]
 
     /// - Parameters:
     ///   - socket: already listening, so that a port in use is reported before anything starts.
@@ -47,12 +51,12 @@ package struct Acceptor {
         for _ in 0..<Self.acceptsPerTurn {
             switch socket.accept() {
             case .accepted(let accepted):
-                offer(accepted, to: serve)
+                offer(accepted, to: serve, context)
             case .wouldBlock:
                 watch?.watch.rearm(for: .readable)
                 return
             case .failed(let error):
-                onEvent(.acceptFailed(error))
+                report(.acceptFailed(error), context)
                 isRetrying = true
                 context.after(Self.retryDelay, send: .retry)
                 return
@@ -61,16 +65,37 @@ package struct Acceptor {
         watch?.watch.again(.readable)
     }
 
-    private func offer(_ socket: Socket, to serve: (Socket) throws -> Bool) {
+    private mutating func report(_ event: ListenerEvent, _ context: borrowing Context<ListenerMessage>) {
+        defer { onEvent(event) }
+        guard logsEvents else { return }
+        let (name, text) =
+            switch event {
+            case .connectionRefused(let limit):
+                ("listenerFull", "refuses connections, because it serves \(limit). Raise maximumConnections")
+            case .acceptFailed(let error): ("acceptFailed", "\(error)")
+            }
+        let now = context.system.clock.steadyNow
+        guard warnings[name, default: WarningLimit()].allows(at: now, every: Self.warningInterval.nanoseconds) else {
+            return
+        }
+        let path = context.myself.path
+        context.system.logLines.publish(LogLine(.warning, "\(path) \(text)", event: name, ["actor": path]))
+    }
+
+    private mutating func offer(
+        _ socket: Socket,
+        to serve: (Socket) throws -> Bool,
+        _ context: borrowing Context<ListenerMessage>
+    ) {
         do {
             if try serve(socket) { return }
             if !refusal.isEmpty {
                 _ = refusal.withUnsafeBytes { socket.send($0) }
                 ClosingSockets.shared.add(socket)
             }
-            onEvent(.connectionRefused(limit: maximumConnections))
+            report(.connectionRefused(limit: maximumConnections), context)
         } catch let error as SocketError {
-            onEvent(.acceptFailed(error))
+            report(.acceptFailed(error), context)
         } catch {
             // The actor system reports the failed start, and the socket closes.
         }

@@ -1,4 +1,4 @@
-import Synchronization
+import Conclave
 
 /// A TCP connection, owned by the ``ConnectionBehavior`` actor that serves it.
 ///
@@ -7,89 +7,80 @@ public final class Connection {
     /// 16 MB.
     public static var defaultOutputLimitBytes: Int { 16 << 20 }
 
-    let io: ConnectionIO
-    private let doorbell: Doorbell
-    /// A turn that will flush has begun, or is in the mailbox.
-    var willFlush = false
-    private(set) var isFinishing = false
-    /// Why sending failed. Later output is dropped, but input is still read.
-    var sendFailure: SocketError?
-    var hasInputEnded = false
+    let resource: ConnectionResource
 
-    /// - Parameter open: makes the connection's IO, which calls `ring` when the socket is ready.
-    init(_ open: (_ ring: @escaping @Sendable () -> Void) throws -> ConnectionIO) rethrows {
-        let doorbell = Doorbell()
-        self.doorbell = doorbell
-        io = try open { doorbell.ring() }
-    }
-
-    deinit {
-        try? io.flush()
-        if isFinishing ? io.outgoing.isEmpty : io.isOutputUnderWay { io.finish() }
-    }
+    init(_ resource: ConnectionResource) { self.resource = resource }
 
     /// The remote address, or nil before connecting and after the connection is lost.
-    public var remoteAddress: SocketAddress? { io.remoteAddress }
+    public var remoteAddress: SocketAddress? { resource.driver.withLock { $0.io?.remoteAddress } }
 
-    /// The number of bytes buffered in this process because the other side reads too slowly.
-    public var unsentBytes: Int { io.outgoing.count }
+    /// The number of bytes that ``send(_:)`` has accepted and the kernel has not taken. It is 0 once a hook has
+    /// reported their loss.
+    public var unsentBytes: Int { resource.driver.withLock { $0.unsentBytes } }
 
     /// Sends `bytes` without waiting.
     ///
     /// Bytes arrive in the order sent. Output from several queued messages is written in one system call. After the
-    /// connection is lost, `bytes` are dropped, and ``ConnectionBehavior/inputEnded(_:_:)`` is called.
+    /// connection is lost, `bytes` are dropped, and ``ConnectionBehavior/inputEnded(_:_:)`` or
+    /// ``ConnectionBehavior/outputFailed(_:_:)`` gets the error.
     ///
-    /// - Throws: ``OutputFull`` if the other side reads too slowly and `bytes` would exceed the limit. Then no part of
-    ///   `bytes` is sent, so the other side never receives half a message.
+    /// - Throws: ``OutputFull`` if `bytes` and the output that the kernel does not take now would exceed the limit.
+    ///   Then no part of `bytes` is sent, so the other side never receives half a message.
     public func send(_ bytes: [UInt8]) throws(OutputFull) {
-        guard sendFailure == nil else { return }
-        guard io.outgoing.append(bytes) else { throw OutputFull(limitBytes: io.limits.sendBytes) }
-        flushSoon()
+        if let refusal = resource.driver.withLock({ $0.send(bytes) }) { throw refusal }
     }
 
     /// Stops the actor once all output is sent, discarding any further input.
     ///
     /// The other side then reads all output and the end of the stream, even if it still sends. For that, the socket
     /// stays open until the other side closes it or has received everything, but at most 30 s after the actor's end.
+    /// A shutdown waits for this output too, even if the call is in `stopping`.
     ///
     /// `Context.stop` does not wait, and drops what the kernel does not take at once. If the other side never reads,
     /// `finish` waits until the connection is lost. Use a timer to stop earlier.
-    public func finish() {
-        isFinishing = true
-        flushSoon()
+    public func finish() { resource.driver.withLock { $0.request(.finishRequested) } }
+
+    /// Sends the end of the stream after all output. The actor continues, and still gets input.
+    ///
+    /// A later ``send(_:)`` fails the actor with a ``SocketError``.
+    public func closeOutput() { resource.driver.withLock { $0.request(.closeRequested) } }
+
+    /// Holds back further bytes and the end of the stream until ``resumeInput()``. A loss is still reported.
+    ///
+    /// The other side has to wait once the kernel's buffers are full. Calls are not counted.
+    public func pauseInput() { resource.driver.withLock { $0.isPaused = true } }
+
+    /// Ends the pause that ``pauseInput()`` began.
+    public func resumeInput() { resource.driver.withLock { $0.isPaused = false } }
+
+    /// Whether input waits while the other side does not read the actor's answers. True by default.
+    ///
+    /// Turn it off if the output does not depend on the input, or if the actor pauses the input itself.
+    public var pausesInputAutomatically: Bool {
+        get { resource.driver.withLock { $0.pausesAutomatically } }
+        set { resource.driver.withLock { $0.pausesAutomatically = newValue } }
     }
 
-    private func flushSoon() {
-        guard !willFlush else { return }
-        willFlush = true
-        doorbell.ring()
+    /// Turns on TCP keepalive, so that an idle connection is lost if the other machine no longer answers.
+    ///
+    /// The times count whole seconds, and are clamped to the range from 1 s to 9 hours.
+    ///
+    /// - Parameters:
+    ///   - idle: the silence before the first probe.
+    ///   - interval: the time between two probes.
+    ///   - probes: how many may stay unanswered. Clamped to the range from 1 to 127.
+    public func enableKeepAlive(
+        after idle: Duration = .seconds(60),
+        every interval: Duration = .seconds(10),
+        probes: Int = 6
+    ) {
+        func clamp(_ time: Duration) -> Duration { min(max(time, .seconds(1)), .seconds(9 * 3600)) }
+        let probing = Socket.Probing(after: clamp(idle), every: clamp(interval), count: Int32(min(max(probes, 1), 127)))
+        resource.driver.withLock { $0.setKeepAlive(probing) }
     }
 
-    /// Sets the closure that is called whenever the actor must take a turn.
-    func attach(_ answer: @escaping @Sendable () -> Void) { doorbell.answer.withLock { $0 = answer } }
-
-    func beginTurn() { willFlush = true }
-
-    /// Flushes. Returns true if the actor should stop, because all output is sent after `finish`.
-    func endTurn() -> Bool {
-        willFlush = false
-        do { try io.flush() } catch { loseOutput(error) }
-        io.received.freeIfSmall()
-        io.outgoing.freeIfSmall()
-        return isFinishing && io.outgoing.isEmpty
-    }
-
-    func loseOutput(_ error: SocketError) {
-        sendFailure = error
-        io.discardOutput()
-    }
-}
-
-/// Wakes a connection's actor. Does nothing before the actor starts, because the actor always begins with a turn.
-private final class Doorbell: Sendable {
-    let answer = Mutex<(@Sendable () -> Void)?>(nil)
-
-    func ring() { answer.withLock { $0 }?() }
+    /// Keeps a slow reader from delaying a shutdown.
+    package func dropOutputAtShutdown() { resource.driver.withLock { $0.drainsAtShutdown = false } }
 }
 
 /// There is no room for more output, because the other side reads too slowly.

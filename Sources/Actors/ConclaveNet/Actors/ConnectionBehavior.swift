@@ -17,7 +17,7 @@ public import Conclave
 /// }
 /// ```
 ///
-/// **Slow readers.** Reading pauses while unsent output exceeds half the output limit or 1 MB, whichever is less. A
+/// **Slow readers.** Input waits while unsent answers exceed half the output limit or 1 MB, whichever is less. A
 /// client that sends requests without reading the replies therefore has to wait, and uses bounded memory.
 ///
 /// **End.** The connection closes when the actor ends, and the actor ends when the connection does, unless
@@ -25,6 +25,9 @@ public import Conclave
 public protocol ConnectionBehavior: OpenBehavior, SendableMetatype {
     /// The connection that this behaviour was made for.
     var connection: Connection { get }
+
+    /// Called once, when the connection is open: after `started` and before any input, unless the actor is finishing.
+    mutating func connectionOpened(_ context: borrowing Context<Message>) throws
 
     /// Handles bytes that have arrived: at least one, at most 256 KB, in the order sent.
     ///
@@ -37,15 +40,44 @@ public protocol ConnectionBehavior: OpenBehavior, SendableMetatype {
     /// `failure` says why the connection is lost, or could not be made. It is nil if the other side has closed only its
     /// own half: it may still read, and gets what the actor sends now.
     ///
-    /// By default, the actor flushes its output and ends. If you implement this method, the actor runs until it stops
-    /// itself.
+    /// By default, the actor sends its last answers and ends. If you implement this method, the actor runs until it
+    /// stops itself, or until ``outputFailed(_:_:)`` reports a later loss.
     mutating func inputEnded(_ failure: SocketError?, _ context: borrowing Context<Message>) throws
+
+    /// Called after one or more sends, when the kernel has taken all output, unless the actor is finishing.
+    ///
+    /// Send the next part of a large output here, or resume the input that causes the output.
+    mutating func outputDrained(_ context: borrowing Context<Message>) throws
+
+    /// Called at most once, for a loss that ``inputEnded(_:_:)`` cannot report now.
+    ///
+    /// That is so if the input has ended before or is paused, or if output is lost after ``Connection/finish()``.
+    /// By default, the actor fails.
+    mutating func outputFailed(_ failure: SocketError, _ context: borrowing Context<Message>) throws
 }
 
 extension ConnectionBehavior {
-    /// Ends the actor once its output is sent, or at once if the connection is lost.
+    /// Does nothing.
+    public mutating func connectionOpened(_ context: borrowing Context<Message>) throws {}
+
+    /// Ends the actor once it has the results of `Context.ask` and `Context.run`, and its output is sent.
+    ///
+    /// After a loss, the actor ends at once. It fails if output was dropped or the connection could not be made.
     public mutating func inputEnded(_ failure: SocketError?, _ context: borrowing Context<Message>) throws {
-        if failure == nil { connection.finish() } else { context.stop() }
+        guard let failure else { return connection.resource.driver.withLock { $0.request(.lastAnswersRequested) } }
+        context.stop()
+        if failure.operation == .connect || connection.resource.driver.withLock({ $0.hasLostOutput }) { throw failure }
+    }
+
+    /// Does nothing.
+    public mutating func outputDrained(_ context: borrowing Context<Message>) throws {}
+
+    /// Fails the actor. While no output is dropped, it first gets the results of `Context.ask` and `Context.run`.
+    public mutating func outputFailed(_ failure: SocketError, _ context: borrowing Context<Message>) throws {
+        connection.resource.driver.withLock { driver in
+            driver.request(.failureUnhandled)
+            driver.request(.lastAnswersRequested)
+        }
     }
 }
 
@@ -54,107 +86,44 @@ extension ConnectionBehavior where Message == Never {
     public mutating func receive(_ message: consuming Never, _ context: borrowing Context<Never>) {}
 }
 
-// MARK: - Connecting
-
-extension ActorSystem {
-    /// Connects to `address` and starts an actor that serves the connection, below the system's root.
-    ///
-    /// Returns at once. The actor may send before it is connected; the bytes wait. If the attempt fails,
-    /// ``ConnectionBehavior/inputEnded(_:_:)`` is called. The kernel may take minutes to notice that a machine does not
-    /// answer.
-    ///
-    /// - Parameters:
-    ///   - address: where a server listens.
-    ///   - outputLimitBytes: the maximum number of unsent bytes. See ``Connection/send(_:)``.
-    ///   - makeActor: makes the behaviour. The actor is not restarted. To reconnect, call this method again.
-    /// - Throws: `SocketError` if the attempt fails at once, for example without file descriptors, or what spawning
-    ///   throws.
-    @discardableResult
-    public func connect<Connecting: ConnectionBehavior>(
-        to address: SocketAddress,
-        outputLimitBytes: Int = Connection.defaultOutputLimitBytes,
-        makeActor: @escaping @Sendable (Connection) throws -> Connecting
-    ) throws -> ActorRef<Connecting.Message> {
-        try Connecting.connect(to: address, outputLimitBytes, socketEvents(), makeActor) { try spawn(nil, $0) }
-    }
-}
-
-extension Context {
-    /// Connects to `address` and starts a child that serves the connection.
-    ///
-    /// Like `connect` of `ActorSystem`, but the child ends with this actor.
-    @discardableResult
-    public func connect<Connecting: ConnectionBehavior>(
-        to address: SocketAddress,
-        outputLimitBytes: Int = Connection.defaultOutputLimitBytes,
-        makeActor: @escaping @Sendable (Connection) throws -> Connecting
-    ) throws -> ActorRef<Connecting.Message> {
-        try Connecting.connect(to: address, outputLimitBytes, system.socketEvents(), makeActor) { try spawn(nil, $0) }
-    }
-}
-
-extension ConnectionBehavior {
-    fileprivate static func connect(
-        to address: SocketAddress,
-        _ outputLimitBytes: Int,
-        _ events: any SocketEvents,
-        _ makeActor: @escaping @Sendable (Connection) throws -> Self,
-        _ spawn: (@escaping @Sendable () throws -> Self) throws -> ActorRef<Message>
-    ) throws -> ActorRef<Message> {
-        let actor = try spawn { try makeActor(try Connection(to: address, outputLimitBytes, events)) }
-        open(actor)
-        return actor
-    }
-}
-
-extension Connection {
-    fileprivate convenience init(
-        to address: SocketAddress,
-        _ outputLimitBytes: Int,
-        _ events: any SocketEvents
-    ) throws {
-        let limits = ConnectionLimits(outputBytes: outputLimitBytes)
-        try self.init { ring in try ConnectionIO(connectingTo: address, limits: limits, events: events, notify: ring) }
-    }
-}
-
 // MARK: - Turns
 
 extension ConnectionBehavior {
-    /// Gives a started actor its first turn, and another whenever its connection needs one.
-    static func open(_ actor: ActorRef<Message>) {
-        actor.run { (behavior: inout Self, context) in
-            let myself = context.myself
-            behavior.connection.attach {
-                myself.wake { (behavior: inout Self, context) in try behavior.takeTurn(context) }
-            }
-            try behavior.takeTurn(context)
-        }
+    /// Makes the connection of the actor that is starting. Call it in the closure that makes the behaviour.
+    static func makeConnection(_ makeDriver: (ResourceOwner) throws -> ConnectionDriver) throws -> Connection {
+        let resource = try ResourceOwner.attach(
+            turn: { (behavior: inout Self, context) in try behavior.takeTurn(context) },
+            { ConnectionResource(try makeDriver($0), $0) }
+        )
+        resource.driver.withLock { $0.requestTurn() }
+        return Connection(resource)
     }
 
     /// Reads, calls the behaviour, and writes what it has sent.
     private mutating func takeTurn(_ context: borrowing Context<Message>) throws {
-        let connection = connection
-        connection.beginTurn()
-        let input = connection.io.receive()
-        if !connection.io.received.isEmpty {
-            let bytes = [UInt8](connection.io.received.bytes)
-            connection.io.received.removeAll()
-            if !connection.isFinishing { try bytesReceived(bytes, context) }
+        let resource = connection.resource
+        resource.driver.withLock { $0.beginTurn() }
+        do {
+            while true {
+                let progress = context.progress
+                switch resource.driver.withLock({ $0.nextStep(progress) }) {
+                case .connectionOpened: try connectionOpened(context)
+                case .bytesReceived(let bytes): try bytesReceived(bytes, context)
+                case .inputEnded(let failure): try inputEnded(failure, context)
+                case .outputDrained: try outputDrained(context)
+                case .outputFailed(let failure): try outputFailed(failure, context)
+                case .stop: return context.stop()
+                case .fail(let failure):
+                    // The actor must end even if `SpawnOptions.onFailure` would let it continue.
+                    context.stop()
+                    throw failure
+                case .wait(needsResult: true): return context.wakeResourceAfterResult()
+                case .wait(needsResult: false): return
+                }
+            }
+        } catch {
+            resource.driver.withLock { $0.interruptTurn() }
+            throw error
         }
-        switch input {
-        case .open: break
-        case .ended: try endInput(connection.sendFailure, context)
-        // Keep reading after a failed send, because the other side may have sent more before it closed.
-        case .failed(let error) where error.operation == .send: connection.loseOutput(error)
-        case .failed(let error): try endInput(error, context)
-        }
-        if connection.endTurn() { context.stop() }
-    }
-
-    private mutating func endInput(_ failure: SocketError?, _ context: borrowing Context<Message>) throws {
-        guard !connection.hasInputEnded else { return }
-        connection.hasInputEnded = true
-        if !connection.isFinishing { try inputEnded(failure, context) } else if failure != nil { context.stop() }
     }
 }

@@ -26,11 +26,10 @@ package struct ConnectionLimits: Hashable, Sendable {
         self.sendBytes = sendBytes
     }
 
-    /// Makes the limits for a `Connection`. Reading pauses once unsent output exceeds half of `outputBytes` or 1 MB.
+    /// Makes the limits for a `Connection`, whose `InputQueue` decides when reading pauses.
     init(outputBytes: Int) {
         precondition(outputBytes > 0, "a connection must be allowed to send something")
-        let high = min(outputBytes / 2, 1024 * 1024)
-        self.init(highWaterBytes: max(high, 1), lowWaterBytes: high / 4, sendBytes: outputBytes)
+        self.init(highWaterBytes: .max, sendBytes: outputBytes)
     }
 }
 
@@ -61,7 +60,7 @@ package final class ConnectionIO {
 
     private let stream: any ByteStream
     /// Nil in a simulation.
-    private var socket: Socket? { stream as? Socket }
+    var socket: Socket? { stream as? Socket }
     @exclusivity(unchecked) private var watch: (any SocketWatch)?
     /// The address being connected to. Nil once connected.
     @exclusivity(unchecked) private var connectingTo: SocketAddress?
@@ -75,6 +74,8 @@ package final class ConnectionIO {
     @exclusivity(unchecked) private var isHeldBack = false
     /// If set, `received` and `outgoing` hold plain bytes, and the stream carries encrypted ones.
     @exclusivity(unchecked) private var tls: TLSSession?
+    /// An error that followed bytes in one call of `receive`. The kernel reports it only once.
+    private var failureAfterInput: SocketError?
 
     /// - Parameter notify: see `SocketEvents.watch`.
     package init(
@@ -137,6 +138,12 @@ package final class ConnectionIO {
         ClosingSockets.shared.add(socket)
     }
 
+    /// See `BufferUse`.
+    package func freeEmptyBuffers() {
+        received.freeIfEmpty()
+        outgoing.freeIfEmpty()
+    }
+
     /// Whether all output was flushed, and some of it has not arrived yet.
     var isOutputUnderWay: Bool { outgoing.isEmpty && socket?.hasUnacknowledgedOutput == true }
 }
@@ -170,6 +177,14 @@ extension ConnectionIO {
     package func resumeInput() {
         isPaused = false
         readAgain()
+    }
+
+    /// A loss that `receive` has not returned, because bytes came first or the input is paused.
+    ///
+    /// - Parameter polls: asks the kernel even if the watch has reported no hang-up.
+    func takeFailure(polls: Bool) -> SocketError? {
+        if let error = failureAfterInput.take() { return error }
+        return isPaused && (hasHungUp || polls) ? socket?.takeFailure() : nil
     }
 
     private func read() -> Input {
@@ -211,6 +226,7 @@ extension ConnectionIO {
                 return .open(newBytes: total)
             case .failed(let error):
                 guard total > 0 else { return .failed(error) }
+                failureAfterInput = error
                 readAgain()
                 return .open(newBytes: total)
             }
@@ -261,6 +277,9 @@ extension ConnectionIO {
         precondition(fits, "more bytes than the send buffer holds")
         try flush()
     }
+
+    /// Makes the next `flush` write even if the watch has not reported free space. Call `flush` at once.
+    func retryOutput() { waitsForRoom = false }
 
     /// Drops the output after sending has failed. What the other side sent before can still be read.
     package func discardOutput() {

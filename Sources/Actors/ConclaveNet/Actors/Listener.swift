@@ -6,7 +6,9 @@ public import Conclave
 /// listener itself, use `.permanent`. The socket outlives a restart, so waiting clients stay in the kernel's queue.
 ///
 /// At `maximumConnections` the listener accepts further connections and closes them at once, so that their clients do
-/// not wait. If the process has no file descriptors left, it tries again every 100 ms.
+/// not wait. If the process has no file descriptors left, it tries again every 100 ms. It logs both as warnings.
+///
+/// A listener that stops accepts no more connections, and stops all its actors at the same time.
 public struct Listener<Accepted: Behavior>: Behavior {
     /// What the listener sends to itself.
     public typealias Message = ListenerMessage
@@ -16,7 +18,6 @@ public struct Listener<Accepted: Behavior>: Behavior {
     /// If nil, uses the system's `socketEvents`.
     private let events: (any SocketEvents)?
     private let makeActor: @Sendable (Socket, ActorSystem) throws -> Accepted
-    private let didStart: @Sendable (ActorRef<Accepted.Message>) -> Void
     private var connections = 0
 
     /// `makeActor` makes the behaviour that owns an accepted socket. For the other parameters, see `Acceptor`.
@@ -28,7 +29,7 @@ public struct Listener<Accepted: Behavior>: Behavior {
         onEvent: @escaping @Sendable (ListenerEvent) -> Void = { _ in },
         makeActor: @escaping @Sendable (Socket) throws -> Accepted
     ) where Accepted: SendableMetatype {
-        self.init(socket, maximumConnections, refusal, events, onEvent, { socket, _ in try makeActor(socket) }) { _ in }
+        self.init(socket, maximumConnections, refusal, events, onEvent) { socket, _ in try makeActor(socket) }
     }
 
     private init(
@@ -37,18 +38,17 @@ public struct Listener<Accepted: Behavior>: Behavior {
         _ refusal: [UInt8],
         _ events: (any SocketEvents)?,
         _ onEvent: @escaping @Sendable (ListenerEvent) -> Void,
-        _ makeActor: @escaping @Sendable (Socket, ActorSystem) throws -> Accepted,
-        didStart: @escaping @Sendable (ActorRef<Accepted.Message>) -> Void
+        _ makeActor: @escaping @Sendable (Socket, ActorSystem) throws -> Accepted
     ) {
         acceptor = Acceptor(on: socket, maximumConnections: maximumConnections, refusal: refusal, onEvent: onEvent)
         self.maximumConnections = maximumConnections
         self.events = events
         self.makeActor = makeActor
-        self.didStart = didStart
     }
 
     /// Starts accepting connections.
     public mutating func started(_ context: borrowing Context<Message>) throws {
+        context.stopChildrenTogether()
         try acceptor.start(events ?? context.system.socketEvents(), context)
     }
 
@@ -56,12 +56,11 @@ public struct Listener<Accepted: Behavior>: Behavior {
     public mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
         guard message.event != .connectionEnded else { return connections -= 1 }
         var count = connections
-        acceptor.receive(message, context) { [maximumConnections, makeActor, didStart] socket in
+        acceptor.receive(message, context) { [maximumConnections, makeActor] socket in
             guard count < maximumConnections else { return false }
             let connection = try context.spawn(nil, ConnectionFactory(socket, context.system, makeActor).make)
             context.monitor(connection) { _ in .connectionEnded }
             count += 1
-            didStart(connection)
             return true
         }
         connections = count
@@ -90,6 +89,7 @@ extension Listener where Accepted: ConnectionBehavior {
         makeActor: @escaping @Sendable (Connection) throws -> Accepted
     ) {
         self.init(on: socket, maximumConnections, outputLimitBytes, events: nil, onEvent, makeActor)
+        acceptor.logsEvents = true
     }
 
     /// - Parameter events: if nil, those of the system.
@@ -104,12 +104,9 @@ extension Listener where Accepted: ConnectionBehavior {
         let limits = ConnectionLimits(outputBytes: outputLimitBytes)
         self.init(socket, maximumConnections, [], events, onEvent) { accepted, system in
             let events = try events ?? system.socketEvents()
-            let connection = try Connection {
-                try ConnectionIO(accepted, limits: limits, events: events, notify: $0)
-            }
-            return try makeActor(connection)
-        } didStart: {
-            Accepted.open($0)
+            return try makeActor(
+                Accepted.makeConnection { try ConnectionDriver(accepted: accepted, limits, events, $0) }
+            )
         }
     }
 }

@@ -95,12 +95,6 @@ package struct ByteQueue: ~Copyable {
         capacity = 0
     }
 
-    /// Frees an empty queue that has never grown, so that a quiet connection needs no buffers. One allocation brings
-    /// such storage back. Larger storage would have to grow again, with a system call for each step.
-    mutating func freeIfSmall() {
-        if capacity <= Self.initialCapacity { freeIfEmpty() }
-    }
-
     /// Makes room for `minimum` more bytes by moving the contents to the front or into a larger allocation.
     @usableFromInline mutating func makeRoom(_ minimum: Int) {
         let waiting = tail - head

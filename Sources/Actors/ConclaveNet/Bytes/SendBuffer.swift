@@ -54,8 +54,6 @@ package struct SendBuffer: ~Copyable {
 
     package mutating func freeIfEmpty() { queue.freeIfEmpty() }
 
-    mutating func freeIfSmall() { queue.freeIfSmall() }
-
     package enum Flush: Equatable, Sendable {
         case drained
         /// The kernel's buffer is full. Flush again when the socket is writable.

@@ -148,6 +148,13 @@ extension Socket {
         }
     }
 
+    /// Returns and clears the error that the next read or write would get.
+    func takeFailure() -> SocketError? {
+        // The kernel keeps one error for each socket, whether it is connecting or connected.
+        do { try descriptor.finishConnecting() } catch { return SocketError(.receive, error) }
+        return nil
+    }
+
     var hasUnacknowledgedOutput: Bool { descriptor.hasUnacknowledgedOutput }
 }
 

@@ -17,6 +17,8 @@ public struct SocketError: Error, Hashable, Sendable {
 
     /// What was attempted.
     public let operation: Operation
+    /// Whether no address was found for a host's name. The operation is then `connect`.
+    public private(set) var isUnresolvedName = false
     /// The value of `errno`.
     public let code: Int32
     /// The address being listened on or connected to, or nil for other operations.
@@ -32,6 +34,12 @@ public struct SocketError: Error, Hashable, Sendable {
         self.init(operation, code: error.rawValue, address: address)
     }
 
+    static var unresolvedName: SocketError {
+        var error = SocketError(.connect, .addressNotAvailable)
+        error.isUnresolvedName = true
+        return error
+    }
+
     /// Whether the process or machine ran out of file descriptors or memory, so a later attempt may succeed.
     public var isExhaustion: Bool {
         [.tooManyOpenFiles, .tooManyOpenFilesInSystem, .noBufferSpace, .noMemory].contains(Errno(code))
@@ -44,6 +52,9 @@ public struct SocketError: Error, Hashable, Sendable {
 extension SocketError: CustomStringConvertible {
     /// Says what failed, why, and what to do if that is known.
     public var description: String {
+        if isUnresolvedName {
+            return "cannot connect: found no address for the host; check its name and the name server"
+        }
         let place = address.map { " \($0)" } ?? ""
         let text = "cannot \(operation.rawValue)\(place): \(Errno(code)) (errno \(code))"
         return advice.map { "\(text); \($0)" } ?? text

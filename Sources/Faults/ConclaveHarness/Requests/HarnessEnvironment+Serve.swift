@@ -47,6 +47,13 @@ private struct LineService: ConnectionBehavior {
         answerNext(context)
     }
 
+    /// The harness closes a connection when its request has timed out. That cancels the answer.
+    mutating func inputEnded(_ failure: SocketError?, _ context: borrowing Context<String>) {
+        if failure == nil { connection.finish() } else { context.stop() }
+    }
+
+    mutating func outputFailed(_ failure: SocketError, _ context: borrowing Context<String>) { context.stop() }
+
     private func answerNext(_ context: borrowing Context<String>) {
         guard let line = waiting.first else { return }
         context.run { [answer] in

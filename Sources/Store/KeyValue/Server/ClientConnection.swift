@@ -170,8 +170,7 @@ struct ClientConnection {
         case .keep: break
         case .startTimer: context.after(BufferUse.keepTime, send: .client(myself.slot, .buffersExpired))
         case .free:
-            io.received.freeIfEmpty()
-            io.outgoing.freeIfEmpty()
+            io.freeEmptyBuffers()
             replies.freeIfEmpty()
         }
     }

@@ -101,6 +101,7 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
         guard isListed else { return false }
         let relations = asker.require()
         relations.asks.remove(self)
+        relations.resourceOwner?.resultArrived()
         if holdsMailbox, let left = relations.answersBeforeStop {
             relations.answersBeforeStop = left - 1
             asker.incarnation.pointee.needsAttention = true

@@ -100,6 +100,7 @@ extension ActorCell {
                 }
                 if isAlone { endIncarnation() } else if parkForSystemMail() { return .isDone }
                 if incarnation.pointee.isAbandoned { return .isAbandoned }
+                if life.phase == .ending, isDrainingResource { return parkForSystemMail() ? .isDone : .goesOn }
             case .suspended where relations?.starts.isDiscarding == true:
                 if returnToMailbox() { return discardDuringBackoff() ? .isDone : .goesOn }
             case .suspended:
@@ -171,6 +172,10 @@ extension ActorCell {
         case .kill: take(life.receiveExit(.killed))
         case .end(var order):
             if awaitsRestart { order.finishesMail = false }
+            if let children = relations?.children {
+                if children.areAwaitedWithoutTimeout { order.deadline = nil }
+                if let deadline = order.deadline { children.limitDraining(from: order.time, to: deadline) }
+            }
             take(life.receiveOrder(order, finishesHold: finishesHold), deadline: order.deadline)
         case .endTimeOver(let entry): if relations?.ending.timer === entry { take(life.receiveTimeout()) }
         case .watch(let watch):

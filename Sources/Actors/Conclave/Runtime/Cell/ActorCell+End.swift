@@ -55,7 +55,7 @@ extension ActorCell {
         return false
     }
 
-    /// Returns early if `stopping` is suspended, and is called again when the hook has returned.
+    /// Returns early if `stopping` is suspended or a resource drains, and is then called again.
     func endIncarnation() {
         // Most actors end normally. With a constant, the compiler drops the copies of the reason and its checks.
         if case .normal = life.endReason { return endIncarnation(after: .normal) }
@@ -99,7 +99,8 @@ extension ActorCell {
         if isStarting.load(ordering: .relaxed) { startIsOver() }
         relations?.ending.hasBegunStopping = false
         incarnation.pointee.needsAttention = false
-        // `stopping` may have thrown.
+        if let owner = relations?.resourceOwner, !closeResource(of: owner) { return }
+        // `stopping` or the resource may have thrown.
         if case .failed(let error) = life.endReason {
             reason = .failed(error)
             isSuspended = life.willRestart(after: reason)

@@ -195,6 +195,8 @@ final class ActorCell: @unchecked Sendable {
         particulars?.shutdown ?? (header.pointee.runtime.isSupervisor ? .infinite : .default)
     }
 
+    var hasChosenShutdown: Bool { particulars?.shutdown != nil }
+
     func require() -> CellRelations {
         if let relations { return relations }
         let made = CellRelations()

@@ -77,6 +77,7 @@ final class MessageWork: @unchecked Sendable {
     private func leave() {
         task = nil
         _ = target.relations?.activities.work.leave(place)
+        target.relations?.resourceOwner?.resultArrived()
     }
 
     private func finish(_ outcome: Outcome, _ baggage: Baggage?) {

@@ -11,6 +11,7 @@ final class CellRelations {
     var ending = CellEnding()
     var watchers = CellWatchers()
     var activities = CellActivities()
+    @exclusivity(unchecked) var resourceOwner: ResourceOwner?
 
     // MARK: Supervision
 

@@ -8,6 +8,8 @@ final class ChildTable: @unchecked Sendable {
     var supervision: SupervisionState
     /// The children do not depend on each other, so they all stop at the same time when the parent ends.
     var stopTogether = false
+    /// The parent's shutdown timeout limits only its own code.
+    var areAwaitedWithoutTimeout = false
     /// Limits how many of those children stop at a time.
     var pace: StopPace?
     /// The child that was told to stop last.
@@ -26,6 +28,7 @@ final class ChildTable: @unchecked Sendable {
     @exclusivity(unchecked) private var group: GroupIndex?
     @exclusivity(unchecked) private var lastNumber: UInt64 = 0
     @exclusivity(unchecked) private var gone = GoneChildren()
+    private var drainLimit = UInt64.max
 
     init(_ intensity: RestartIntensity) { supervision = SupervisionState(SupervisionRules(intensity: intensity)) }
 
@@ -182,6 +185,14 @@ final class ChildTable: @unchecked Sendable {
 
     func putBack(_ ended: EndedChild) { lock.withLock { group?.add(ended) } }
 
+    /// When the resources of all descendants must stop draining. See `ActorResource`.
+    var drainDeadline: UInt64 { lock.withLock { drainLimit } }
+
+    /// The parent has this time to stop. Draining gets the first half, so that later `stopping` hooks still run.
+    func limitDraining(from start: UInt64, to end: UInt64) {
+        lock.withLock { drainLimit = min(drainLimit, start / 2 + end / 2) }
+    }
+
     /// Whether the parent is ending, and so stops all its children.
     var isClosing: Bool { lock.withLock { isClosed } }
 
@@ -207,8 +218,10 @@ final class ChildTable: @unchecked Sendable {
     func reopen(_ intensity: RestartIntensity) {
         supervision = SupervisionState(SupervisionRules(intensity: intensity))
         stopTogether = false
+        areAwaitedWithoutTimeout = false
         pace = nil
         lock.withLock {
+            drainLimit = .max
             isClosed = false
             group = nil
         }

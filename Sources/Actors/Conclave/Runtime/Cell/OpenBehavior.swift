@@ -24,20 +24,14 @@ extension ActorRef {
         )
         cell.send(CodeSignal(code, cell.packBaggage()))
     }
-
-    /// Like `run`, for code that carries no data, and so is no dead letter. The actor must be a local `Opened`.
-    package func wake<Opened: OpenBehavior>(
-        _ code: @escaping @Sendable (inout Opened, borrowing Context<Message>) throws -> Void
-    ) where Opened.Message == Message {
-        cell.send(WakeSignal(code, cell.packBaggage()))
-    }
 }
 
-private final class WakeSignal<Opened: OpenBehavior>: CodeSignal<Opened> {
+/// Code that carries no data, and so is no dead letter.
+final class WakeSignal<Opened: OpenBehavior>: CodeSignal<Opened> {
     override func discard() -> Bool { false }
 }
 
-private class CodeSignal<Opened: OpenBehavior>: Signal {
+class CodeSignal<Opened: OpenBehavior>: Signal {
     private let code: @Sendable (inout Opened, borrowing Context<Opened.Message>) throws -> Void
     private let packed: Baggage?
 

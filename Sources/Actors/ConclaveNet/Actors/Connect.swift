@@ -1,0 +1,103 @@
+public import Conclave
+
+extension ActorSystem {
+    /// Connects to `address` and starts an actor that serves the connection, below the system's root.
+    ///
+    /// Returns at once. The actor may send before it is connected; the bytes wait. If the attempt fails,
+    /// ``ConnectionBehavior/inputEnded(_:_:)`` is called. The kernel may take minutes to notice that a machine does not
+    /// answer.
+    ///
+    /// - Parameters:
+    ///   - address: where a server listens.
+    ///   - outputLimitBytes: the maximum number of unsent bytes. See ``Connection/send(_:)``.
+    ///   - makeActor: makes the behaviour. The actor is not restarted. To reconnect, call this method again.
+    /// - Throws: `SocketError` if the attempt fails at once, for example without file descriptors, or what spawning
+    ///   throws.
+    @discardableResult
+    public func connect<Connecting: ConnectionBehavior>(
+        to address: SocketAddress,
+        outputLimitBytes: Int = Connection.defaultOutputLimitBytes,
+        makeActor: @escaping @Sendable (Connection) throws -> Connecting
+    ) throws -> ActorRef<Connecting.Message> {
+        try spawn { try makeActor(Connecting.connect(to: address, outputLimitBytes)) }
+    }
+
+    /// Starts an actor below the system's root that connects to `host`, and connects again at each restart.
+    ///
+    /// Returns at once. The actor may send before it is connected; the bytes wait. If the attempt fails or times out,
+    /// ``ConnectionBehavior/inputEnded(_:_:)`` gets the error.
+    ///
+    /// - Parameters:
+    ///   - host: where a server listens. Each start looks up the name, and tries its addresses one after another.
+    ///   - timeout: for the lookup and all addresses together.
+    ///   - outputLimitBytes: the maximum number of unsent bytes. See ``Connection/send(_:)``.
+    ///   - name: the actor's name, unique among its siblings.
+    ///   - options: how the actor is restarted and stopped.
+    ///   - makeActor: makes the behaviour, once for each connection.
+    /// - Throws: what spawning throws, or `SocketError` if the system cannot watch sockets.
+    @discardableResult
+    public func connect<Connecting: ConnectionBehavior>(
+        toHost host: HostAddress,
+        timeout: Duration = .seconds(10),
+        outputLimitBytes: Int = Connection.defaultOutputLimitBytes,
+        name: String? = nil,
+        options: SpawnOptions = SpawnOptions(),
+        makeActor: @escaping @Sendable (Connection) throws -> Connecting
+    ) throws -> ActorRef<Connecting.Message> {
+        try spawn(name, options: options) { try makeActor(Connecting.connect(to: host, timeout, outputLimitBytes)) }
+    }
+}
+
+extension Context {
+    /// Connects to `address` and starts a child that serves the connection.
+    ///
+    /// Like `connect` of `ActorSystem`, but the child ends with this actor.
+    @discardableResult
+    public func connect<Connecting: ConnectionBehavior>(
+        to address: SocketAddress,
+        outputLimitBytes: Int = Connection.defaultOutputLimitBytes,
+        makeActor: @escaping @Sendable (Connection) throws -> Connecting
+    ) throws -> ActorRef<Connecting.Message> {
+        try spawn { try makeActor(Connecting.connect(to: address, outputLimitBytes)) }
+    }
+
+    /// Starts a child that connects to `host`, and connects again at each restart.
+    ///
+    /// Like `connect` of `ActorSystem`, but this actor supervises the child.
+    @discardableResult
+    public func connect<Connecting: ConnectionBehavior>(
+        toHost host: HostAddress,
+        timeout: Duration = .seconds(10),
+        outputLimitBytes: Int = Connection.defaultOutputLimitBytes,
+        name: String? = nil,
+        options: SpawnOptions = SpawnOptions(),
+        makeActor: @escaping @Sendable (Connection) throws -> Connecting
+    ) throws -> ActorRef<Connecting.Message> {
+        try spawn(name, options: options) { try makeActor(Connecting.connect(to: host, timeout, outputLimitBytes)) }
+    }
+}
+
+extension ConnectionBehavior {
+    fileprivate static func connect(to address: SocketAddress, _ outputLimitBytes: Int) throws -> Connection {
+        let limits = ConnectionLimits(outputBytes: outputLimitBytes)
+        return try makeConnection { owner in
+            let events = try owner.system.socketEvents()
+            return ConnectionDriver(try Dialer(to: address, limits, events, owner), limits, events, owner)
+        }
+    }
+
+    static func connect(
+        to host: HostAddress,
+        _ timeout: Duration,
+        _ outputLimitBytes: Int,
+        resolver: any Resolver = LimitedResolver.shared,
+        events: (any SocketEvents)? = nil
+    ) throws -> Connection {
+        let limits = ConnectionLimits(outputBytes: outputLimitBytes)
+        return try makeConnection { owner in
+            let events = try events ?? owner.system.socketEvents()
+            let dialer = Dialer(to: host, timeout: timeout, resolver: resolver, limits, events, owner)
+            return ConnectionDriver(dialer, limits, events, owner)
+        }
+    }
+}

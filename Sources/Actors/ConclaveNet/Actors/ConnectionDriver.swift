@@ -1,0 +1,336 @@
+import Conclave
+import ConclaveSystem
+
+/// Moves the bytes of a `Connection`, and says which hook its actor must call next. Never calls the actor's code.
+struct ConnectionDriver: @unchecked Sendable {
+    // SAFETY: only this value refers to `dialer` and `io`, and `ConnectionResource` keeps it under a lock.
+
+    enum Step: Sendable {
+        case connectionOpened
+        case bytesReceived([UInt8])
+        case inputEnded(SocketError?)
+        case outputDrained
+        case outputFailed(SocketError)
+        case stop
+        case fail(SocketError)
+        /// The turn is over.
+        case wait(needsResult: Bool)
+    }
+
+    /// In nanoseconds.
+    private enum Limit {
+        /// How long after its last output an answering actor waits for replies.
+        static let replies: UInt64 = 30_000_000_000
+        /// The same for background work, which may never end.
+        static let backgroundWork: UInt64 = 5_000_000_000
+        /// A shutdown drops output of which the kernel has taken nothing for this time.
+        static let stall: UInt64 = 5_000_000_000
+        static let pollInterval: UInt64 = 1_000_000_000
+    }
+
+    /// A turn calls each of these hooks at most once, so that the actor's messages do not wait.
+    private struct Turn {
+        var hasReceived = false
+        var hasDrained = false
+        var isReceiving = false
+    }
+
+    private let owner: ResourceOwner
+    private var life = ConnectionLifecycle()
+    private var dialer: Dialer?
+    /// Nil until the connection is open, and after the actor's end.
+    private(set) var io: ConnectionIO?
+    private var input: InputQueue
+    /// What the actor has sent while `io` is nil.
+    private var earlyOutput: [UInt8] = []
+    /// Accepted by `send`, and never written.
+    private var lostBytes = 0
+    private var keepAlive: Socket.Probing?
+
+    private let isAccepted: Bool
+    /// Dispatch reports no loss of a socket that is neither read nor written.
+    private let pollsForLoss: Bool
+    private var turn = Turn()
+    /// A turn has begun, or is in the mailbox.
+    private var isTurnDue = false
+    private var owesDrained = false
+    private var hasSentAfterClose = false
+    /// The last `bytesReceived` has left an ask open, so later output may be an answer.
+    private var answersLater = false
+    private var bufferUse = BufferUse()
+    private var buffersExpire: UInt64?
+    private var nextPoll: UInt64?
+    /// When the actor began to answer, or its output last drained after that.
+    private var lastAnswer: UInt64 = 0
+    private var lastDrainProgress: (time: UInt64, unsentBytes: Int)?
+
+    var isPaused = false { didSet { requestTurn() } }
+    var pausesAutomatically = true { didSet { requestTurn() } }
+    var drainsAtShutdown = true
+
+    init(accepted socket: Socket, _ limits: ConnectionLimits, _ events: any SocketEvents, _ owner: ResourceOwner) throws
+    {
+        self.init(nil, limits, events, owner)
+        io = try ConnectionIO(socket, limits: limits, events: events) { owner.wake() }
+        life.handle(.connected)
+    }
+
+    init(_ dialer: Dialer?, _ limits: ConnectionLimits, _ events: any SocketEvents, _ owner: ResourceOwner) {
+        self.owner = owner
+        self.dialer = dialer
+        input = InputQueue(limitBytes: limits.sendBytes)
+        isAccepted = dialer == nil
+        pollsForLoss = events is DispatchSocketEvents
+    }
+
+    /// Lost bytes count until a hook has received the error, so that `stopping` cannot miss them.
+    var unsentBytes: Int { if case .reported = life.output { 0 } else { bufferedBytes + lostBytes } }
+    var hasLostOutput: Bool { lostBytes > 0 }
+    private var bufferedBytes: Int { io?.outgoing.count ?? earlyOutput.count }
+}
+
+// MARK: - Calls of the actor
+
+extension ConnectionDriver {
+    mutating func send(_ bytes: [UInt8]) -> OutputFull? {
+        guard life.owner != .ended else { return nil }
+        requestTurn()
+        if bytes.count > input.limitBytes - bufferedBytes {
+            io?.retryOutput()
+            write()
+        }
+        guard life.output == .open else {
+            lostBytes += bytes.count
+            if life.failure == nil, !bytes.isEmpty { hasSentAfterClose = true }
+            return nil
+        }
+        guard bytes.count <= input.limitBytes - bufferedBytes else { return OutputFull(limitBytes: input.limitBytes) }
+        if let io { _ = io.outgoing.append(bytes) } else { earlyOutput += bytes }
+        if isAccepted || turn.isReceiving || answersLater { input.countAnswer(sizeBytes: bytes.count) }
+        owesDrained = true
+        return nil
+    }
+
+    mutating func request(_ event: ConnectionLifecycle.Event) {
+        if case .lastAnswersRequested = event { lastAnswer = owner.now }
+        life.handle(event)
+        requestTurn()
+    }
+
+    mutating func setKeepAlive(_ probing: Socket.Probing) {
+        guard let socket = io?.socket else { return keepAlive = probing }
+        do { try socket.probeWhenIdle(probing) } catch {
+            socket.shutdown()
+            fail(error)
+            requestTurn()
+        }
+    }
+
+    mutating func requestTurn() {
+        if life.owner != .ended, !exchange(&isTurnDue, with: true) { owner.wake() }
+    }
+}
+
+// MARK: - Turns
+
+extension ConnectionDriver {
+    mutating func beginTurn() {
+        isTurnDue = true
+        turn = Turn()
+        connect()
+        read()
+    }
+
+    /// Call it until the step is `stop`, `fail` or `wait`.
+    mutating func nextStep(_ actor: ActorProgress) -> Step {
+        if exchange(&turn.isReceiving, with: false) { answersLater = actor.awaitsReply }
+        write()
+        input.update(unsentBytes: pausesAutomatically ? bufferedBytes : 0)
+        if actor.isEnding { return .wait(needsResult: false) }
+        if case .unhandled(let failure) = life.output, hasLostOutput { return .fail(failure) }
+        if hasSentAfterClose { return .fail(SocketError(.send, .brokenPipe)) }
+        return (life.owner == .finishing ? nextStepOfFinish() : nextHook() ?? endOfAnswers(actor)) ?? endTurn(actor)
+    }
+
+    /// A hook has thrown. `SpawnOptions.onFailure` may let the actor continue.
+    mutating func interruptTurn() {
+        isTurnDue = false
+        requestTurn()
+    }
+
+    private mutating func nextStepOfFinish() -> Step? {
+        if life.input == .connected { life.handle(.openingReported) }
+        guard let failure = life.unreportedFailure, hasLostOutput else { return bufferedBytes == 0 ? .stop : nil }
+        life.handle(.failureReported)
+        return .outputFailed(failure)
+    }
+
+    private mutating func nextHook() -> Step? {
+        if life.input == .connected {
+            life.handle(.openingReported)
+            return .connectionOpened
+        }
+        if !turn.hasReceived, !isPaused, let bytes = input.takeChunk() {
+            turn.hasReceived = true
+            turn.isReceiving = true
+            return .bytesReceived(bytes)
+        }
+        if !turn.hasReceived, isInputEndDue {
+            life.handle(.inputEndReported)
+            if life.unreportedFailure != nil { life.handle(.failureReported) }
+            return .inputEnded(life.failure)
+        }
+        if let failure = life.unreportedFailure, life.input == .reported || (isPaused && !isInputEndDue) {
+            life.handle(.failureReported)
+            return .outputFailed(failure)
+        }
+        guard !turn.hasDrained, isDrainedDue else { return nil }
+        turn.hasDrained = true
+        owesDrained = false
+        if life.owner == .answering { lastAnswer = owner.now }
+        return .outputDrained
+    }
+
+    private var isInputEndDue: Bool {
+        life.input == .ended && input.isEmpty && !input.isHeld && (!isPaused || life.failure != nil)
+    }
+
+    private var isDrainedDue: Bool { owesDrained && bufferedBytes == 0 }
+
+    private func endOfAnswers(_ actor: ActorProgress) -> Step? {
+        guard life.owner == .answering else { return nil }
+        guard hasLostOutput || (!owesDrained && owner.now >= answerDeadline(actor)) else { return nil }
+        return life.failure.map(Step.fail) ?? .stop
+    }
+
+    private func answerDeadline(_ actor: ActorProgress) -> UInt64 {
+        lastAnswer + (actor.awaitsReply ? Limit.replies : actor.awaitsBackgroundWork ? Limit.backgroundWork : 0)
+    }
+
+    private mutating func endTurn(_ actor: ActorProgress) -> Step {
+        isTurnDue = false
+        if life.owner != .finishing, isDrainedDue || isInputEndDue || (!isPaused && input.hasChunk) { requestTurn() }
+        updateReading()
+        limitBuffers()
+        let polls = pollsForLoss && io?.isPaused == true && life.failure == nil
+        if !polls {
+            nextPoll = nil
+        } else if owner.now >= nextPoll ?? 0 {
+            nextPoll = owner.now + Limit.pollInterval
+        }
+        let needsResult = life.owner == .answering && !owesDrained
+        let answers = needsResult ? answerDeadline(actor) : .max
+        let next = min(min(answers, nextPoll ?? .max), min(buffersExpire ?? .max, dialer?.stepDeadline ?? .max))
+        owner.wake(at: next < .max ? next : nil)
+        return .wait(needsResult: needsResult)
+    }
+
+    private mutating func limitBuffers() {
+        if let time = buffersExpire, owner.now >= time {
+            buffersExpire = nil
+            bufferUse = BufferUse()
+        }
+        switch bufferUse.turnEnded() {
+        case .keep: break
+        case .startTimer: buffersExpire = owner.now + BufferUse.keepTime.nanoseconds
+        case .free: io?.freeEmptyBuffers()
+        }
+    }
+}
+
+// MARK: - The socket
+
+extension ConnectionDriver {
+    private mutating func connect() {
+        do throws(SocketError) {
+            guard let opened = try dialer?.advance() else { return }
+            _ = opened.outgoing.append(exchange(&earlyOutput, with: []))
+            io = opened
+            life.handle(.connected)
+            if let probing = keepAlive.take() { setKeepAlive(probing) }
+        } catch {
+            fail(error)
+            life.handle(.inputEnded)
+        }
+        dialer = nil
+    }
+
+    private mutating func read() {
+        guard let io else { return }
+        if life.owner == .finishing { input.removeAll() }
+        updateReading()
+        switch io.receive() {
+        case .open: break
+        case .ended: life.handle(.inputEnded)
+        case .failed(let error):
+            fail(error)
+            // Keep reading after a failed send, because the other side may have sent more before it closed.
+            if error.operation != .send { life.handle(.inputEnded) }
+        }
+        if life.owner != .finishing { input.append(io.received.bytes) }
+        io.received.removeAll()
+        if life.input != .open { io.pauseInput() }
+        if life.failure == nil, let error = io.takeFailure(polls: pollsForLoss) { fail(error) }
+    }
+
+    private func updateReading() {
+        guard let io else { return }
+        let reads = life.input == .open && (life.owner == .finishing || (!isPaused && input.wantsInput))
+        if !reads { io.pauseInput() } else if io.isPaused { io.resumeInput() }
+    }
+
+    private mutating func write() {
+        guard let io else { return }
+        do { try io.flush() } catch { fail(error) }
+        guard life.output == .closing, io.outgoing.isEmpty else { return }
+        io.socket?.descriptor.shutDownOutput()
+        life.handle(.outputClosed)
+    }
+
+    private mutating func fail(_ error: SocketError) {
+        life.handle(.failed(error))
+        lostBytes += bufferedBytes
+        owesDrained = false
+        earlyOutput = []
+        io?.discardOutput()
+    }
+}
+
+// MARK: - The end
+
+extension ConnectionDriver {
+    /// See `ActorResource`.
+    mutating func drain(until deadline: UInt64) throws(SocketError) -> Bool {
+        guard drainsAtShutdown, life.isClosing else { return true }
+        life.handle(.finishRequested)
+        connect()
+        if life.input == .connected { life.handle(.openingReported) }
+        read()
+        io?.retryOutput()
+        write()
+        if let failure = life.failure, unsentBytes > 0 { throw failure }
+        guard bufferedBytes > 0 else { return true }
+        let now = owner.now
+        if lastDrainProgress?.unsentBytes != bufferedBytes { lastDrainProgress = (now, bufferedBytes) }
+        let end = min(deadline, (lastDrainProgress?.time ?? now) + Limit.stall)
+        guard now < end else { throw SocketError(.send, .timedOut) }
+        // The kernel reports free space only in large steps, which a slow reader may not reach in time.
+        owner.wake(at: min(end, now + Limit.pollInterval))
+        return false
+    }
+
+    /// Returns the number of dropped bytes about which no hook was called.
+    mutating func close() -> Int {
+        io?.retryOutput()
+        write()
+        let droppedBytes = unsentBytes
+        if let io, life.failure == nil, life.isClosing ? io.outgoing.isEmpty : io.isOutputUnderWay { io.finish() }
+        life.handle(.ownerEnded)
+        owner.wake(at: nil)
+        io = nil
+        dialer = nil
+        earlyOutput = []
+        input.removeAll()
+        return droppedBytes
+    }
+}

@@ -1,0 +1,23 @@
+import Conclave
+
+/// The part of a `Connection` that the runtime closes when the actor ends.
+final class ConnectionResource: ActorResource {
+    /// Two threads meet at this lock only if a handler was abandoned. No call under it blocks.
+    let driver: Guarded<ConnectionDriver>
+    private let owner: ResourceOwner
+
+    init(_ driver: ConnectionDriver, _ owner: ResourceOwner) {
+        self.driver = Guarded(driver)
+        self.owner = owner
+    }
+
+    func drain(until deadline: UInt64) throws -> Bool { try driver.withLock { try $0.drain(until: deadline) } }
+
+    func close() {
+        let count = driver.withLock { $0.close() }
+        guard count > 0 else { return }
+        let text = "\(owner.path) has ended with \(count) unsent bytes"
+        let fields = ["actor": owner.path, "count": "\(count)"]
+        owner.system.logLines.publish(LogLine(.info, text, event: "outputDropped", fields))
+    }
+}

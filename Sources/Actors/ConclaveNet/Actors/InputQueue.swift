@@ -1,0 +1,80 @@
+/// Input that was read and waits for the actor, and the rule that pauses it automatically. A pure value.
+///
+/// The actor gets no input while too many of its answers are unsent. But the other side may write before it reads
+/// again, and then both would wait. So the connection continues to read into this queue, up to the output limit. Beyond
+/// that, the actor gets as much input as it takes without using an eighth of the free output buffer for answers.
+struct InputQueue: Sendable {
+    private enum State: Equatable {
+        case flowing
+        case held
+        /// Held, and the queue has been full. It passes on its excess while fewer bytes of answers are unsent.
+        case overflowing(answerLimitBytes: Int)
+    }
+
+    static let largestChunkBytes = 256 << 10
+    /// Shorter chunks are joined, so that their number stays small.
+    private static let shortChunkBytes = 16 << 10
+
+    let limitBytes: Int
+    private var state = State.flowing
+    private var chunks: [[UInt8]] = []
+    private var count = 0
+    /// At most this many of the unsent bytes are answers.
+    private var answerBytes = 0
+
+    init(limitBytes: Int) { self.limitBytes = limitBytes }
+
+    var isEmpty: Bool { count == 0 }
+    var isHeld: Bool { state != .flowing }
+    var wantsInput: Bool { isHeld ? count < limitBytes : isEmpty }
+    var hasChunk: Bool { !isEmpty && allowedBytes > 0 }
+
+    private var allowedBytes: Int {
+        switch state {
+        case .flowing: .max
+        case .held: 0
+        case .overflowing(let answerLimitBytes): count < limitBytes ? 0 : answerLimitBytes - answerBytes
+        }
+    }
+
+    mutating func append(_ bytes: UnsafeRawBufferPointer) {
+        count += bytes.count
+        for start in stride(from: 0, to: bytes.count, by: Self.largestChunkBytes) {
+            // SAFETY: a part of `bytes`, which is copied here.
+            let chunk = UnsafeRawBufferPointer(rebasing: bytes[start...].prefix(Self.largestChunkBytes))
+            if let last = chunks.indices.last, chunks[last].count + chunk.count <= Self.shortChunkBytes {
+                chunks[last] += chunk
+            } else {
+                chunks.append([UInt8](chunk))
+            }
+        }
+    }
+
+    /// The next bytes for the actor, if it may have any.
+    mutating func takeChunk() -> [UInt8]? {
+        guard hasChunk else { return nil }
+        var chunk = chunks.removeFirst()
+        if chunk.count > allowedBytes {
+            chunks.insert(Array(chunk[allowedBytes...]), at: 0)
+            chunk = Array(chunk[..<allowedBytes])
+        }
+        count -= chunk.count
+        if isEmpty { chunks = [] }
+        return chunk
+    }
+
+    mutating func removeAll() { self = InputQueue(limitBytes: limitBytes) }
+
+    mutating func countAnswer(sizeBytes: Int) { answerBytes += sizeBytes }
+
+    /// Call it after each attempt to write, and after `append`.
+    mutating func update(unsentBytes: Int) {
+        answerBytes = min(answerBytes, unsentBytes)
+        let highWaterBytes = min(limitBytes / 2, 1 << 20)
+        if answerBytes <= highWaterBytes / 4 { state = .flowing }
+        if state == .flowing, answerBytes > highWaterBytes { state = .held }
+        if state == .held, count >= limitBytes {
+            state = .overflowing(answerLimitBytes: answerBytes + (limitBytes - unsentBytes) / 8)
+        }
+    }
+}

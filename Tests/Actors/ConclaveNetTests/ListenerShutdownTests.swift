@@ -1,0 +1,142 @@
+import Conclave
+import ConclaveSystem
+import ConclaveTestSupport
+import Dispatch
+import SocketTestSupport
+import Testing
+
+@testable import ConclaveNet
+
+/// Has two connections whose output is never read.
+private struct Uploader: Behavior {
+    let address: SocketAddress
+
+    func started(_ context: borrowing Context<Int>) throws {
+        for _ in 0..<2 {
+            try context.connect(to: address) { connection in
+                try connection.send(filler(12_000_000))
+                connection.finish()
+                return Hooked(connection: connection, hooks: Hooks())
+            }
+        }
+    }
+
+    func receive(_ message: consuming Int, _ context: borrowing Context<Int>) {}
+}
+
+extension Loopback {
+    @Suite("The shutdown of a listener") struct ListenerShutdownTests {
+        @Test("all connections run stopping while the handler of another one hangs")
+        func together() async throws {
+            let stopped = Inbox<Void>()
+            let server = try HookServer(Hooks(stopping: { _, _ in stopped.add(()) }))
+            var clients: [(RawClient, actor: ActorRef<Code>)] = []
+            for _ in 0...20 { clients.append(try await server.connect()) }
+            let gate = DispatchSemaphore(value: 0)
+            let hangs = Inbox<Void>()
+            clients[20].actor.send(
+                Code { _, _ in
+                    hangs.add(())
+                    gate.wait()
+                }
+            )
+            await hangs.next()
+            async let shutdown: Void = server.system.shutdown()
+            for _ in 0..<20 { await stopped.next() }
+            gate.signal()
+            await shutdown
+            withExtendedLifetime(clients) {}
+        }
+
+        enum Ending: CaseIterable { case finish, closeOutput, finishInStopping }
+
+        @Test("a shutdown delivers finishing output", arguments: Watcher.allCases, Ending.allCases)
+        func drains(watcher: Watcher, ending: Ending) async throws {
+            let unsent = Inbox<Int>()
+            let hooks = Hooks(stopping: { connection, _ in
+                if ending == .finishInStopping { connection.finish() }
+                unsent.add(connection.unsentBytes)
+            })
+            let server = try HookServer(hooks, watcher)
+            let (client, actor) = try await server.connect()
+            await actor.inspect { connection in
+                try connection.send(filler(12_000_000))
+                if ending == .finish { connection.finish() }
+                if ending == .closeOutput { connection.closeOutput() }
+            }
+            let system = server.system
+            async let shutdown: Void = ending == .finish ? system.shutdownAfterMail() : system.shutdown()
+            #expect(await unsent.next() > 0)
+            #expect(client.write(8 << 20) == 8 << 20)
+            #expect(client.read() == 12_000_000)
+            await shutdown
+            #expect(await server.exits.next().isNormal)
+        }
+
+        @Test("output that a shutdown drops is reported, and no actor is killed", arguments: [true, false])
+        func stalled(finishes: Bool) async throws {
+            let server = try HookServer()
+            let lines = Inbox<LogLine>()
+            server.system.onLog { if $0.fields["event"] == "outputDropped" { lines.add($0) } }
+            let (client, actor) = try await server.connect()
+            await actor.inspect { connection in
+                try connection.send(filler(12_000_000))
+                if finishes { connection.finish() }
+            }
+            await server.system.shutdown(within: .seconds(5))
+            #expect(await server.exits.next().socketError?.operation == (finishes ? .send : nil))
+            #expect(await server.exits.next().isNormal)
+            #expect(await lines.next().fields["count"] == "\(12_000_000 - client.read())")
+        }
+
+        @Test("stalled output does not use up the shutdown timeout of the parent")
+        func parentTimeout() async throws {
+            let system = ActorSystem("uploads", failureOutput: .none)
+            let exits = system.collectExits()
+            let socket = try Socket.listen(on: .loopback(port: 0))
+            let address = try #require(socket.localAddress)
+            try system.spawn { Uploader(address: address) }
+            await system.shutdown()
+            for _ in 0..<2 { #expect(await exits.next().socketError != nil) }
+            #expect(await exits.next().isNormal)
+            withExtendedLifetime(socket) {}
+        }
+
+        @Test("a listener without descriptors logs a warning")
+        func exhausted() async {
+            await #expect(processExitsWith: .success) {
+                let system = ActorSystem("exhausted")
+                let events = Inbox<String?>()
+                system.onLog(from: .warning) { events.add($0.fields["event"]) }
+                let socket = try Socket.listen(on: .loopback(port: 0))
+                let hooks = Hooks()
+                try system.spawn { Listener(on: socket) { Hooked(connection: $0, hooks: hooks) } }
+                let address = try #require(socket.localAddress)
+                let first = try RawClient(to: address)
+                _ = await hooks.opened.next()
+                let second = try FileDescriptor.openSocket(for: address.kernel)
+                let limit = exchange(&descriptorLimit.soft, with: 0)
+                try second.startConnecting(to: address.kernel)
+                while await events.next() != "acceptFailed" {}
+                descriptorLimit.soft = limit
+                await system.shutdown()
+                withExtendedLifetime(first) {}
+            }
+        }
+
+        @Test("a full listener logs a warning, and may have a shutdown timeout")
+        func full() async throws {
+            let system = ActorSystem("full")
+            let events = Inbox<String?>()
+            system.onLog(from: .warning) { events.add($0.fields["event"]) }
+            let socket = try Socket.listen(on: .loopback(port: 0))
+            try system.spawn(options: SpawnOptions(shutdown: .default)) {
+                Listener(on: socket, maximumConnections: 1) { Hooked(connection: $0, hooks: Hooks()) }
+            }
+            let clients = try (0..<2).map { _ in try RawClient(to: try #require(socket.localAddress)) }
+            while await events.next() != "listenerFull" {}
+            #expect(clients[1].untilClosed() == [])
+            await system.shutdown()
+        }
+    }
+}
