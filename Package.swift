@@ -376,6 +376,11 @@ let package = Package(
             // `Scripts/bench/cold-orders` also builds this program with release 0.5.0.
             swiftSettings: [.define("HAS_MIGRATION")]
         ),
+        .executableTarget(
+            name: "SocketLoad",
+            dependencies: ["Conclave", "ConclaveNet", "SocketTestSupport"],
+            path: "Tests/Programs/SocketLoad"
+        ),
         .executableTarget(name: "SeedLoad", dependencies: ["ConclaveSimulation"], path: "Tests/Programs/SeedLoad"),
         .executableTarget(
             name: "InspectedBank",
