@@ -65,15 +65,18 @@ struct CommandLineTests {
         #expect(try ParsedArguments(["sim"] + arguments) == .tool(.simulate(expected)))
     }
 
-    @Test("-h is the host before a word, and else the help", arguments: ["health", "snapshot save a", "inspect kinds"])
+    @Test(
+        "-h is the host before a word, and alone the help",
+        arguments: ["health", "snapshot save a", "inspect kinds"]
+    )
     func shortHost(line: String) throws {
         let words = line.split(separator: " ").map(String.init)
         let expected = try ParsedArguments(words + ["--host", "db"])
         for host in [["-h", "db"], ["-h=db"]] { #expect(try ParsedArguments(words + host) == expected) }
-        for help in [["-h"], ["-h", "--json"], ["-h", "db", "-h"]] {
-            #expect(try CommandLineRequest(arguments: words + help) == .help(Verb(rawValue: words[0])))
+        #expect(try CommandLineRequest(arguments: [words[0], "-h"]) == .help(Verb(rawValue: words[0])))
+        for unset in [["-h", ""], ["-h", "--json"], ["--json", "-h"]] + (words.count > 1 ? [["-h"]] : []) {
+            #expect(throws: UsageError.self) { try ParsedArguments(words + unset) }
         }
-        #expect(throws: UsageError.self) { try ParsedArguments(words + ["-h", ""]) }
     }
 
     @Test("a server's options are parsed and its peers sorted")
@@ -235,7 +238,6 @@ struct CommandLineTests {
             let options = verb.options.map { String($0.name.dropFirst(shell == .fish ? 2 : 0)) }
             #expect(words.isSuperset(of: [verb.rawValue] + verb.subcommands + options), "\(verb)")
         }
-        #expect(Set(Verb.inspect.subcommands).isSuperset(of: InspectRepair.Verb.allCases.map(\.rawValue)))
     }
 
     @Test("random arguments are parsed or refused, and never crash")

@@ -3,32 +3,15 @@ import ConclaveLauncher
 
 /// The arguments of those subcommands of `conclave inspect` that repair, export, import, back up or restore.
 struct InspectRepair: Equatable {
-    enum Verb: String, CaseIterable {
-        case get, send, replace, delete, remove, export, `import`, migrate, backup, restore
-
-        /// What follows the verb. A word in brackets may be missing.
-        fileprivate var usage: [String] {
-            switch self {
-            case .get, .delete: ["KIND", "KEY"]
-            case .send, .replace: ["KIND", "KEY", "JSON"]
-            case .remove, .migrate: ["KIND"]
-            case .export: ["KIND", "[FILE]"]
-            case .import: ["KIND", "FILE"]
-            case .backup: ["FILE"]
-            case .restore: ["FILE", "DIR"]
-            }
-        }
-    }
-
-    static let changes: [Verb] = [.send, .replace, .delete, .remove, .import, .migrate]
-    private static let verbsOfOptions: KeyValuePairs<String, [Verb]> = [
+    static let changes: [RepairVerb] = [.send, .replace, .delete, .remove, .import, .migrate]
+    private static let verbsOfOptions: KeyValuePairs<String, [RepairVerb]> = [
         "--revision": [.replace, .delete], "--request-id": changes,
         "--force": [.remove, .import, .migrate, .backup], "--partial": [.import],
         "--replace": [.import], "--name": [.restore], "--id": [.restore],
         "--csv": [.export], "--semicolons": [.export], "--position": [.export], "--begin": [.export],
     ]
 
-    let verb: Verb
+    let verb: RepairVerb
     /// Those after the verb.
     let words: [String]
     let isJob: Bool
@@ -46,7 +29,7 @@ struct InspectRepair: Equatable {
 
     /// Nil for other subcommands.
     init?(_ arguments: ScannedArguments) throws(UsageError) {
-        let verb = arguments.words.first.flatMap(Verb.init)
+        let verb = arguments.words.first.flatMap(RepairVerb.init)
         for (option, verbs) in Self.verbsOfOptions where arguments.has(option) && verb.map(verbs.contains) != true {
             let names = verbs.map(\.rawValue).joined(separator: ", ")
             throw UsageError(message: "\(option) is only for: \(names)", verb: .inspect)

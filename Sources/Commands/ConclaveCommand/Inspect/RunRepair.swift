@@ -1,6 +1,7 @@
 import ConclaveAdmin
 import ConclaveCluster
 import ConclaveInspector
+import ConclaveLauncher
 import ConclaveProgram
 import ConclaveSystem
 import ConclaveText

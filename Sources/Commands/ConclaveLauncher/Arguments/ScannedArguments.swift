@@ -31,8 +31,17 @@ package struct ScannedArguments: Equatable {
                 }
                 continue
             }
+            try requireHost(after: argument, next: rest.first, among: arguments)
             try scanOption(argument, rest: &rest)
         }
+    }
+
+    /// A script's `-h $HOST` loses its word if the variable is not set. The help's exit code would hide that.
+    private func requireHost(after argument: String, next: String?, among arguments: [String]) throws(UsageError) {
+        guard argument == "-h", next.map(looksLikeOption) != false, arguments.count > 1,
+            verb.options.contains(where: { $0.name == "--host" && $0.matches("-h") })
+        else { return }
+        throw UsageError(message: "-h needs a value: --host HOST. For the help, pass --help", verb: verb)
     }
 
     private mutating func scanOption(_ argument: String, rest: inout ArraySlice<String>) throws(UsageError) {

@@ -80,9 +80,8 @@ package enum Verb: String, CaseIterable {
         case .inspect:
             [
                 "actors", "cluster", "kinds", "keys", "show", "set-aside", "jobs", "retry", "discard", "cancel",
-                "count", "history", "get", "send", "replace", "delete", "remove", "export", "import", "migrate",
-                "backup", "restore",
-            ]
+                "count", "history",
+            ] + RepairVerb.allCases.map(\.rawValue)
         default: []
         }
     }

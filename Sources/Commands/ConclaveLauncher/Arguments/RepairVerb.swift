@@ -1,0 +1,17 @@
+/// Those subcommands of `conclave inspect` that repair, export, import, back up or restore.
+package enum RepairVerb: String, CaseIterable, Sendable {
+    case get, send, replace, delete, remove, export, `import`, migrate, backup, restore
+
+    /// What follows the verb. A word in brackets may be missing.
+    package var usage: [String] {
+        switch self {
+        case .get, .delete: ["KIND", "KEY"]
+        case .send, .replace: ["KIND", "KEY", "JSON"]
+        case .remove, .migrate: ["KIND"]
+        case .export: ["KIND", "[FILE]"]
+        case .import: ["KIND", "FILE"]
+        case .backup: ["FILE"]
+        case .restore: ["FILE", "DIR"]
+        }
+    }
+}
