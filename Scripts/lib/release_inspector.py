@@ -27,7 +27,7 @@ PAGES = [
 INCOMPLETE = [
     "POST /api/retry", "POST /api/discard", "POST /api/retry-job", "POST /api/cancel-job", "POST /api/send",
     "POST /api/replace", "POST /api/delete", "POST /api/remove", "POST /api/import", "POST /api/backup",
-    "GET /api/backup-part", "POST /api/follow", "POST /api/migrate",
+    "GET /api/backup-part", "POST /api/follow", "POST /api/migrate", "POST /api/backup-hold",
 ]  # fmt: skip
 DRY_RUN = "POST /api/delete?kind=notebook&key=both&request=plan&dry-run=1"
 

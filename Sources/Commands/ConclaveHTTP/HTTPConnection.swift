@@ -25,6 +25,7 @@ package struct HTTPConnection: ConnectionBehavior {
         case frame([UInt8])
         case timedOut
         case displaced
+        case keepAlive
     }
 
     package enum Answer {
@@ -37,6 +38,8 @@ package struct HTTPConnection: ConnectionBehavior {
         case task(@Sendable () async -> HTTPResponse)
         /// Another actor sends frames, or `respond`.
         case stream
+        /// A stream without content. `onEnd` is called once when the connection ends, and must not block.
+        case held(onEnd: @Sendable () -> Void)
     }
 
     /// The limit for probes and for connections without an accepted request.
@@ -45,6 +48,8 @@ package struct HTTPConnection: ConnectionBehavior {
     package static let maximumConnections = 48
     /// The time limit for reading a request and sending its response. A stream has no limit.
     private static let patience = Duration.seconds(10)
+    /// A proxy closes a held connection that stays silent.
+    private static let keepAliveInterval = Duration.seconds(10)
 
     package let connection: Connection
     private let service: any HTTPService
@@ -56,6 +61,7 @@ package struct HTTPConnection: ConnectionBehavior {
     private var hasTimeLimit = true
     /// Whether the request is accepted, and one response will follow.
     private var getsResponse = false
+    private var onEnd: (@Sendable () -> Void)?
 
     /// The actor that accepts the connections.
     /// - Parameters:
@@ -87,6 +93,7 @@ package struct HTTPConnection: ConnectionBehavior {
 
     package mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
         unproven.remove(context.myself)
+        onEnd?()
     }
 
     package mutating func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Message>) {
@@ -120,6 +127,12 @@ package struct HTTPConnection: ConnectionBehavior {
             case .stream:
                 hasTimeLimit = false
                 getsResponse = false
+            case .held(let onEnd):
+                self.onEnd = onEnd
+                hasTimeLimit = false
+                getsResponse = false
+                send(HTTPResponse.eventStream.dated.head, context)
+                context.after(Self.keepAliveInterval, send: .keepAlive)
             }
         } catch {
             respond(error.response, context)
@@ -138,6 +151,9 @@ package struct HTTPConnection: ConnectionBehavior {
         switch consume message {
         case .respond(let response): respond(response, context)
         case .frame(let bytes): send(bytes, context)
+        case .keepAlive:
+            send([UInt8(ascii: "\n")], context)
+            context.after(Self.keepAliveInterval, send: .keepAlive)
         case .displaced: if !isProven { context.stop() }
         case .timedOut: if hasTimeLimit { context.stop() }
         }

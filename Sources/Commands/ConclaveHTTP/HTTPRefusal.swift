@@ -52,6 +52,7 @@ extension HTTPRefusal {
         /// Only the server that has begun an export has its next page.
         case otherServer = "other-server"
         case positionLost = "position-lost"
+        case backupClosed = "backup-closed"
 
         package var header: String { "Conclave-Error: \(rawValue)" }
     }

@@ -80,6 +80,11 @@ struct InspectedProgram: Sendable {
         do { return try await waiting.run { try await answer(question) } } catch { return HTTPRefusal(error).response }
     }
 
+    func holdBackup(_ request: String) throws(HTTPRefusal) -> HTTPConnection.Answer {
+        guard let durable else { throw .noCluster }
+        return try durable.repairs.backups.hold(request)
+    }
+
     private var status: StatusReport { StatusReport(system, durable?.cluster.status, allowsChanges: allowsChanges) }
 
     private var cluster: ActorCluster {
@@ -105,7 +110,7 @@ struct InspectedProgram: Sendable {
 
     private func answer(_ question: Question) async throws -> HTTPResponse {
         switch question {
-        case .file, .liveness, .readiness, .status: return immediateResponse(to: question) ?? .notReady
+        case .file, .liveness, .readiness, .status, .holdBackup: return immediateResponse(to: question) ?? .notReady
         case .metrics:
             let status = status
             let kinds = status.cluster?.hasMajority == true ? try? await scan().kinds : nil

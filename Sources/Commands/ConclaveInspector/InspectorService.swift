@@ -16,6 +16,7 @@ struct InspectorService: HTTPService {
         if let response = publicAddress?.redirection(of: request) { return .now(response) }
         let question = try question(in: request, isFromLoopback: isFromLoopback)
         if let response = program.immediateResponse(to: question) { return .now(response) }
+        if case .holdBackup(let request) = question { return try program.holdBackup(request) }
         return .task { await program.response(to: question) }
     }
 
@@ -55,6 +56,7 @@ enum Question: Equatable, Sendable {
     case jobs(after: String, limit: Int)
     case intervene(Intervention)
     case repair(RepairQuestion)
+    case holdBackup(request: String)
 
     init(_ request: HTTPRequest, isFromLoopback: Bool, password: Secret?, allowsChanges: Bool) throws(HTTPRefusal) {
         try request.checkReferer()
@@ -63,6 +65,9 @@ enum Question: Equatable, Sendable {
             self = .repair(repair)
         } else if let intervention = try Intervention(request, allowsChanges: allowsChanges) {
             self = .intervene(intervention)
+        } else if request.path == "/api/backup-hold" {
+            try request.require(.post)
+            self = .holdBackup(request: try HTTPQuery(request.query, allowed: ["request"]).required("request"))
         } else {
             self = try Self.reading(request)
             try request.require(.get)

@@ -14,9 +14,6 @@ import Synchronization
 final class RepairDesk: Sendable {
     /// For each step of a repair.
     private static let patience = Duration.seconds(4)
-    /// A server keeps this many snapshots open.
-    private static let backupLimit = 4
-
     /// The cluster collects as many.
     private static let importLimit = 4
 
@@ -27,22 +24,18 @@ final class RepairDesk: Sendable {
         let progress: StateImport
     }
 
-    private struct Backup {
-        let request: String
-        /// Nil while the snapshot is written.
-        var result: Result<BackupReport, ClusterError>?
-    }
-
+    let backups: BackupDownloads
     private let repairs: DurableRepairs
-    /// Those whose result has not been fetched, the oldest first.
-    private let backups = Mutex<[Backup]>([])
     /// Those that wait for their next part, the longest idle first.
     /// If an import is missing here, `StateImport.resume` reads its progress from the table.
     private let imports = Mutex<[Import]>([])
     /// Each may hold a body and its decoded values.
     private let running = RequestLimit(4)
 
-    init(_ cluster: ActorCluster) { repairs = cluster.durableRepairs }
+    init(_ cluster: ActorCluster) {
+        repairs = cluster.durableRepairs
+        backups = BackupDownloads(repairs)
+    }
 
     func response(to question: RepairQuestion) async throws -> HTTPResponse {
         do {
@@ -76,11 +69,9 @@ final class RepairDesk: Sendable {
             return .json(try await repairs.exportPage(request, after: after, timeout: timeout))
         case .currentStates(let kind, let after):
             return .json(try await repairs.exportPage(of: kind, after: after, timeout: timeout))
-        case .backup(let request): return .json(try backup(request))
+        case .backup(let request): return .json(try backups.report(on: request))
         case .backupPart(let id, let offset):
-            guard let bytes = await repairs.backupPart(id, at: offset) else {
-                throw HTTPRefusal.notFound("This backup is no longer open, or is shorter. Begin a new one.")
-            }
+            guard let bytes = await repairs.backupPart(id, at: offset) else { throw HTTPRefusal.backupClosed }
             return .json(BackupPart(base64: Data(bytes).base64EncodedString()))
         case .importPart(let body, let upload, let options): return .json(try await add(body, to: upload, options))
         case .migrate(let body, let kind, let options):
@@ -171,29 +162,6 @@ final class RepairDesk: Sendable {
             requestID: options.request,
             timeout: Self.patience
         )
-    }
-
-    /// Begins a backup, or tells how far it is. A large snapshot takes longer than a request may.
-    private func backup(_ request: String) throws -> BackupReport {
-        let known = try backups.withLock { backups -> Backup? in
-            if let index = backups.firstIndex(where: { $0.request == request }) {
-                return backups[index].result == nil ? backups[index] : backups.remove(at: index)
-            }
-            if backups.count == Self.backupLimit {
-                guard let index = backups.firstIndex(where: { $0.result != nil }) else { throw HTTPRefusal.busy }
-                backups.remove(at: index)
-            }
-            backups.append(Backup(request: request))
-            return nil
-        }
-        if let known { return try known.result?.get() ?? BackupReport() }
-        repairs.beginBackup { [self] result in
-            backups.withLock { backups in
-                guard let index = backups.firstIndex(where: { $0.request == request }) else { return }
-                backups[index].result = result.map { BackupReport(id: $0.id, bytes: $0.bytes) }
-            }
-        }
-        return BackupReport()
     }
 }
 

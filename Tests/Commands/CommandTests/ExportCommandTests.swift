@@ -1,4 +1,5 @@
 import ConclaveCluster
+import ConclaveHTTP
 import ConclaveInspector
 import ConclaveNet
 import ConclaveProgram
@@ -163,10 +164,40 @@ struct ExportCommandTests {
         #expect(expired == "Expired." && files.sorted() == ["old", "proxy"])
     }
 
-    @Test("a backup that fails sends one more request, which ends its download")
-    func abandonedBackup() async throws {
+    @Test("a backup ends with the connection that holds it", arguments: [false, true])
+    func heldBackup(isOpen: Bool) async throws {
+        let system = ActorSystem.pauseless("held")
+        var options = ActorClusterOptions(directory: "", isNewCluster: true)
+        options.storage = .memory()
+        let cluster = try await ActorCluster(options, in: system)
+        _ = try await cluster.host(Ticket.self).ask("a", timeout: .seconds(120)) { .set(Ticket(), $0) }
+        let address = try Inspector.start(on: .loopback(port: 0), in: system, cluster: cluster).address
+        let client = InspectorClient(address: HostAddress(address), password: nil, patienceSeconds: endlessSeconds)
+        let failure = await #expect(throws: CommandFailure.self) {
+            try await onOwnThread {
+                func begin() throws -> Int? {
+                    try client.ask("/api/backup?request=a", for: BackupReport.self, body: []).value.id
+                }
+                let held = try RawClient("\(address)")
+                _ = try held.ask("POST /api/backup-hold?request=a HTTP/1.0\r\nHost: \(address)\r\n")
+                var id: Int?
+                repeat { id = try begin() } while isOpen && id == nil
+                held.endInput()
+                _ = held.read()
+                guard let id else { return try begin() }
+                return try client.ask("/api/backup-part?id=\(id)&offset=0", for: BackupPart.self).value.base64.count
+            }
+        }
+        #expect(failure?.inspectorFault == .refused(.backupClosed), "\(failure?.message ?? "")")
+        await system.shutdown()
+    }
+
+    @Test("a backup that is not held begins again, and ends its download if it fails", arguments: [false, true])
+    func abandonedBackup(isCutByProxy: Bool) async throws {
         let folder = try Folder()
-        let inspector = try ScriptedInspector([(200, #"{"id":1,"bytes":9}"#), (503, "busy"), (200, "3"), (200, "4")])
+        let hold = isCutByProxy ? [(200, ""), (409, "Closed.")] : [(404, "This path is unknown.")]
+        let rest = [(200, #"{"id":1,"bytes":9}"#), (503, "busy"), (200, "3"), (200, "4")]
+        let inspector = try ScriptedInspector(hold + rest, conflict: "backup-closed")
         let client = InspectorClient(address: inspector.address, password: nil)
         let repair = try #require(try InspectRepair(ScannedArguments(["backup", folder["file"]], verb: .inspect)))
         let next = try await onOwnThread {

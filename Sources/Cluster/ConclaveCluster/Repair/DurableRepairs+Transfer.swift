@@ -114,6 +114,9 @@ extension DurableRepairs {
         }
     }
 
+    /// Does nothing if the backup is no longer open.
+    package func closeBackup(_ id: Int) { cluster.replica.raft.closeExport(id) }
+
     /// At most 1 MiB. Nil if the backup is no longer open, or has no such offset.
     package func backupPart(_ id: Int, at offset: Int) async -> [UInt8]? {
         let result: Result<[UInt8]?, RaftError> = await withCheckedContinuation { continuation in

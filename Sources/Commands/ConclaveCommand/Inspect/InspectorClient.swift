@@ -27,7 +27,14 @@ struct InspectorClient {
     func ask<Value: Decodable>(_ target: String, for type: Value.Type, isChange: Bool = false, body: [UInt8]? = nil)
         throws(CommandFailure) -> (value: Value, json: String)
     {
-        let isPost = isChange || body != nil
+        let descriptor = try open(target, body: isChange ? body ?? [] : body)
+        defer { descriptor.close() }
+        return try Self.decode(response(from: descriptor, isChange: isChange), as: type, isChange: isChange)
+    }
+
+    /// Sends a request, which is a POST if it has a body. The caller must close the connection.
+    func open(_ target: String, body: [UInt8]?) throws(CommandFailure) -> FileDescriptor {
+        let isPost = body != nil
         // With version 1.0, a proxy sends no chunks, and closes the connection after the response.
         var lines = ["\(isPost ? "POST" : "GET") \(prefix)\(target) HTTP/1.0", "Host: \(address)"]
         if isPost { lines.append("Content-Length: \(body?.count ?? 0)") }
@@ -35,8 +42,18 @@ struct InspectorClient {
             lines.append("Authorization: Basic " + Data("conclave:".utf8 + password.revealed).base64EncodedString())
         }
         let head = Array((lines + ["", ""]).joined(separator: "\r\n").utf8)
-        let response = try exchange(head + (body ?? []), isChange: isChange)
-        return try Self.decode(response, as: type, isChange: isChange)
+        let descriptor = try RESPClient.connect(
+            host: address.host,
+            port: address.port,
+            patienceSeconds: patienceSeconds,
+            advice: Self.advice
+        )
+        try? descriptor.set(.blockingTimeout(seconds: patienceSeconds))
+        do { try descriptor.writeAll(head + (body ?? [])) } catch {
+            descriptor.close()
+            throw CommandFailure(code: .unavailable, message: "the connection failed: \(error)")
+        }
+        return descriptor
     }
 
     static func decode<Value: Decodable>(_ response: [UInt8], as type: Value.Type, isChange: Bool)
@@ -76,19 +93,8 @@ struct InspectorClient {
     }
 
     /// Reads until the inspector closes the connection.
-    private func exchange(_ request: [UInt8], isChange: Bool) throws(CommandFailure) -> [UInt8] {
+    private func response(from descriptor: FileDescriptor, isChange: Bool) throws(CommandFailure) -> [UInt8] {
         let seconds = patienceSeconds
-        let descriptor = try RESPClient.connect(
-            host: address.host,
-            port: address.port,
-            patienceSeconds: seconds,
-            advice: Self.advice
-        )
-        defer { descriptor.close() }
-        try? descriptor.set(.blockingTimeout(seconds: seconds))
-        do { try descriptor.writeAll(request) } catch {
-            throw CommandFailure(code: .unavailable, message: "the connection failed: \(error)")
-        }
         func lost(_ reason: String) -> CommandFailure {
             guard isChange else { return CommandFailure(code: .unavailable, message: reason) }
             return CommandFailure(code: .unknownOutcome, message: "\(reason). The change may have been made")

@@ -1,5 +1,6 @@
 import ConclaveAdmin
 import ConclaveCluster
+import ConclaveHTTP
 import ConclaveInspector
 import ConclaveLauncher
 import ConclaveProgram
@@ -135,8 +136,17 @@ struct RepairRun {
     }
 
     private func backup(to path: String) throws(CommandFailure) -> String {
+        do throws(CommandFailure) { return try backup(to: path, request: requestID, isHeld: true) } catch {
+            // A proxy may limit the time of a request, and so end the held connection.
+            guard error.inspectorFault == .refused(.backupClosed) else { throw error }
+            return try backup(to: path, request: requestID + "-2", isHeld: false)
+        }
+    }
+
+    /// - Parameter isHeld: whether to hold a connection with which the download ends.
+    private func backup(to path: String, request: String, isHeld: Bool) throws(CommandFailure) -> String {
         var size = 0
-        // Each part has its own connection, so the server cannot see that this client has left.
+        // Releases up to 0.6.0 refuse to hold a connection, and so cannot see that this client has left.
         let open = Mutex<(id: Int, bytes: Int)?>(nil)
         let abandon: @Sendable () -> Void = { [client] in
             guard let backup = open.withLock({ $0.take() }) else { return }
@@ -148,7 +158,9 @@ struct RepairRun {
         try saveFile(at: path) { (write) throws(CommandFailure) in
             var progress = ProgressLine()
             defer { progress.clear() }
-            let backup = try awaitSnapshot(&progress)
+            let held = try isHeld ? client.open("/api/backup-hold?request=\(request)", body: []) : nil
+            defer { held?.close() }
+            let backup = try awaitSnapshot(request, &progress)
             open.withLock { $0 = backup }
             while size < backup.bytes {
                 progress.show("saved \(size >> 20) of \(backup.bytes >> 20) MB")
@@ -169,10 +181,12 @@ struct RepairRun {
         return isJSON ? #"{"bytes":\#(size)}"# + "\n" : "saved \(size) bytes to \(path.printable)\n"
     }
 
-    private func awaitSnapshot(_ progress: inout ProgressLine) throws(CommandFailure) -> (id: Int, bytes: Int) {
+    private func awaitSnapshot(_ request: String, _ progress: inout ProgressLine) throws(CommandFailure) -> (
+        id: Int, bytes: Int
+    ) {
         let deadline = ContinuousClock.now + .seconds(600)
         while .now < deadline {
-            let report = try client.ask("/api/backup?request=\(requestID)", for: BackupReport.self, body: []).value
+            let report = try client.ask("/api/backup?request=\(request)", for: BackupReport.self, body: []).value
             if let id = report.id, let bytes = report.bytes { return (id, bytes) }
             progress.show("the server writes a snapshot")
             SystemThread.sleep(for: .milliseconds(50))

@@ -58,13 +58,8 @@ export function bar(parts) {
 
 /** Returns the JSON, or throws an error whose message is for the operator. */
 export async function request(path, parameters = {}, method = "GET", body = undefined) {
-  // Relative to the page, which a proxy may serve below a prefix. Without the user name and password, which `fetch`
-  // refuses in an address.
-  const url = new URL(`api/${path}`, location.origin + location.pathname);
-  url.search = new URLSearchParams(Object.entries(parameters)
-    .flatMap(([name, value]) => [value ?? []].flat().map(each => [name, each])));
   const signal = AbortSignal.timeout(path === "status" ? 5000 : 12_000);
-  const response = await fetch(url, { method, signal, body }).catch(() => {
+  const response = await fetch(apiURL(path, parameters), { method, signal, body }).catch(() => {
     const advice = method === "GET" ? "" : " The change may have been made. Press the same button again.";
     throw new Error(`The inspector does not answer.${advice}`);
   });
@@ -74,6 +69,23 @@ export async function request(path, parameters = {}, method = "GET", body = unde
   }
   const doubt = method !== "GET" && response.status >= 500 ? " The change may have been made." : "";
   throw new Error(`A proxy has answered with the status ${response.status}.${doubt}`);
+}
+
+function apiURL(path, parameters) {
+  // Relative to the page, which a proxy may serve below a prefix. Without the user name and password, which `fetch`
+  // refuses in an address.
+  const url = new URL(`api/${path}`, location.origin + location.pathname);
+  url.search = new URLSearchParams(Object.entries(parameters)
+    .flatMap(([name, value]) => [value ?? []].flat().map(each => [name, each])));
+  return url;
+}
+
+/** Keeps a connection open until the page closes or the result is called. Other requests report any failure. */
+export function hold(path, parameters) {
+  const controller = new AbortController();
+  fetch(apiURL(path, parameters), { method: "POST", signal: controller.signal })
+    .then(response => response.text()).catch(() => {});
+  return () => controller.abort();
 }
 
 /** The latest answer to one question. It keeps an old answer during a failure. */

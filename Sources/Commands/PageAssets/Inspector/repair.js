@@ -3,7 +3,7 @@
 import { ask, newID } from "./dialog.js";
 import { button, count, element } from "./dom.js";
 import { indented } from "./json.js";
-import { kindLabel, kindParameter, request } from "./parts.js";
+import { hold, kindLabel, kindParameter, request } from "./parts.js";
 
 const PART_BYTES = 128 << 10;
 const post = (path, parameters, body) => request(path, parameters, "POST", body);
@@ -131,19 +131,30 @@ function importKind(kind) {
   });
 }
 
+async function backupParts(name, tell) {
+  const parts = [];
+  let backup;
+  while (!(backup = await post("backup", { request: name })).id) await new Promise(wake => setTimeout(wake, 100));
+  for (let offset = 0; offset < backup.bytes; offset += parts.at(-1).length) {
+    const { base64 } = await request("backup-part", { id: backup.id, offset });
+    parts.push(Uint8Array.from(atob(base64), character => character.charCodeAt(0)));
+    tell(`${offset >>> 20} MB`);
+  }
+  return parts;
+}
+
 function backUp() {
   ask({
     title: ["Back up the cluster"], label: "Save the file",
     words: "The file has all states, messages, timers and jobs.",
     act: async ({ tell }) => {
-      const [name, parts] = [newID(), []];
-      let backup;
-      while (!(backup = await post("backup", { request: name })).id) await new Promise(wake => setTimeout(wake, 100));
-      for (let offset = 0; offset < backup.bytes; offset += parts.at(-1).length) {
-        const { base64 } = await request("backup-part", { id: backup.id, offset });
-        parts.push(Uint8Array.from(atob(base64), character => character.charCodeAt(0)));
-        tell(`${offset >>> 20} MB`);
-      }
+      const name = newID();
+      const release = hold("backup-hold", { request: name });
+      const parts = await backupParts(name, tell).finally(release).catch(error => {
+        // A proxy may limit the time of a request, and so end the held connection.
+        if (error.code !== "backup-closed") throw error;
+        return backupParts(newID(), tell);
+      });
       return download("cluster.backup", parts);
     },
   });
