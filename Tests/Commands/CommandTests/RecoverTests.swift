@@ -1,3 +1,4 @@
+import ConclaveKeyValue
 import ConclaveRaft
 import ConclaveRaftLog
 import ConclaveTestSupport
@@ -72,6 +73,79 @@ import Testing
         let old = OtherServers(of: "\(path)/node-2.damaged")
         let refusal = #expect(throws: CommandFailure.self) { try old.refuseNeedlessLoss() }
         #expect(refusal?.message.contains(isReplaced ? "another log is newer" : "majority") == true)
+    }
+
+    /// The directory of a server whose log has `count` entries. The third replaces the incarnation 2 of server 2 by 20.
+    private func makeServer(_ id: UInt64, incarnation: UInt64? = nil, entries count: UInt64, at path: String) throws {
+        try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
+        let (log, _) = try WriteAheadLog.open(
+            disk: PosixDisk(directory: path, createIfMissing: false),
+            identity: LogIdentity(
+                cluster: ClusterID(high: 0, low: 0),
+                node: NodeID(id),
+                incarnation: incarnation ?? id
+            ),
+            ifMissing: .create,
+            options: RaftStorage.memory().logOptions
+        )
+        defer { log.close() }
+        let entries = (1...count).map { index in
+            let records = zip(UInt64(1)..., [1, index < 3 ? 2 : 20, 3]).map {
+                MemberRecord(NodeID($0), incarnation: $1)
+            }
+            let members = Configuration(voters: records.map(\.id), records: records)
+            return LogEntry(term: Term(1), index: LogIndex(index), kind: .configuration, payload: members.encoded())
+        }
+        try log.append(hardState: RaftHardState(term: Term(1)), entries: entries)
+        try log.sync()
+    }
+
+    private func refusal(_ others: OtherServers) -> String {
+        do { try others.refuseNeedlessLoss() } catch { return error.message }
+        return ""
+    }
+
+    /// Adds the answer of a running server 2.
+    private func refusal(of path: String, incarnation: UInt64, commit: Int64, isDamaged: Bool) -> String {
+        let fields: [String: RESPReply] = [
+            "cluster_id": .bulk(text: "\(ClusterID(high: 0, low: 0))"), "node_id": .integer(2),
+            "incarnation": .bulk(text: String(incarnation, radix: 16)), "standing": .bulk(text: "voter"),
+            "last_index": .integer(commit), "commit_index": .integer(commit),
+        ]
+        var others = OtherServers(of: path)
+        let info = RESPReply.map(fields.map { .init(.bulk(text: $0.key), $0.value) })
+        others.add(info, isDamaged: isDamaged, of: MemberRecord(NodeID(2), incarnation: 2))
+        return refusal(others)
+    }
+
+    @Test("a directory from before a replacement counts the replacement")
+    func laterReplacement() throws {
+        let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
+        defer { try? FileManager.default.removeItem(atPath: path) }
+        try makeServer(3, entries: 2, at: "\(path)/a/node-3")
+        #expect(refusal(of: "\(path)/a/node-3", incarnation: 20, commit: 3, isDamaged: false).contains("majority"))
+        #expect(refusal(of: "\(path)/a/node-3", incarnation: 9, commit: 1, isDamaged: false) == "")
+        try makeServer(2, entries: 2, at: "\(path)/node-2.damaged")
+        try makeServer(2, incarnation: 20, entries: 3, at: "\(path)/node-2")
+        #expect(refusal(OtherServers(of: "\(path)/node-2.damaged")).contains("node-2 has entries up to 3"))
+        try makeServer(3, entries: 3, at: "\(path)/node-3")
+        #expect(refusal(OtherServers(of: "\(path)/node-2.damaged")).contains("majority"))
+    }
+
+    @Test("an old copy of a damaged server's directory is no part of a majority")
+    func oldCopy() throws {
+        let files = FileManager.default
+        let path = files.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
+        defer { try? files.removeItem(atPath: path) }
+        try makeServer(3, entries: 2, at: "\(path)/node-3")
+        try makeServer(2, entries: 1, at: "\(path)/monday")
+        #expect(refusal(OtherServers(of: "\(path)/node-3")).contains("majority"))
+        #expect(refusal(of: "\(path)/node-3", incarnation: 2, commit: 1, isDamaged: true) == "")
+        try makeServer(2, entries: 2, at: "\(path)/node-2")
+        for name in try files.contentsOfDirectory(atPath: "\(path)/node-2") where name.hasPrefix("segment-") {
+            try files.removeItem(atPath: "\(path)/node-2/\(name)")
+        }
+        #expect(refusal(OtherServers(of: "\(path)/node-3")) == "")
     }
 
     @Test("recovery keeps the permissions of the data, and other files in its directory")

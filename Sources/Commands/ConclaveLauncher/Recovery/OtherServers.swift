@@ -13,6 +13,8 @@ struct OtherServers {
     let neighbours: [ServerDirectory]
     private let own: ServerDirectory
     private let members: Configuration
+    /// The highest index in the directories. `members` lacks the changes after it.
+    private let lastIndex: LogIndex
     /// For each server with intact data, where it was seen.
     private var intact: [NodeID: String] = [:]
     /// Where a log was seen that is newer than `own`.
@@ -21,12 +23,17 @@ struct OtherServers {
     init(of path: String) {
         let own = ServerDirectory(path)
         self.own = own
-        neighbours = own.neighbours()
-        members = ServerDirectory.members(in: [own] + neighbours) ?? .unknown
-        for directory in [own] + neighbours where directory.remains.isIntact {
-            if let id = directory.id, directory.isMember(of: members) { intact[id] = "in \(directory.path)" }
+        let relatives = own.relatives()
+        let all = [own] + relatives
+        neighbours = own.neighbours(among: relatives)
+        members = ServerDirectory.members(in: all) ?? .unknown
+        lastIndex = all.map(\.remains.last.index).max() ?? .zero
+        for directory in all.sorted(by: { $0.remains.last < $1.remains.last }) where directory.isMember(of: members) {
+            // Beside a damaged directory of the same server, an intact one may be a copy that lacks later writes.
+            let isDamaged = all.contains { $0.remains.identity == directory.remains.identity && !$0.remains.isIntact }
+            if let id = directory.id, !isDamaged { intact[id] = "in \(directory.path)" }
         }
-        if let newest = neighbours.max(by: { $0.remains.last < $1.remains.last }),
+        if let newest = relatives.max(by: { $0.remains.last < $1.remains.last }),
             newest.remains.last > own.remains.last
         {
             newer = "\(newest.path) has entries up to \(newest.remains.last.index.rawValue)"
@@ -35,17 +42,18 @@ struct OtherServers {
 
     /// Asks the members at their client addresses. Only for the store: a program has another protocol there.
     mutating func askRunningServers(password: Secret?) {
-        for record in members.records where record.id != own.id && intact[record.id] == nil {
+        for record in members.records {
             guard let address = try? HostAddress(record.clientAddress) else { continue }
             var options = ClientOptions(host: address.host, port: address.port, resp3: true, password: password)
             options.patienceSeconds = Self.patienceSeconds
             do throws(CommandFailure) {
                 var connection = try RESPClient.open(options)
                 let info = try connection.ask(["RAFT.INFO"])
-                note(info, isDamaged: Self.isQuarantined(try? connection.ask(["INFO", "raft"])), of: record)
+                add(info, isDamaged: Self.isQuarantined(try? connection.ask(["INFO", "raft"])), of: record)
             } catch {
                 // A server that refuses to answer is running, and may well have its data.
-                if error.code == .errorReply { intact[record.id] = "perhaps at \(address) (\(error.message))" }
+                guard error.code == .errorReply, record.id != own.id, intact[record.id] == nil else { continue }
+                intact[record.id] = "perhaps at \(address) (\(error.message))"
             }
         }
     }
@@ -56,14 +64,20 @@ struct OtherServers {
         return lines.text.split(whereSeparator: \.isNewline).contains("raft_quarantined:1")
     }
 
-    private mutating func note(_ info: RESPReply, isDamaged: Bool, of record: MemberRecord) {
+    /// Takes the reply to RAFT.INFO from the address in `record`.
+    mutating func add(_ info: RESPReply, isDamaged: Bool, of record: MemberRecord) {
         guard info.field("cluster_id")?.plainText == own.remains.identity?.cluster.description,
             info.field("node_id")?.plainText == "\(record.id.rawValue)", info.field("last_index")?.number ?? 0 > 0
         else { return }
         let incarnation = info.field("incarnation")?.plainText.flatMap { UInt64($0, radix: 16) }
-        let isReplaced = record.incarnation != nil && record.incarnation != incarnation
-        if !isDamaged, !isReplaced { intact[record.id] = "at \(record.clientAddress)" }
-        if let commit = info.field("commit_index")?.number, commit > own.remains.last.index.rawValue {
+        // The operator recovers a copy of this server's directory.
+        if record.id == own.id, incarnation == own.remains.identity?.incarnation { return }
+        let commit = info.field("commit_index")?.number ?? 0
+        let isRecorded = record.incarnation == nil || record.incarnation == incarnation
+        let isReplacement = commit > lastIndex.rawValue && info.field("standing")?.plainText == "voter"
+        // If the server itself is damaged, an intact directory of it is a copy.
+        if isRecorded || isReplacement { intact[record.id] = isDamaged ? nil : "at \(record.clientAddress)" }
+        if commit > own.remains.last.index.rawValue {
             newer = newer ?? "the server at \(record.clientAddress) has entries up to \(commit)"
         }
     }
@@ -79,6 +93,7 @@ struct OtherServers {
                     a majority of the cluster is intact, and has all acknowledged writes: \
                     \(places.joined(separator: ", ")).
                     Start all servers. One that has lost data then prints the commands that replace it.
+                    Never start an old copy of a directory. If one is listed here, move it elsewhere and try again.
                     \(force)
                     """
             )

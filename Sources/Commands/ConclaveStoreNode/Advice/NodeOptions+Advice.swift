@@ -7,7 +7,7 @@ extension NodeOptions {
     /// Tells the operator of a server that has lost data what to do. Reads its directory, and those beside it.
     func advice(_ advice: RepairAdvice = RepairAdvice()) -> String {
         let own = ServerDirectory(dataDirectory)
-        let neighbours = own.neighbours()
+        let neighbours = own.neighbours(among: own.relatives())
         let members = ServerDirectory.members(in: [own] + neighbours)
         let otherwise =
             "\nIf the cluster has more voters by now, lose nothing instead: see 'Replace a server that lost its data' "

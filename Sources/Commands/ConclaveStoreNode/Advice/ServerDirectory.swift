@@ -27,11 +27,21 @@ package struct ServerDirectory {
 
     package var id: NodeID? { remains.identity?.node }
 
-    /// The directories of the same cluster's other servers in the same parent, ordered by id.
+    /// The newest of `relatives` for each other id, ordered by id.
+    package func neighbours(among relatives: [ServerDirectory]) -> [ServerDirectory] {
+        var found: [NodeID: ServerDirectory] = [:]
+        for directory in relatives {
+            guard let other = directory.id, other != id else { continue }
+            if directory.remains.last >= found[other]?.remains.last ?? .start { found[other] = directory }
+        }
+        return found.sorted { $0.key < $1.key }.map(\.value)
+    }
+
+    /// The directories of the same cluster's other servers in the same parent, including this server's replacement.
     ///
     /// `NAME.suffix` beside `NAME` is a copy, or data that was set aside. It never counts. Neither does the data
     /// of a server that was removed or replaced, unless its log is newer than this one.
-    package func neighbours() -> [ServerDirectory] {
+    package func relatives() -> [ServerDirectory] {
         guard let own = remains.identity else { return [] }
         let parent = parentDirectory(of: path)
         let names = Set(Self.names(in: parent).prefix(Self.neighbourLimit))
@@ -39,21 +49,22 @@ package struct ServerDirectory {
         for name in names.sorted() {
             let isCopy = name.indices.contains { name[$0] == "." && names.contains(String(name[..<$0])) }
             guard !isCopy, let disk = Self.disk("\(parent)/\(name)"), let other = try? WriteAheadLog.identity(on: disk),
-                other.cluster == own.cluster, other.node != own.node
+                other.cluster == own.cluster, other.node != own.node || other.incarnation != own.incarnation
             else { continue }
             // Clusters without a chosen id or name all have the same id.
             let directory = ServerDirectory(disk.location)
-            if directory.isMember(of: remains.members) || isMember(of: directory.remains.members) {
-                related.append(directory)
-            }
+            let isListed = directory.isMember(of: remains.members) || isMember(of: directory.remains.members)
+            if isListed && other.node != own.node || sharesMember(with: directory) { related.append(directory) }
         }
         let members = Self.members(in: [self] + related)
-        var found: [NodeID: ServerDirectory] = [:]
-        for directory in related where directory.isMember(of: members) || directory.remains.last > remains.last {
-            guard let id = directory.id else { continue }
-            if directory.remains.last >= found[id]?.remains.last ?? .start { found[id] = directory }
+        return related.filter { $0.isMember(of: members) || $0.remains.last > remains.last }
+    }
+
+    /// Incarnations are random, so two logs that record the same one belong to one cluster.
+    private func sharesMember(with other: ServerDirectory) -> Bool {
+        (remains.members?.records ?? []).contains { record in
+            record.incarnation != nil && record.incarnation == other.remains.members?.record(of: record.id)?.incarnation
         }
-        return found.sorted { $0.key < $1.key }.map(\.value)
     }
 
     /// The members according to the directory with the newest log.
