@@ -31,13 +31,14 @@ package struct AdminOptions: Equatable {
     /// Whether a backup may replace that of another cluster.
     package var isForced = false
     var patience = Patience()
+    var defaultPorts: [UInt16] = [7001, 7002, 7003]
 
     package init(action: AdminAction) {
         self.action = action
     }
 
     /// The servers to ask before the members are known.
-    var firstEndpoints: [HostAddress] { endpoints ?? [7001, 7002, 7003].map(host.with(port:)) }
+    var firstEndpoints: [HostAddress] { endpoints ?? defaultPorts.map(host.with(port:)) }
 
     /// The address of a member. A member that advertises loopback is on the machine that was asked.
     func endpoint(advertised text: String) -> HostAddress? {

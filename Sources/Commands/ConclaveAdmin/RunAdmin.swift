@@ -123,9 +123,9 @@ private func askAll(
     var unseen: [Answer] = []
     if options.endpoints == nil {
         let members = try askAny(options, ["RAFT.NODE"], isGood: knowsLeader).elements
-        let known = members.compactMap { $0.field("client_address")?.plainText.flatMap(options.endpoint(advertised:)) }
+        let known = clientAddresses(of: members, options)
         if !known.isEmpty {
-            addresses = known
+            addresses = known + (options.action == .snapshot ? [] : serversOfOtherClusters(than: members, options))
             unseen = members.filter { $0.field("client_address")?.plainText?.isEmpty == true }.map(neverSeen)
         }
     }
@@ -133,6 +133,24 @@ private func askAll(
     let failures = answers.compactMap { if case .failure(let failure) = $0.result { failure } else { nil } }
     if failures.count == answers.count, let first = failures.first { throw first }
     return answers + unseen
+}
+
+private func clientAddresses(of members: [RESPReply], _ options: AdminOptions) -> [HostAddress] {
+    members.compactMap { $0.field("client_address")?.plainText.flatMap(options.endpoint(advertised:)) }
+}
+
+/// The default ports with a server whose cluster has none of these members. `ClusterView` then reports them.
+///
+/// A port need not have a server. So the timeout is short, because a firewall may discard the request.
+private func serversOfOtherClusters(than members: [RESPReply], _ options: AdminOptions) -> [HostAddress] {
+    let known = Set(clientAddresses(of: members, options))
+    let others = options.firstEndpoints.filter { !known.contains($0) }
+    let answers = Inquiry.askAll(others, ["RAFT.NODE"], options, patienceSeconds: 1)
+    return zip(others, answers).compactMap { address, answer in
+        // A server that waits to be added has no members.
+        let theirs = answer.reply?.elements ?? []
+        return !theirs.isEmpty && known.isDisjoint(with: clientAddresses(of: theirs, options)) ? address : nil
+    }
 }
 
 private func knowsLeader(_ members: RESPReply) -> Bool {

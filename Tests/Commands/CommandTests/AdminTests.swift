@@ -82,6 +82,16 @@ struct AdminTests {
             #expect(outcome.code == .errorReply)
             #expect(outcome.lines.map { $0.contains("not in the same cluster") } == [true, false, false], "\(outcome)")
         }
+        for (found, code) in [(endpoints[...], ExitCode.errorReply), (endpoints[1...], .success)] {
+            let ports = try found.map { try HostAddress($0).port }
+            let outcome = try await onOwnThread {
+                var options = AdminOptions(action: .health)
+                options.patience = .endless
+                options.defaultPorts = ports
+                return try runAdmin(options) { _ in }
+            }
+            #expect(outcome == code, "without --endpoints")
+        }
         #expect(await lone.conclave("status", endpoints: [endpoints[0], endpoints[0]]).code == .success)
         await pair.shutdown()
         await lone.shutdown()

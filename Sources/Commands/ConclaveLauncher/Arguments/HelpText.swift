@@ -167,7 +167,8 @@ enum HelpText {
 
     private static let questionNotes = """
         Without --endpoints and --port, asks all members of the cluster that has a server on port 7001, 7002 or 7003,
-        all at the same time. A server that does not answer within 3 s (hash: 15 s) gets a row that says so.
+        all at the same time. A server that does not answer within 3 s (hash: 15 s) gets a row that says so. So does
+        a server of another cluster on one of these ports.
         For 'health', each server checks that it reaches the leader, has caught up, and can keep a write.
         Exit codes: 0 all servers are healthy; 1 a server does not answer, knows no leader, reports another error, has
         a different state or is in another cluster; 69 no server answers.
