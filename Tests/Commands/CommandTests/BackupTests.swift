@@ -106,6 +106,31 @@ import Testing
         await cluster.shutdown()
     }
 
+    @Test("a download moves to disk before short commands copy all its values", arguments: [1, 3])
+    func copiedValues(count: Int) async throws {
+        let limits = (1...UInt64(count)).map { (NodeID($0), MemoryLimit(totalBytes: 64 << 20)) }
+        let cluster = try TestCluster.ofStore(count, memoryLimits: Dictionary(uniqueKeysWithValues: limits))
+        let leader = await cluster.settledLeader()
+        let source = cluster.ids.first { $0 != leader } ?? leader
+        let disk = try #require(cluster.disks[source])
+        let client = try RawClient(cluster.clientAddress(source))
+        let megabytes = try await onOwnThread {
+            for key in 0..<20 { _ = try client.ask("SETRANGE \(key) \(1 << 20) x") }
+            let download = try RawClient(cluster.clientAddress(source))
+            _ = try download.ask("RAFT.SNAPSHOT OPEN")
+            defer { withExtendedLifetime(download) {} }
+            // One value that changes often is copied only once.
+            let megabytes = try [Array(repeating: 0, count: 20), Array(0..<20)].map { keys in
+                let before = disk.traffic.writtenBytes
+                for key in keys { _ = try client.ask("EXPIRE \(key) 9999") }
+                return (disk.traffic.writtenBytes - before) >> 20
+            }
+            return try client.ask("RAFT.SNAPSHOT READ 1 0").hasPrefix("$") ? megabytes : []
+        }
+        #expect(megabytes == [0, 20])
+        await cluster.shutdown()
+    }
+
     @Test("a source that stops answering is given up for the next one")
     func silentSource() async throws {
         let cluster = try TestCluster.ofStore(1)

@@ -25,6 +25,8 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     /// See `DurableOptions.onBrokenTable`.
     private var onBrokenTable: (@Sendable (String) -> Void)?
     private var batchesUntilRecount = 0
+    /// The table's time at the latest copy.
+    private var copiedAt: Microseconds = 0
 
     package init(clock: AgreedClock = AgreedClock()) { replicaView = ReplicaView(clock: clock) }
 
@@ -182,5 +184,19 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     package static func freesSpace(_ command: [UInt8]) -> Bool {
         if DurableCommand.isOne(command) { return !DurableCommand.mayGrow(command) }
         return if case .register? = try? ClusterCommand(decoding: command[...]) { false } else { true }
+    }
+}
+
+extension ClusterMachine: CopyCounting {
+    package mutating func copyTaken() { copiedAt = durable.time.now }
+
+    package var replacedBytes: Int? { nil }
+
+    /// `apply` reports an unreadable command.
+    package func allocatedBytes(by command: ArraySlice<UInt8>) -> Int {
+        guard DurableCommand.isOne(command), case (.commit(let batch), _)? = try? DurableCommand.decode(command),
+            let copiedBytes = try? durable.copiedBytes(by: batch, afterCopyAt: copiedAt)
+        else { return command.count }
+        return command.count + copiedBytes
     }
 }

@@ -71,6 +71,9 @@ package struct RequestLog: Sendable {
         return places + 3 * MemoryCost.array(1) + entryBytes
     }
 
+    /// What a change copies if another value shares this log.
+    var arrayBytes: Int { records.bytes.count + 2 * tags.count + 8 * slots.count }
+
     /// An id has about 20 further bytes in `records` and `tags`, and three of `slots`.
     private static func memoryBytes(id: ClusterName) -> Int { (id.count + 20) * 3 / 2 + 24 }
 

@@ -16,8 +16,8 @@ enum ApplierMessage: Sendable {
     case hashState(StateHashCompletion)
     /// Pass a copy of the state to `snapshots`, for a backup.
     case copyState(BackupTarget)
-    /// `snapshots` no longer reads the state machine that was lent to it.
-    case machineReturned
+    /// `snapshots` no longer reads the state machine that was lent to it, or a copy of the state was freed.
+    case resume
     /// A leader's snapshot will replace the state. Later messages wait for `restore`.
     case awaitRestore
     /// The announced snapshot is adopted. Restore the state from it.
@@ -27,7 +27,7 @@ enum ApplierMessage: Sendable {
     fileprivate var onlyReads: Bool {
         switch self {
         case .read, .expireReads, .discardAbandonedReads: true
-        case .apply, .takeSnapshot, .hashState, .copyState, .machineReturned, .awaitRestore, .restore: false
+        case .apply, .takeSnapshot, .hashState, .copyState, .resume, .awaitRestore, .restore: false
         }
     }
 }
@@ -63,6 +63,8 @@ struct Applier<Machine: StateMachine>: Behavior {
     private let snapshotThread: SnapshotThread?
     private let onChange: (@Sendable () -> Void)?
     private let onState: StateObserver?
+    /// Nil without a memory limit.
+    private let copies: StateCopies?
     private var alarm: StateAlarm?
     private let onNearLimit: @Sendable (Int) -> Void
     private let overdueLimitTicks: UInt64
@@ -73,9 +75,10 @@ struct Applier<Machine: StateMachine>: Behavior {
     private var restoresDue = 0
     /// Messages that wait for the last `restore`, in arrival order.
     private var postponed: [ApplierMessage] = []
-    /// Whether `snapshots` reads the state machine itself, because that is a class and has made no copy.
-    private var isLent = false
-    /// Messages that wait for `machineReturned`, in arrival order.
+    /// Whether `snapshots` reads the state machine itself, because that is a class and has made no copy, or whether the
+    /// next change needs the memory of a copy.
+    private var isPaused = false
+    /// Messages that wait for `resume`, in arrival order.
     private var held: [ApplierMessage] = []
 
     /// - Parameters:
@@ -91,6 +94,7 @@ struct Applier<Machine: StateMachine>: Behavior {
         status: StatusBoard,
         snapshotThread: SnapshotThread? = nil,
         overdueLimitTicks: UInt64 = .max,
+        copies: StateCopies? = nil,
         alarm: StateAlarm? = nil,
         onNearLimit: @escaping @Sendable (Int) -> Void = { _ in },
         onChange: (@Sendable () -> Void)? = nil,
@@ -103,6 +107,7 @@ struct Applier<Machine: StateMachine>: Behavior {
         self.status = status
         self.snapshotThread = snapshotThread
         self.overdueLimitTicks = overdueLimitTicks
+        self.copies = copies
         self.alarm = alarm
         self.onNearLimit = onNearLimit
         self.onChange = onChange
@@ -119,8 +124,8 @@ struct Applier<Machine: StateMachine>: Behavior {
     }
 
     mutating func receive(_ message: consuming ApplierMessage, _ context: borrowing Context<ApplierMessage>) throws {
-        if isLent {
-            try receiveWhileLent(message, context)
+        if isPaused {
+            try receiveWhilePaused(message, context)
         } else if restoresDue > 0 {
             try receiveBeforeRestore(message, context)
         } else {
@@ -131,12 +136,12 @@ struct Applier<Machine: StateMachine>: Behavior {
     /// The log writer has stopped or is about to, so a snapshot in progress would be discarded.
     func stopping(_ reason: ExitReason, _ context: borrowing Context<ApplierMessage>) { snapshotThread?.abandon() }
 
-    private mutating func receiveWhileLent(_ message: ApplierMessage, _ context: borrowing Context<ApplierMessage>)
+    private mutating func receiveWhilePaused(_ message: ApplierMessage, _ context: borrowing Context<ApplierMessage>)
         throws
     {
         if message.onlyReads { return try handle(message, context) }
-        guard case .machineReturned = message else { return held.append(message) }
-        isLent = false
+        guard case .resume = message else { return held.append(message) }
+        isPaused = false
         for message in exchange(&held, with: []) { try receive(message, context) }
     }
 
@@ -164,15 +169,7 @@ struct Applier<Machine: StateMachine>: Behavior {
         throws
     {
         switch consume message {
-        case .apply(let entries, let completions, let consensus):
-            for position in entries.indices { try state.apply(entries[position], completions[position], status) }
-            try state.machine.batchEnded()
-            status.setApplied(applied, sizeBytes: state.memoryBytes)
-            checkSize(context)
-            onChange?()
-            onState?(state.machine, applied, .applied)
-            consensus?.send(.applied)
-            if !waiting.isEmpty { answerWaiting() }
+        case .apply(let entries, let completions, let consensus): try apply(entries, completions, consensus, context)
         case .read(let completions, let index, let deadline):
             if index <= applied {
                 answer(completions, by: deadline)
@@ -187,34 +184,53 @@ struct Applier<Machine: StateMachine>: Behavior {
         case .takeSnapshot(let writer): takeSnapshot(writer, context.myself)
         case .hashState(let completion): hashState(completion, context.myself)
         case .copyState(let target): copyState(to: target, context.myself)
-        case .machineReturned: preconditionFailure("a state machine was returned that was not lent")
-        case .awaitRestore: restoresDue = 1
+        case .resume: preconditionFailure("the applier was resumed without a pause")
+        case .awaitRestore:
+            guard copies?.delaysRestore(resume: Self.resumption(of: context.myself)) != true else {
+                return pause(before: .awaitRestore)
+            }
+            restoresDue = 1
         case .restore(let info): preconditionFailure("a snapshot at \(info.position) that was not announced")
         }
     }
 
     // MARK: Snapshots
 
+    private static func resumption(of myself: ActorRef<ApplierMessage>) -> StateCopies.Resume {
+        { myself.send(.resume) }
+    }
+
+    /// Waits until a copy is freed. That takes at most the time to write it, because backups then give up their copies.
+    private mutating func pause(before message: ApplierMessage) {
+        isPaused = true
+        held.append(message)
+        snapshots.send(.releaseCopies)
+    }
+
     /// Returns the state for another thread, which calls `release` when it has read it.
     private mutating func prepare(_ myself: ActorRef<ApplierMessage>) throws
-        -> (machine: Machine, release: @Sendable () -> Void)
+        -> (copy: StateCopy<Machine>, release: @Sendable () -> Void)
     {
-        if NodeBug.snapshotsLiveState.fires { return (state.machine, {}) }
+        if NodeBug.snapshotsLiveState.fires { return (StateCopy(state.machine), {}) }
         let copy = try state.machine.prepareSnapshot()
-        guard Machine.self is AnyClass, copy as AnyObject === state.machine as AnyObject else { return (copy, {}) }
-        isLent = true
-        return (copy, { myself.send(.machineReturned) })
+        guard Machine.self is AnyClass, copy as AnyObject === state.machine as AnyObject else {
+            return (copies?.track(copy, of: &state.machine) ?? StateCopy(copy), {})
+        }
+        isPaused = true
+        return (StateCopy(copy), Self.resumption(of: myself))
     }
 
     private mutating func prepareJob(_ myself: ActorRef<ApplierMessage>) throws -> SnapshotJob {
-        let (machine, release) = try prepare(myself)
-        onState?(machine, applied, .prepared)
+        let (copy, release) = try prepare(myself)
+        if let onState { copy.read { onState($0, applied, .prepared) } }
         return SnapshotJob(
             metadata: SnapshotMetadata(last: state.last, configuration: state.configuration),
             sessions: state.sessions.encoded(),
             writeState: { [onState, applied] write in
-                onState?(machine, applied, .writing)
-                try machine.writeSnapshot(write)
+                try copy.read { machine in
+                    onState?(machine, applied, .writing)
+                    try machine.writeSnapshot(write)
+                }
             },
             release: release
         )
@@ -242,12 +258,12 @@ struct Applier<Machine: StateMachine>: Behavior {
 
     private mutating func hashState(_ completion: StateHashCompletion, _ myself: ActorRef<ApplierMessage>) {
         let last = state.last
-        guard let (machine, release) = try? prepare(myself) else {
+        guard let (copy, release) = try? prepare(myself) else {
             return completion.end(StateHash(last: last, hash: nil))
         }
         snapshots.send(
             .run {
-                completion.end(StateHash(last: last, hash: machine.contentHash))
+                completion.end(StateHash(last: last, hash: copy.read { $0.contentHash }))
                 release()
             }
         )
@@ -286,6 +302,36 @@ struct Applier<Machine: StateMachine>: Behavior {
         let last = state.last
         let system = context.system
         if alarm?.isDue(sizeBytes: bytes, after: last, at: system.clock.steadyNow) == true { onNearLimit(bytes) }
+    }
+
+    // MARK: Entries
+
+    /// Ends the batch before an entry that must wait for memory.
+    private mutating func apply(
+        _ entries: [LogEntry],
+        _ completions: [Completion?],
+        _ consensus: ActorRef<ConsensusMessage>?,
+        _ context: borrowing Context<ApplierMessage>
+    ) throws {
+        let resume = copies?.canExceedLimit == true ? Self.resumption(of: context.myself) : nil
+        for position in entries.indices {
+            if let resume, entries[position].kind == .command,
+                copies?.delays(entries[position].payload, on: state.machine, resume: resume) == true
+            {
+                let rest = position...
+                pause(before: .apply(Array(entries[rest]), completions: Array(completions[rest]), reportsTo: consensus))
+                if position == 0 { return }
+                break
+            }
+            try state.apply(entries[position], completions[position], status)
+        }
+        try state.machine.batchEnded()
+        status.setApplied(applied, sizeBytes: state.memoryBytes)
+        checkSize(context)
+        onChange?()
+        onState?(state.machine, applied, .applied)
+        consensus?.send(.applied)
+        if !waiting.isEmpty { answerWaiting() }
     }
 
     // MARK: Queries

@@ -21,6 +21,11 @@ package struct MemoryLimit: Hashable, Sendable {
     /// The limit for the state. Above it, only commands that free space are accepted.
     package var stateBytes: Int { totalBytes / 2 }
 
+    /// The limit for the state together with the old values that its copies keep. Above it, committed commands wait.
+    ///
+    /// It leaves a quarter to the log, a sixteenth to the overhead of `malloc`, and 24 MiB to the program itself.
+    var stateAndCopiesBytes: Int { max(totalBytes / 16 * 11 - (24 << 20), stateBytes) }
+
     /// The limit for the log in memory. Above it, commands on a leader wait for the next snapshot.
     var logBytes: Int { totalBytes / 8 }
 

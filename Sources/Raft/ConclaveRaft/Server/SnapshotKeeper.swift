@@ -12,6 +12,8 @@ enum SnapshotMessage: Sendable {
     case run(@Sendable () -> Void)
     case adopted(SnapshotInfo)
     case backUp(SnapshotJob, BackupTarget)
+    /// Commands wait for the memory that copies of the state keep.
+    case releaseCopies
     /// Open the current snapshot for a download. The answer is nil if it lacks this entry or cannot be opened.
     case openExport(including: LogIndex, EntryCompletion<SnapshotExport?>)
     case readExport(Int, offset: Int, EntryCompletion<[UInt8]?>)
@@ -76,6 +78,7 @@ struct SnapshotKeeper: Behavior {
         case .store(let chunk, let consensus):
             releaseCopies()
             store(chunk, consensus)
+        case .releaseCopies: releaseCopies()
         case .discard(let sealed): files.discard(sealed)
         case .run(let body): body()
         case .adopted(let info): current = info
@@ -124,8 +127,8 @@ struct SnapshotKeeper: Behavior {
 
     // MARK: Backups
 
-    /// A backup's copy of the state keeps replaced values in memory, and all old ones after a leader's snapshot. The
-    /// memory limit has room for one copy. So a download moves to disk, and a backup to a file copies a snapshot.
+    /// A backup's copy of the state keeps replaced values in memory, and all old ones after a leader's snapshot. To
+    /// free it, a download moves to disk, and a backup to a file copies a snapshot.
     private mutating func releaseCopies() {
         saving.take()?.cancel()
         exports.replaceStream { [files, thread] job in

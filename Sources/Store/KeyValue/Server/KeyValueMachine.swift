@@ -153,3 +153,14 @@ package struct KeyValueMachine: StateMachine, CommandStamper {
 
     private static let answerBytes = 1 << 20
 }
+
+extension KeyValueMachine: CopyCounting {
+    package mutating func copyTaken() { store.copyTaken() }
+
+    package var replacedBytes: Int? { store.sharing.replacedBytes }
+
+    /// `apply` reports an invalid batch.
+    package func allocatedBytes(by command: ArraySlice<UInt8>) -> Int {
+        (try? BatchAllocation(of: command, in: store))?.bytes ?? 0
+    }
+}

@@ -15,6 +15,8 @@ struct DeadlineIndex: Sendable {
         fileprivate var memoryBytes: Int { key.count + 88 }
     }
 
+    /// What the allocation of a key takes beyond its bytes.
+    static let keyOverheadBytes = 48
     private static let itemsPerChunk = 256
 
     /// Invariant: no chunk is empty.
@@ -22,6 +24,9 @@ struct DeadlineIndex: Sendable {
     private var deadlineSum: Int128 = 0
     private(set) var count = 0
     private(set) var memoryBytes = 0
+
+    /// The part of `memoryBytes` that the chunks take without their keys.
+    var chunkBytes: Int { 2 * count * MemoryLayout<Item>.stride }
 
     var first: Item? { chunks.first?.first }
 

@@ -23,6 +23,7 @@ package struct KeyValueStore: Sendable {
     var expiredCount = 0
     /// Pairs that FLUSHALL removed, until `takeDeletedTables`.
     private var deletedTables: [Keyspace] = []
+    private(set) var sharing = SharedPairs()
     var listener: (any StoreListener)?
     private var emitsKeyEvents = false
 
@@ -86,6 +87,8 @@ package struct KeyValueStore: Sendable {
         }
     }
 
+    mutating func copyTaken() { sharing.copyTaken(of: pairs, revision: revision) }
+
     var hasDeletedTables: Bool { !deletedTables.isEmpty }
 
     /// Returns the memory of deleted pairs, so that the caller can free it on another thread.
@@ -133,6 +136,7 @@ extension KeyValueStore {
     mutating func change(at place: Keyspace.Place, _ body: (inout PairRecord) -> Void) {
         let revision = history.revision
         pairs.change(at: place) {
+            sharing.release($0)
             body(&$0)
             $0.revision = revision
         }
@@ -141,6 +145,7 @@ extension KeyValueStore {
     @discardableResult
     mutating func remove(at place: Keyspace.Place, _ event: KeyEvent?) -> PairRecord? {
         guard let record = pairs.remove(at: place) else { return nil }
+        sharing.release(record)
         history.keyDeleted(record.key, writtenAt: record.revision)
         if case .expired = event { expiredCount += 1 }
         if let event { emit(event, record.key) }
@@ -148,6 +153,7 @@ extension KeyValueStore {
     }
 
     mutating func removeAll() {
+        sharing.releaseAll(pairs)
         // Later tables are freed at once. Otherwise an entry could fill and flush the store until memory runs out.
         if count > 0, deletedTables.isEmpty { deletedTables.append(pairs) }
         if memoryBytes > 0 { pairs = Keyspace() }

@@ -147,6 +147,19 @@ import Testing
         #expect(opened.memoryBytes == machine.memoryBytes)
     }
 
+    @Test("a commit announces the request ids that it copies during a snapshot")
+    func copiedRequests() throws {
+        var table = try machine(after: Self.storedCommands).durable
+        func remember(_ id: Int) throws -> CommitStep { .remember(try ClusterName("\(id)"), answer: [1]) }
+        try commit((0..<1000).map { ("busy", try remember($0)) }, to: &table, at: 1)
+        var commits = FieldWriter()
+        commits.put(try Commit(actor: ActorKey(kind: "k", key: "busy"), epoch: 1, steps: [remember(-1)]))
+        let batch = CommitBatch(memberEpoch: 1, lane: 0, sequence: 99, commits: commits.bytes[...])
+        #expect(try table.copiedBytes(by: batch, afterCopyAt: 1) > 20_000)
+        try commit([("busy", remember(-2))], to: &table, at: 2)
+        #expect(try table.copiedBytes(by: batch, afterCopyAt: 1) == 0)
+    }
+
     @Test("a repeated batch is applied once, and gets its first results", .proves("durable-3"))
     func repeatedBatch() throws {
         var machine = try machine(after: Array(Self.storedCommands.prefix(2)))
