@@ -50,6 +50,7 @@ public final class ActorCluster: Sendable {
     let repairResources = RepairResources()
     let decodedStates = DecodedStates()
     let typeChecks = TypeChecks()
+    package let distributedCalls: DistributedCalls
     private let removals = RunningCalls()
     let kinds = Mutex<[ClusterName: (type: Any.Type, front: ActorHandle, isHosted: Bool)]>([:])
 
@@ -87,6 +88,7 @@ public final class ActorCluster: Sendable {
             )
         }
         self.parts = parts
+        distributedCalls = DistributedCalls(parts.local)
         actors = try ActorOrigin.library.marking { try ClusterActors(parts) }
         // A server whose Raft still answered would never be suspended, so its singletons would never move.
         ActorHandle(actors.supervisor).watch { [node = server.node, weak system] reason in
@@ -195,8 +197,8 @@ public final class ActorCluster: Sendable {
     /// cannot be passed on in time become dead letters. A shutdown ends the routers first, so call this before it if
     /// singletons send to each other.
     ///
-    /// Running jobs get their ``JobOptions/stopGrace`` first. Then the server waits for the messages for durable actors
-    /// that it has accepted:
+    /// Running jobs get their ``JobOptions/stopGrace`` first, and running calls of distributed actors 5 s. Then the
+    /// server waits for the messages for durable actors that it has accepted:
     ///
     /// - This call, or a shutdown without a time limit, gives up when no message has finished for 30 s.
     /// - A shutdown with a time limit reserves its last two leases (4 s by default) for the rest of the stop, but at
@@ -226,6 +228,7 @@ public final class ActorCluster: Sendable {
 
     private func stopActors() async {
         await stopJobs()
+        await distributedCalls.drain()
         actors.supervisor.stop()
         _ = await actors.supervisor.terminatedRegardless()
     }

@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveCluster
 import ConclaveRemote
 import Distributed
 import Synchronization
@@ -41,23 +42,30 @@ struct CallHost: Behavior {
     private let localActor: LocalActor
     private let system: ClusterActorSystem
     private let running = Running()
+    private var queue = CallQueue()
+    /// False until the first call, because many actors get none.
+    private var delaysShutdown = false
 
     init(_ localActor: LocalActor, _ system: ClusterActorSystem) {
         self.localActor = localActor
         self.system = system
     }
 
-    func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         guard case .call(let target, let arguments, let reply) = message else { return }
         guard let actor = localActor.actor else { return reply(throwing: AskError.noProcess) }
         guard running.count < Running.limit else { return reply(throwing: AskError.mailboxFull) }
+        let calls = system.cluster.distributedCalls
+        if !delaysShutdown { delaysShutdown = calls.drain(before: context.myself) }
+        guard delaysShutdown, let accepted = calls.accept() else { return reply(throwing: AskError.noProcess) }
         running.count += 1
+        let entry = queue.append()
         context.run { [system] in
-            try await system.execute(target, arguments, on: actor)
+            try await system.execute(target, arguments, on: actor, entry)
         } then: { [running] result in
             running.count -= 1
             // The actor's release stops this host, so the reply must leave first.
-            withExtendedLifetime(actor) { reply(with: result) }
+            withExtendedLifetime((actor, accepted)) { reply(with: result) }
             return .returned
         }
     }
@@ -67,10 +75,17 @@ extension ClusterActorSystem {
     fileprivate func execute<Actor: DistributedActor>(
         _ target: String,
         _ arguments: [[UInt8]],
-        on actor: Actor
+        on actor: Actor,
+        _ entry: CallQueue.Entry
     ) async throws -> [UInt8] {
-        let target = try RemoteCallTarget(target, checkedFor: Actor.self)
-        var decoder = InvocationDecoder(system: self, arguments: arguments[...])
+        defer { entry.leave() }
+        let checked = Result { try RemoteCallTarget(target, checkedFor: Actor.self) }
+        await entry.waitUntilFirst()
+        let target = try checked.get()
+        // On the actor, so that the answer is from a moment at which it is free. The host's end cancels this task.
+        let mayBegin = await actor.whenLocal { _ in !Task.isCancelled && self.cluster.distributedCalls.mayBegin }
+        guard mayBegin == true else { throw AskError.noProcess }
+        var decoder = InvocationDecoder(system: self, arguments: arguments[...], entry: entry)
         let handler = ResultHandler(self)
         do {
             try await executeDistributedTarget(on: actor, target: target, invocationDecoder: &decoder, handler: handler)

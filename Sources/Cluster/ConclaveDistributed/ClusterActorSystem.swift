@@ -12,6 +12,9 @@ import Synchronization
 /// `stopped(.noConnection)`, it may have run. A reference stays valid when its connection is lost, and works again when
 /// the connection is back.
 ///
+/// A server that stops refuses further calls with `AskError.noProcess`. It gives the running ones 5 s, and answers them
+/// before it frees their actors' names.
+///
 /// Neither this system, a name nor a remote reference keeps an actor alive.
 ///
 /// Distributed actors lack some guarantees of Conclave's actors:
@@ -20,7 +23,8 @@ import Synchronization
 /// - They have no supervisor, and cannot be singletons or members of groups.
 /// - A call is identified by its mangled name. Renaming a module, type, method or label breaks a rolling upgrade.
 /// - A timeout or a cancellation ends only the caller's wait.
-/// - Generic actors and methods, calls through `@Resolvable` protocols, and private or local types are refused.
+/// - Generic actors and methods, calls through `@Resolvable` protocols, default methods of protocols, and private or
+///   local types are refused.
 public final class ClusterActorSystem: DistributedActorSystem, Sendable {
     let cluster: ActorCluster
     private let callTimeout: Duration

@@ -39,6 +39,8 @@ extension ClusterActorSystem {
 
         let system: ClusterActorSystem
         var arguments: ArraySlice<[UInt8]>
+        /// Left at Swift's last call of this decoder, after which it enters the actor.
+        let entry: CallQueue.Entry
 
         /// Refuses the call. Swift calls this only for generic methods and actors.
         public mutating func decodeGenericSubstitutions() throws -> [any Any.Type] { throw RemoteError.generic }
@@ -49,6 +51,7 @@ extension ClusterActorSystem {
             guard let bytes = arguments.popFirst() else {
                 throw RemoteError(typeName: "WrongArgument", text: "\(place) is missing")
             }
+            defer { if arguments.isEmpty { entry.leave() } }
             do { return try system.coder.decode(Value.self, from: bytes) } catch {
                 throw RemoteError(typeName: "WrongArgument", text: "\(place) is no \(Value.self): \(error.text)")
             }
@@ -58,7 +61,10 @@ extension ClusterActorSystem {
         public mutating func decodeErrorType() -> (any Any.Type)? { nil }
 
         /// Returns nil.
-        public mutating func decodeReturnType() -> (any Any.Type)? { nil }
+        public mutating func decodeReturnType() -> (any Any.Type)? {
+            if arguments.isEmpty { entry.leave() }
+            return nil
+        }
     }
 
     /// Takes the outcome of a remote call. Only Swift calls its methods.
