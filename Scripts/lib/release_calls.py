@@ -90,6 +90,7 @@ WRITTEN_CALLS = [
     "conclave inspect restore {file} {file}/data --name name --id 2",
     *(f"conclave inspect {words} -p {{closed}}" for words in (
         "export kind table --csv --where step=charging", "export kind sheet --semicolons",
+        "export kind rows --csv --raw",
         "export kind changes --position position --begin", "migrate kind", "migrate kind --dry-run --force")),
     f"{NODE} --peers 1=127.0.0.1:{{closed}} --routes 2=127.0.0.1:{{closed}},3=localhost:{{closed}}",
     "conclave cluster --port {port} --data {file}/data --replace 2,3",

@@ -66,6 +66,8 @@ private final class Folder {
 }
 
 /// Gives these answers in their order, as an inspector of another release or a proxy would.
+///
+/// With the status 0, the body is the whole response.
 private final class ScriptedInspector: Sendable {
     let address: HostAddress
 
@@ -81,7 +83,8 @@ private final class ScriptedInspector: Sendable {
                 var request = [UInt8](repeating: 0, count: 4096)
                 _ = request.withUnsafeMutableBytes { client.receive(into: $0) }
                 let code = status == 409 ? conflict.map { "Conclave-Error: \($0)\r\n" } ?? "" : ""
-                let response = "HTTP/1.1 \(status) X\r\n\(code)Content-Type: text/plain\r\n\r\n\(body)\n"
+                let head = "HTTP/1.1 \(status) X\r\n\(code)Content-Type: text/plain\r\n\r\n"
+                let response = status == 0 ? body : head + body + "\n"
                 _ = Array(response.utf8).withUnsafeBytes { client.send($0) }
             }
         }
@@ -140,6 +143,7 @@ struct ExportCommandTests {
         for line in [
             "export a --position p", "export a - --position p", "export a f --begin", "export a f --position -",
             "export a --where b", "export a --idle 1h", "import a f --csv", "import a f --where b=1",
+            "export a f --raw", "import a f --raw",
         ] {
             let words = line.components(separatedBy: " ")
             #expect(throws: UsageError.self, "\(line)") { try InspectOptions(ScannedArguments(words, verb: .inspect)) }
@@ -162,6 +166,27 @@ struct ExportCommandTests {
         let expired = await failure([folder["cut"]], at: try ScriptedInspector([first, (409, "Expired.")]).address)
         let files = try FileManager.default.contentsOfDirectory(atPath: folder.path)
         #expect(expired == "Expired." && files.sorted() == ["old", "proxy"])
+    }
+
+    @Test("raw CSV has each text and number as it is", .proves("export-3"))
+    func raw() async throws {
+        let folder = try Folder()
+        let table = #"{"columns":["key","a","n"],"rows":[["t007","t=1;=2","w9007199254740993"]],"untyped":0}"#
+        let inspector = try ScriptedInspector([(200, #"{"rows":[],"table":\#(table)}"#)])
+        #expect(try await !export([folder["raw"], "--csv", "--raw"], at: inspector.address).contains("warning"))
+        let lines = [#""key","a","n""#, #""007","=1;=2",9007199254740993"#, ""]
+        #expect(folder.text("raw").map { Array($0.utf8) } == Array(lines.joined(separator: "\r\n").utf8))
+    }
+
+    @Test("a server that dies during an export is not blamed on the port", .proves("export-1"))
+    func stoppedServer() async throws {
+        let folder = try Folder()
+        let first = (200, #"{"rows":["1"],"next":"a"}"#)
+        let cut = (0, "HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\n{")
+        for answers in [[first, (0, "")], [first, cut], [cut], [first, (0, "HTTP/1.1 502 X\r\n\r\n")]] {
+            let message = await failure([folder["cut"]], at: try ScriptedInspector(answers).address)
+            #expect(message.contains("may have stopped") && !message.contains("PORT") && folder.text("cut") == nil)
+        }
     }
 
     @Test("a backup ends with the connection that holds it", arguments: [false, true])

@@ -9,6 +9,7 @@ struct InspectRepair: Equatable {
         "--force": [.remove, .import, .migrate, .backup], "--partial": [.import],
         "--replace": [.import], "--name": [.restore], "--id": [.restore],
         "--csv": [.export], "--semicolons": [.export], "--position": [.export], "--begin": [.export],
+        "--raw": [.export],
     ]
 
     let verb: RepairVerb

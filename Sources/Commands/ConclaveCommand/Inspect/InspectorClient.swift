@@ -3,6 +3,7 @@ import ConclaveNet
 import ConclaveProgram
 import ConclaveSystem
 import ConclaveText
+import Synchronization
 
 #if canImport(FoundationEssentials)
     import FoundationEssentials
@@ -12,16 +13,25 @@ import ConclaveText
 
 /// Sends one blocking request at a time to an inspector.
 struct InspectorClient {
+    /// Copies of a client share it.
+    private final class History: Sendable { let hasAnswered = Mutex(false) }
+
     /// Above the inspector's own limits.
     private static let maximumResponseBytes = 16 << 20
-    private static let advice = "Pass the port that the program has given to Inspector.start: -p PORT"
-    static let strangerMessage = "the answer is incomplete, or not an inspector's. \(advice)"
+    static let portAdvice = "Pass the port that the program has given to Inspector.start: -p PORT"
+    private static let stopAdvice = "The server may have stopped. Check that it runs, and try again"
+    private static let strangerProblem = "the answer is incomplete, or not an inspector's"
+    static let strangerMessage = "\(strangerProblem). \(portAdvice)"
 
     let address: HostAddress
     let password: Secret?
     /// The path below which a proxy serves the inspector.
     var prefix = ""
     var patienceSeconds = 15
+    private let history = History()
+
+    /// An answer has shown that the port is right.
+    private var advice: String { history.hasAnswered.withLock { $0 } ? Self.stopAdvice : Self.portAdvice }
 
     /// Returns the value and its JSON. A change or a request with a body is a POST.
     func ask<Value: Decodable>(_ target: String, for type: Value.Type, isChange: Bool = false, body: [UInt8]? = nil)
@@ -29,7 +39,9 @@ struct InspectorClient {
     {
         let descriptor = try open(target, body: isChange ? body ?? [] : body)
         defer { descriptor.close() }
-        return try Self.decode(response(from: descriptor, isChange: isChange), as: type, isChange: isChange)
+        let answer = try Self.decode(response(from: descriptor, isChange: isChange), as: type, isChange: isChange, advice: advice)
+        history.hasAnswered.withLock { $0 = true }
+        return answer
     }
 
     /// Sends a request, which is a POST if it has a body. The caller must close the connection.
@@ -46,7 +58,7 @@ struct InspectorClient {
             host: address.host,
             port: address.port,
             patienceSeconds: patienceSeconds,
-            advice: Self.advice
+            advice: advice
         )
         try? descriptor.set(.blockingTimeout(seconds: patienceSeconds))
         do { try descriptor.writeAll(head + (body ?? [])) } catch {
@@ -56,10 +68,22 @@ struct InspectorClient {
         return descriptor
     }
 
-    static func decode<Value: Decodable>(_ response: [UInt8], as type: Value.Type, isChange: Bool)
-        throws(CommandFailure) -> (value: Value, json: String)
-    {
+    static func decode<Value: Decodable>(
+        _ response: [UInt8],
+        as type: Value.Type,
+        isChange: Bool,
+        advice: String = portAdvice
+    ) throws(CommandFailure) -> (value: Value, json: String) {
         let lost = isChange ? ExitCode.unknownOutcome : .unavailable
+        if isTruncated(response) {
+            throw CommandFailure(code: lost, message: "the connection ended before a complete answer. \(stopAdvice)")
+        }
+        // A port of another protocol may close the connection too.
+        if response.isEmpty {
+            let more = advice == stopAdvice ? "" : ". If it does, the port may not be an inspector's: pass -p PORT"
+            throw CommandFailure(code: lost, message: "the connection ended without an answer. \(stopAdvice)\(more)")
+        }
+        let strangerMessage = "\(strangerProblem). \(advice)"
         let stranger = CommandFailure(code: lost, message: strangerMessage, cause: InspectorFault.stranger)
         guard response.starts(with: "HTTP/1.".utf8), let gap = response.firstRange(of: Array("\r\n\r\n".utf8)),
             let status = Int(String(decoding: response.dropFirst(9).prefix(3), as: UTF8.self))
@@ -90,6 +114,16 @@ struct InspectorClient {
         case 503: throw CommandFailure(code: .unavailable, message: reason)
         default: throw CommandFailure(code: lost, message: reason)
         }
+    }
+
+    /// Whether the response is HTTP that ends within its head, or before its stated length.
+    private static func isTruncated(_ response: [UInt8]) -> Bool {
+        guard response.starts(with: "HTTP/1.".utf8) else { return false }
+        guard let gap = response.firstRange(of: Array("\r\n\r\n".utf8)) else { return true }
+        let head = String(decoding: response[..<gap.lowerBound], as: UTF8.self).lowercased().split { $0 == "\r\n" }
+        let name = "content-length: "
+        let length = head.first { $0.hasPrefix(name) }.flatMap { Int($0.dropFirst(name.count)) }
+        return response.count - gap.upperBound < length ?? 0
     }
 
     /// Reads until the inspector closes the connection.

@@ -153,6 +153,7 @@ enum ToolVerbs {
         OptionSpec(name: "--request-id", placeholder: "ID", help: "a change acts once for its id (default: new)"),
         OptionSpec(name: "--csv", help: "for export: write CSV for a spreadsheet"),
         OptionSpec(name: "--semicolons", help: "for export: CSV with semicolons and decimal commas"),
+        OptionSpec(name: "--raw", help: "for export --csv: no apostrophes, for a database's loader"),
         OptionSpec(name: "--position", placeholder: "FILE", help: "for export: only the changes since FILE was saved"),
         OptionSpec(name: "--begin", help: "for export --position: all states, and the first position"),
         OptionSpec(name: "--replace", help: "for import: keys that have a state may get another"),

@@ -35,7 +35,7 @@ struct CSVTable {
             for index in page.columns.indices {
                 let cell = index < row.count ? row[index] : .empty
                 if cell != .empty { hasValue[index] = true }
-                if case .text(let text) = cell { check(text) }
+                if case .text(let text) = cell, !dialect.isRaw { check(text) }
                 part.cells += dialect.bytes(of: cell)
                 part.cells.append(Self.cellEnd)
             }
@@ -56,6 +56,7 @@ struct CSVTable {
 
     var warnings: [String] {
         let wrongReader = "a spreadsheet splits this file at '\(dialect.otherSeparator)'"
+        let excessRows = dialect.isRaw ? 0 : rowCount - Self.sheetRows
         let all = [
             (
                 cellsWithFormulas,
@@ -63,14 +64,15 @@ struct CSVTable {
             ),
             (untypedRows, "rows have the stored form, in which a date is a number: this server cannot decode them"),
             (longCells, "cells have more than \(Self.cellLength) characters, which is too long for Excel"),
-            (rowCount - Self.sheetRows, "rows do not fit into a sheet of Excel or LibreOffice. Use --where"),
+            (excessRows, "rows do not fit into a sheet of Excel or LibreOffice. Use --where"),
         ]
         return all.filter { $0.0 > 0 }.map { "\($0) \($1)" }
     }
 
     func write(to write: ([UInt8]) throws(CommandFailure) -> Void) throws(CommandFailure) {
         let header = header
-        try write(Array("\u{FEFF}".utf8) + line(header.map { dialect.bytes(of: .text($0))[...] }))
+        let mark = dialect.isRaw ? [] : Array("\u{FEFF}".utf8)
+        try write(mark + line(header.map { dialect.bytes(of: .text($0))[...] }))
         for part in parts where !part.columns.isEmpty {
             let places = Dictionary(zip(part.columns, 0...)) { first, _ in first }
             let order = header.map { places[$0] }

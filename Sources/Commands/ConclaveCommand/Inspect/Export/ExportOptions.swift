@@ -18,6 +18,8 @@ struct ExportOptions: Equatable {
         func refuse(_ message: String) -> UsageError { UsageError(message: message, verb: .inspect) }
         path = arguments.words.dropFirst(2).first { $0 != "-" }
         dialect = arguments.has("--semicolons") ? .semicolons : arguments.has("--csv") ? .commas : nil
+        dialect?.isRaw = arguments.has("--raw")
+        if dialect == nil, arguments.has("--raw") { throw refuse("--raw needs --csv or --semicolons") }
         positionPath = arguments.values["--position"]
         begins = arguments.has("--begin")
         if begins, positionPath == nil { throw refuse("--begin needs --position FILE, which keeps the position") }
