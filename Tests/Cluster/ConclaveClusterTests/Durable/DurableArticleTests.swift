@@ -154,4 +154,22 @@ private struct Report: DurableBehavior {
             await system.shutdown()
         }
     }
+
+    @Test("sessions and the daily timer continue through an upgrade and a rollback")
+    func deployment() throws {
+        let days = SharedValue(0)
+        let deployment = try RollingDeployment([Session.self, Report.self]) { cluster in
+            cluster.system.onLog { if $0.text.hasSuffix("a day has ended") { days.value += 1 } }
+        }
+        try deployment.run { stage, cluster in
+            if stage == 0 { try cluster.host(Report.self).send(.begin, to: "sales") }
+            try cluster.host(Session.self).send(.visit, to: "ann")
+            deployment.setClocks(days: stage)
+            await deployment.simulation.sleep(for: .seconds(5))
+            var visits: [Int] = []
+            for try await session in cluster.durableActors.scan(Session.self) { visits.append(session.state.visits) }
+            #expect(visits == [stage + 1] && days.value == stage)
+            #expect(try await cluster.durableActors.actor("ann", of: "session").timers == ["idle"])
+        }
+    }
 }

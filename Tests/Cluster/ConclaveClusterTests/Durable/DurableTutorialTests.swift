@@ -112,4 +112,14 @@ private func serve() async throws {
         let count = lines.count { $0 != "swift" }
         #expect(count < 100)
     }
+
+    @Test("each payment happens once through an upgrade and a rollback")
+    func deployment() throws {
+        try RollingDeployment([Account.self]).run { stage, cluster in
+            let bank = try Bank(cluster)
+            for order in 0...stage { #expect(try await bank.pay(10, from: "ann", to: "bob", id: "order-\(order)")) }
+            let balances = try await [bank.balance(of: "ann"), bank.balance(of: "bob")]
+            #expect(balances == [90 - 10 * stage, 110 + 10 * stage])
+        }
+    }
 }

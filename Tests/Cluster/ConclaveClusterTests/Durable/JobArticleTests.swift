@@ -86,6 +86,21 @@ private struct Services {
     func upsert(_ rows: Range<Int>) async throws { written.value.append(rows.lowerBound) }
 }
 
+private nonisolated func runImports(on cluster: ActorCluster, written: SharedValue<[Int]>) throws {
+    let files = Services(clock: cluster.system.clock, written: written)
+    let database = files
+    let options = JobOptions(limit: 2, timeout: .seconds(60), checkpointRestartsTimeout: true)
+    try cluster.run(importFile, options: options) { path, attempt in
+        var count = try attempt.lastCheckpoint(as: Int.self) ?? 0
+        while case let rows = try await files.rows(of: path, from: count, limit: 1000), !rows.isEmpty {
+            try await database.upsert(rows)
+            count += rows.count
+            try attempt.saveCheckpoint(count)
+        }
+        return count
+    }
+}
+
 @Suite(.admitted(.computing)) struct JobArticleTests {
     @Test("the short form of a job runs")
     func shortForm() throws {
@@ -105,18 +120,7 @@ private struct Services {
         let simulation = Simulation(seed: 1)
         let written = SharedValue<[Int]>([])
         let servers = try SimulatedActorCluster(simulation, servers: 1) { cluster in
-            let files = Services(clock: cluster.system.clock, written: written)
-            let database = files
-            let options = JobOptions(limit: 2, timeout: .seconds(60), checkpointRestartsTimeout: true)
-            try cluster.run(importFile, options: options) { path, attempt in
-                var count = try attempt.lastCheckpoint(as: Int.self) ?? 0
-                while case let rows = try await files.rows(of: path, from: count, limit: 1000), !rows.isEmpty {
-                    try await database.upsert(rows)
-                    count += rows.count
-                    try attempt.saveCheckpoint(count)
-                }
-                return count
-            }
+            try runImports(on: cluster, written: written)
             return try cluster.host(Catalog.self)
         }
         try #require(servers.cluster(on: NodeID(1))).host(Catalog.self).send(.load("a.csv"), to: "c")
@@ -171,5 +175,33 @@ private struct Services {
                 time = next
             }
         }
+    }
+
+    @Test("charges, an import and a schedule continue through an upgrade and a rollback")
+    func deployment() throws {
+        let written = SharedValue<[Int]>([])
+        let dates = SharedValue<Set<Date>>([])
+        let deployment = try RollingDeployment([Invoice.self, Catalog.self, Nightly.self]) { cluster in
+            try cluster.run(charge) { cents, _ in "receipt for \(cents)" }
+            try runImports(on: cluster, written: written)
+            try cluster.run(report) { date, _ in
+                dates.value.insert(date)
+                return Done()
+            }
+            try cluster.host(Nightly.self).send(.begin, to: "reports")
+        }
+        try deployment.run { stage, cluster in
+            if stage == 3 { try cluster.host(Catalog.self).send(.load("a.csv"), to: "c") }
+            try cluster.host(Invoice.self).send(.pay(cents: stage), to: "i")
+            _ = try await cluster.wait(for: Invoice.self, key: "i") { $0.outcome == .done("receipt for \(stage)") }
+            deployment.setClocks(days: stage)
+            await deployment.simulation.sleep(for: .seconds(5))
+            #expect(dates.value.count == stage)
+            guard stage == RollingDeployment.stages.last else { return }
+            _ = try await cluster.wait(for: Catalog.self, key: "c", timeout: .seconds(200)) {
+                $0.outcome == .done(9500)
+            }
+        }
+        #expect(written.value == (0..<10).map { $0 * 1000 })
     }
 }

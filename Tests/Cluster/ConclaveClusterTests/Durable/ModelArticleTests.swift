@@ -159,4 +159,12 @@ private struct Stool: DurableBehavior {
 
     @Test("a secret from a text has its UTF-8")
     func secret() { #expect(Secret("é") == Secret([0xc3, 0xa9])) }
+
+    @Test("a seat keeps its guest and its error through an upgrade and a rollback")
+    func deployment() throws {
+        try RollingDeployment([Seat.self]).run { stage, cluster in
+            let seats = try cluster.host(Seat.self)
+            for seat in 0...stage { #expect(try await hold("a\(seat)", for: "ann", in: seats) == (seat == stage)) }
+        }
+    }
 }

@@ -412,4 +412,38 @@ private struct Member: DurableBehavior {
         let demo = try text("Demos/ConclaveShopDemo/Shop.swift").split(separator: "\n").dropFirst()
         #expect(shown == Array(demo) && shown.count < 100)
     }
+
+    @Test("orders, their jobs and their lists continue through an upgrade and a rollback")
+    func deployedShop() throws {
+        let partners = FakePartners()
+        try RollingDeployment([Order.self, Stock.self]) { try openShop(on: $0, partners) }.run { stage, cluster in
+            let keys = (0..<stage).map(String.init)
+            for key in keys {
+                let order = try await cluster.wait(for: Order.self, key: key, timeout: .seconds(60)) { $0.isFinished }
+                #expect(order.step == (key == "3" ? .failed : .shipped))
+            }
+            #expect(partners.charges.withLock { $0.values.sorted() } == keys)
+            #expect(partners.refunds.withLock { $0.count } == (stage > 3 ? 1 : 0))
+            #expect(try await OrderLists(on: cluster).latest(of: "ann").entries.map(\.key) == keys.reversed())
+            let orders = try cluster.host(Order.self)
+            _ = try await orders.ask("\(stage)") { .place(item: "lamp", cents: 5, customer: "ann", $0) }
+        }
+    }
+
+    @Test("pages and unique addresses continue through an upgrade and a rollback")
+    func deployedLists() throws {
+        try RollingDeployment([History.self, HistoryPage.self, Address.self, Member.self]).run { stage, cluster in
+            let all = (0...stage).map(String.init)
+            try cluster.host(History.self).send(.add("\(stage)"), to: "ann")
+            _ = try await cluster.wait(for: History.self, key: "ann") { $0.count == all.count }
+            #expect(try await latestPage(of: "ann", in: cluster) == all)
+            let addresses = try cluster.host(Address.self)
+            let byAddress = try cluster.index(Member.self, by: "addresses")
+            #expect(try await addresses.ask("\(stage)") { .claim(member: "ann", $0) })
+            for address in all {
+                #expect(try await addresses.ask(address) { .claim(member: "bob", $0) } == false)
+                #expect(try await byAddress.find(address, awaitingSends: true).entries.map(\.key) == ["ann"])
+            }
+        }
+    }
 }

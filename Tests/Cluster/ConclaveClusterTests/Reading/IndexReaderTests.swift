@@ -51,6 +51,17 @@ private struct Show: DurableBehavior {
     }
 }
 
+private nonisolated func runRefunds(on cluster: ActorCluster) throws {
+    let bookings = try cluster.host(Booking.self)
+    let byShow = try cluster.index(Booking.self, by: "show", "total")
+    try cluster.run(refunds, options: JobOptions(timeout: .seconds(3600))) { show, _ in
+        for try await booking in byShow.matches(show, awaitingSends: true) where !booking.state.isRefunded {
+            _ = try await bookings.ask(booking.key) { .refund($0) }
+        }
+        return Done()
+    }
+}
+
 /// An earlier build of `Purchase`, whose states are small.
 private struct SmallPurchase: DurableBehavior {
     static let kind = "purchase"
@@ -93,12 +104,7 @@ private struct StrictPurchase: DurableBehavior {
             let byShow = try cluster.index(Booking.self, by: "show", "total")
             let takings = try await byShow.sum(of: "total", for: "hamlet")
             #expect(takings == 26)
-            try cluster.run(refunds, options: JobOptions(timeout: .seconds(3600))) { show, _ in
-                for try await booking in byShow.matches(show, awaitingSends: true) where !booking.state.isRefunded {
-                    _ = try await bookings.ask(booking.key) { .refund($0) }
-                }
-                return Done()
-            }
+            try runRefunds(on: cluster)
             try cluster.host(Show.self).send(.cancel, to: "hamlet")
             _ = try await cluster.wait(for: Show.self, key: "hamlet", timeout: .seconds(600)) { $0.isRefunded }
             #expect(try await [byShow.sum(of: "total", for: "hamlet"), byShow.sum(of: "total")] == [0, 7])
@@ -256,5 +262,17 @@ private struct StrictPurchase: DurableBehavior {
         }
         #expect(try sum(["5e-324"], as: .double) == 0)
         #expect(try sum(["1.7e308"], as: .double) == nil)
+    }
+
+    @Test("the guide's refunds and sums continue through an upgrade and a rollback")
+    func deployment() throws {
+        try RollingDeployment([Booking.self, Show.self], setUp: runRefunds).run { stage, cluster in
+            let bookings = try cluster.host(Booking.self)
+            _ = try await bookings.ask("\(stage)") { .book(show: "\(stage + 1)", prices: [3, Decimal(stage)], $0) }
+            try cluster.host(Show.self).send(.cancel, to: "\(stage)")
+            _ = try await cluster.wait(for: Show.self, key: "\(stage)", timeout: .seconds(60)) { $0.isRefunded }
+            let byShow = try cluster.index(Booking.self, by: "show", "total")
+            #expect(try await byShow.sum(of: "total") == Decimal(3 + stage))
+        }
     }
 }

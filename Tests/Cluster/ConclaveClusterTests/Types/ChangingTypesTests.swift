@@ -1,6 +1,7 @@
 // Examples of Sources/Manual/Durable/ChangingYourTypes.md
 
 import ConclaveCluster
+import ConclaveSimulation
 import ConclaveTestSupport
 import Foundation
 import Testing
@@ -96,5 +97,32 @@ private struct Charge: DurableJob {
         #expect(try await cluster.durableActors.actor("2", of: "order").stateJSON?.contains("EUR") == true)
         await cluster.system.shutdown()
         try typesFit(folder)
+    }
+
+    @Test("a rollback refuses a converted order, and the next upgrade has it unchanged")
+    func rollback() throws {
+        let simulation = Simulation(seed: 1)
+        let servers = try SimulatedActorCluster(simulation, servers: 1) { _ in }
+        func deploy(_ build: @escaping @Sendable (ActorCluster) async throws -> Void) throws {
+            try servers.restart(NodeID(1))
+            let cluster = try #require(servers.cluster(on: NodeID(1)))
+            try simulation.run {
+                try await build(cluster)
+                await servers.stop(NodeID(1))
+            }
+        }
+        try deploy { _ = try await $0.host(FirstOrder.self).ask("1") { .place($0) } }
+        try deploy { _ = try await $0.host(Order.self).ask("1") { .place($0) } }
+        try deploy { cluster in
+            let orders = try cluster.host(FirstOrder.self)
+            #expect(await clusterReason { _ = try await orders.ask("1") { .place($0) } } == .incompatible)
+            _ = try await orders.ask("2") { .place($0) }
+        }
+        try deploy { cluster in
+            _ = try await cluster.host(Order.self).ask("1") { .place($0) }
+            try await cluster.migrate(Order.self)
+            let orders = try await cluster.state(of: Order.self, keys: ["1", "2"])
+            #expect(orders.map(\.price.cents) == [2001, 1999] && orders.map(\.customer) == ["ann", "ann"])
+        }
     }
 }

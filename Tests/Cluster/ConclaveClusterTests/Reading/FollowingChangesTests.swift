@@ -17,7 +17,7 @@ private struct Order: DurableBehavior, Sendable, Equatable {
         case .place: step = .charging
         case .shipped:
             step = .shipped
-            try turn.start(Archive(key: turn.key, order: self))
+            try turn.start(Archive(key: turn.key))
         case .archived(.done): turn.delete()
         case .archived(let outcome): try turn.log("the order is not archived: \(outcome)", level: .error)
         }
@@ -26,12 +26,13 @@ private struct Order: DurableBehavior, Sendable, Equatable {
 
 private struct Archive: DurableJob {
     static let kind = "archive"
-    let key: String, order: Order
+    let key: String
     func message(for outcome: JobOutcome<Done>) -> Order.Message { .archived(outcome) }
 }
 
 private final class Database: Sendable {
     let rows = Mutex<[String: Order]>([:])
+    let texts = Mutex<[String: String]>([:])
     private let end = Mutex<String?>(nil)
 
     var steps: [String: Order.Step] { rows.withLock { $0.mapValues(\.step) } }
@@ -39,7 +40,16 @@ private final class Database: Sendable {
     func position() throws -> String? { end.withLock { $0 } }
     func transaction(_ body: () throws -> Void) throws { try body() }
     func save(_ key: String, _ order: Order?) throws { rows.withLock { $0[key] = order } }
+    func save(_ key: String, json: String) throws { texts.withLock { $0[key] = json } }
     func save(position: String) throws { end.withLock { $0 = position } }
+}
+
+private nonisolated func runArchive(on cluster: ActorCluster, into archive: Database) throws {
+    try cluster.run(Archive.self) { job, _ in
+        let stored = try await cluster.durableActors.actor(job.key, of: Order.kind)
+        if let json = stored.stateJSON { try archive.save(job.key, json: json) }
+        return Done()
+    }
 }
 
 private func fill(_ database: Database, from cluster: ActorCluster) async throws {
@@ -72,10 +82,7 @@ struct FollowingChangesTests {
         let list = Database()
         let simulation = Simulation(seed: 1)
         let servers = try SimulatedActorCluster(simulation, servers: 1) { cluster in
-            try cluster.run(Archive.self) { job, _ in
-                try archive.save(job.key, job.order)
-                return Done()
-            }
+            try runArchive(on: cluster, into: archive)
             return try cluster.host(Order.self)
         }
         try simulation.advance(by: .seconds(3))
@@ -95,6 +102,33 @@ struct FollowingChangesTests {
         try simulation.advance(by: .seconds(3))
         try simulation.run { try await fill(warehouse, from: cluster) }
         #expect(warehouse.steps == ["2": .charging] && list.steps == warehouse.steps)
-        #expect(archive.steps == ["1": .shipped])
+        #expect(archive.texts.withLock { $0 } == ["1": #"{"step":"shipped"}"#])
+    }
+
+    @Test("after an upgrade and a rollback, the older build archives all fields")
+    func deployment() throws {
+        let archive = Database()
+        let warehouse = Database()
+        let deployment = try RollingDeployment([Order.self])
+        try deployment.run { stage, cluster in
+            let list = Database()
+            let viewer = Task(executorPreference: cluster.system.taskExecutor) {
+                try await listUnpaid(on: cluster) { unpaid in list.rows.withLock { $0 = unpaid } }
+            }
+            let orders = try cluster.host(Order.self)
+            orders.send(.place, to: "\(stage)")
+            if stage > 0 { orders.send(.shipped, to: "\(stage - 1)") }
+            // The jobs of both builds wait until then.
+            let isLast = stage == RollingDeployment.stages.last
+            if isLast { try runArchive(on: cluster, into: archive) }
+            await deployment.simulation.sleep(for: .seconds(2))
+            try await fill(warehouse, from: cluster)
+            #expect(warehouse.steps.count == (isLast ? 1 : stage + 1) && warehouse.steps["\(stage)"] == .charging)
+            viewer.cancel()
+            #expect(list.steps == ["\(stage)": .charging])
+        }
+        let rows = archive.texts.withLock { $0 }
+        #expect(rows.count == 6 && rows.values.allSatisfy { $0.contains("shipped") })
+        for key in ["2", "3"] { #expect(rows[key]?.contains("addedTurns") == true) }
     }
 }
