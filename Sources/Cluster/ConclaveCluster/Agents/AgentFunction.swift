@@ -18,6 +18,8 @@ public protocol AgentFunction<State>: Codable, Sendable {
     associatedtype Failure: Error = Never
 
     /// Identifies the function in all builds. Unique among the functions of `State`.
+    ///
+    /// A caller does not send a function that has the name of another registered one.
     static var name: String { get }
 
     /// Runs on the agent, and must not block. If it throws, the state stays as it was.

@@ -44,11 +44,22 @@ struct TypedCall<Function: AgentFunction>: CallBody {
     func write(to fields: inout KeyedEncodingContainer<CallField>) throws {
         // First, so that `caseDigest` does not take an argument for a nested case.
         try fields.encodeIfPresent(reply, forKey: .reply)
+        try Function.requireOwnName()
         try fields.encode(function, forKey: .arguments)
     }
 }
 
 extension AgentFunction {
+    /// Only the name travels, so the agent would run the function that is registered under it.
+    fileprivate static func requireOwnName() throws(ClusterError) {
+        let other = State.functions.first {
+            ObjectIdentifier($0) != ObjectIdentifier(Self.self) && $0.name.utf8.elementsEqual(name.utf8)
+        }
+        guard let other else { return }
+        let advice = "Rename it, and add it to \(State.self).functions"
+        throw ClusterError(.invalid, "\(Self.self) has the name \(name.jsonQuoted) of \(other). \(advice)")
+    }
+
     /// Reads what `CallBody.write` has written.
     ///
     /// - Parameter addsReply: whether the decoder makes a reply although the input has none.

@@ -81,6 +81,20 @@ private struct Steal: AgentFunction {
     func callAsFunction(_ purse: inout Purse) -> Done { Done() }
 }
 
+/// Not registered, and has kept the name of `Earn`.
+private struct Lose: AgentFunction {
+    static let name = "earn"
+    let coins: Int
+
+    func callAsFunction(_ purse: inout Purse) -> Int { purse.coins - coins }
+}
+
+private struct Gambler: DurableBehavior {
+    static let kind = "gambler"
+
+    func receive(_ message: consuming Done, _ turn: inout Turn<Self>) throws { try turn.cast(Lose(coins: 1), to: "a") }
+}
+
 /// Stores a cast that throws, and then one that does not.
 private struct Shopper: DurableBehavior {
     static let kind = "shopper"
@@ -353,5 +367,44 @@ private struct Twins: DurableAgentState {
             #expect(await !purse.settled())
             #expect(purse.failure is Purse.Overdrawn && purse.snapshot.coins == 12)
         }
+    }
+
+    @Test("the guide's calls and casts work through an upgrade and a rollback")
+    func deployment() throws {
+        try RollingDeployment([Library.self, Reservation.self]).run { stage, cluster in
+            let library = try cluster.agent(Library.self, key: "city")
+            for book in (0...stage).map(String.init) {
+                #expect(try await library.call(Lend(book: book, reader: "Ann"), requestID: book))
+            }
+            guard stage >= 3 else { return }
+            try cluster.host(Reservation.self).send(.due, to: "reader \(stage)")
+            let state = try await library.wait { $0.readers["Persuasion"] == "reader 3" }
+            #expect(state.readers.count == stage + 2)
+        }
+    }
+
+    @Test("a function with the name of another one is refused on each path", .proves("function-5"))
+    func borrowedName() throws {
+        let pair = try ServerPair()
+        let log = AgentLog(pair.away.system)
+        try pair.simulation.run {
+            let purses = try [
+                pair.home.agent(Purse.self, key: "ann"), pair.away.reference(toAgent: Purse.self, key: "ann"),
+            ]
+            for purse in purses {
+                #expect(await clusterReason { _ = try await purse.call(Lose(coins: 1)) } == .invalid)
+                #expect(await clusterReason { _ = try await purse.call(Lose(coins: 1), requestID: "1") } == .invalid)
+                purse.cast(Lose(coins: 1))
+                #expect(try await purse.call(Earn(coins: 0)) == 10)
+            }
+            #expect(log.levels(of: "a function for the agent") == [.warning])
+            try await pair.home.register(pair.home.system.spawn { RemoteAgent(Purse()) }, as: "purse")
+            let remote = try await pair.away.find("purse", of: AgentCall<Purse>.self)
+            let error = await #expect(throws: (any Error).self) { try await remote.call(Lose(coins: 1)) }
+            #expect(String(describing: error).contains("Rename it"))
+            remote.cast(Lose(coins: 1))
+            #expect(try await remote.call(Earn(coins: 0)) == 10)
+        }
+        #expect(throws: ClusterError.self) { try TestTurn(Gambler(), key: "ann", at: Date(), message: Done()) }
     }
 }

@@ -10,6 +10,11 @@ private struct Shelf: RemoteAgentState {
     var items: [Int] = []
 }
 
+/// Another build's idea of `Shelf`.
+private struct OtherShelf: RemoteAgentState {
+    static let functions: [any AgentFunction<OtherShelf>.Type] = [PutText.self, ClearOrTry.self, CountNumber.self]
+}
+
 private struct Put: AgentFunction {
     static let name = "put"
     let item: Int
@@ -62,7 +67,7 @@ private struct PutText: AgentFunction {
     static let name = "put"
     let item: String
 
-    func callAsFunction(_ shelf: inout Shelf) -> Done { Done() }
+    func callAsFunction(_ shelf: inout OtherShelf) -> Done { Done() }
 }
 
 private struct Clear: AgentFunction {
@@ -79,7 +84,7 @@ private struct ClearOrTry: AgentFunction {
     static let name = "clear"
     let dryRun: Bool?
 
-    func callAsFunction(_ shelf: inout Shelf) -> Done { Done() }
+    func callAsFunction(_ shelf: inout OtherShelf) -> Done { Done() }
 }
 
 /// Writes a field that it does not read.
@@ -120,7 +125,7 @@ private struct CountNumber: AgentFunction {
     static let name = "count"
     let text: Int
 
-    func callAsFunction(_ shelf: inout Shelf) -> Int { text }
+    func callAsFunction(_ shelf: inout OtherShelf) -> Int { text }
 }
 
 private struct Twins: RemoteAgentState {
@@ -184,13 +189,15 @@ private struct Twins: RemoteAgentState {
 
     @Test("a function that the agent's build lacks or cannot read gives a clear error")
     func otherBuilds() throws {
-        try run(ServerPair()) { near, far in
+        let pair = try ServerPair()
+        try run(pair) { near, far in
+            let other = try await pair.away.find("shelf", of: AgentCall<OtherShelf>.self)
             for agent in [near, far] {
                 let error = await remoteError { _ = try await agent.call(Sort()) }
                 #expect(error?.typeName == "UnknownFunction")
                 #expect(error?.text.contains(#"no function "sort\n". Add it to Shelf.functions"#) == true)
             }
-            let error = await remoteError { _ = try await far.call(PutText(item: "one")) }
+            let error = await remoteError { _ = try await other.call(PutText(item: "one")) }
             #expect(error?.text.contains("arguments.item") == true)
             let items = try await far.call(Put(item: 1))
             #expect(items == [1])
@@ -229,8 +236,10 @@ private struct Twins: RemoteAgentState {
 
     @Test("a function that catches the error of an argument is not refused", .proves("function-1"))
     func caughtError() throws {
-        try run(ServerPair()) { _, far in
-            let count = try await far.call(CountNumber(text: 7))
+        let pair = try ServerPair()
+        try run(pair) { _, _ in
+            let other = try await pair.away.find("shelf", of: AgentCall<OtherShelf>.self)
+            let count = try await other.call(CountNumber(text: 7))
             #expect(count == 0)
         }
     }
@@ -250,16 +259,17 @@ private struct Twins: RemoteAgentState {
         let pair = try ServerPair()
         let log = AgentLog(pair.home.system)
         try run(pair) { _, far in
+            let other = try await pair.away.find("shelf", of: AgentCall<OtherShelf>.self)
             far.cast(Put(item: 1))
-            far.cast(ClearOrTry(dryRun: true))
-            let error = await remoteError { _ = try await far.call(ClearOrTry(dryRun: true)) }
+            other.cast(ClearOrTry(dryRun: true))
+            let error = await remoteError { _ = try await other.call(ClearOrTry(dryRun: true)) }
             #expect(error?.text.contains("arguments.dryRun") == true)
             #expect(try await far.call(Put(item: 2)) == [1, 2])
             // The sender may also be an older build, and the argument a removed one.
             #expect(error?.text.hasSuffix("Deploy builds that agree on its arguments") == true)
             #expect(log.levels(of: #""clear""#) == [.warning, .debug])
             #expect(log.levels(of: "dryRun") == [.warning, .debug])
-            _ = try await far.call(ClearOrTry(dryRun: nil))
+            _ = try await other.call(ClearOrTry(dryRun: nil))
             #expect(try await far.call(Put(item: 3)) == [3])
         }
     }
