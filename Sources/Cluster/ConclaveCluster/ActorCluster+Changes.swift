@@ -21,13 +21,14 @@ extension ActorCluster {
         timeout: Duration = .seconds(10)
     ) -> DurableChanges<Actor> {
         let kind = Actor.kind
-        let stored = StoredChanges(
+        var stored = StoredChanges(
             durableActors,
             kind: kind,
             after: position,
             requiresKnownKind: false,
             timeout: timeout
         )
+        stored.type = ReaderType(digest: { Actor.readerDigest }, decode: { [replica] in Actor.decode($0, in: replica) })
         return DurableChanges(stored: stored)
     }
 }

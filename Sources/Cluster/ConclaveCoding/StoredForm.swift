@@ -39,6 +39,8 @@ package struct StoredForm<Value: Codable> {
     private var retained: Kept?
     /// False if the value that was last opened or rewritten decodes without an instance of a class.
     package private(set) var mayHoldObjects = true
+    /// Whether the type has left a part of the opened bytes unread.
+    package private(set) var hasUnread = false
 
     /// The form of a value that is not stored yet.
     package init() {}
@@ -68,6 +70,7 @@ package struct StoredForm<Value: Codable> {
         if decoded.log.isPlainlyComplete(for: decoded.bytes) { return decoded.value }
         let survey = Survey(decoded.bytes, decoded.log)
         if survey.unread.isEmpty { return decoded.value }
+        hasUnread = true
         let note = stored.withUnsafeBytes { WriterNote(in: WireBytes(checked: $0)) }
         var unread = UnreadFields(survey, note, rule: rule(), mayDrop: mayDrop)
         if audit == nil, unread.all(to: .drop).count == unread.entries.count { return decoded.value }

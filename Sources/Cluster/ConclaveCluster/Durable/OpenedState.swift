@@ -81,6 +81,8 @@ final class OpenedState<Actor: DurableBehavior> {
 
     var mayHoldObjects: Bool { form.mayHoldObjects }
 
+    var hasUnread: Bool { form.hasUnread }
+
     /// Whether the value encodes as it did when it was opened or last saved.
     var isUnchanged: Bool { (try? Self.encode(value, limit: max(DurableLimit.stateBytes, baseline.count))) == baseline }
 

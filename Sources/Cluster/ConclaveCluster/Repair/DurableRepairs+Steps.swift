@@ -202,8 +202,10 @@ extension DurableRepairs {
     }
 
     func submit(_ repair: Repair, _ timeout: Duration) async throws -> RepairAnswer {
+        let command = DurableCommand.repair(repair).encoded
+        if DurableCommand.mayGrow(command) { try await dropDeletions(toAdd: command.count, timeout) }
         do {
-            let answer = try await cluster.client.submit(DurableCommand.repair(repair).encoded, timeout: timeout)
+            let answer = try await cluster.client.submit(command, timeout: timeout)
             guard case .committed(let bytes) = answer else { throw UnreadableClusterData() }
             return try RepairAnswer(decoding: bytes)
         } catch let error as NotDone {
@@ -214,6 +216,21 @@ extension DurableRepairs {
             }
         } catch {
             throw Self.unknown
+        }
+    }
+
+    /// Keeps the records of deletions within the memory limit. `Upkeep` runs only on servers that host a kind.
+    private func dropDeletions(toAdd bytes: Int, _ timeout: Duration) async throws {
+        let sizes = cluster.replica.view.sizes
+        guard let limit = cluster.replica.raft.memoryLimit?.stateBytes else { return }
+        let excess = min(sizes.deletionBytes, sizes.stateBytes + sizes.deletionBytes + bytes - limit)
+        let step = DurableCommand.freesLimitBytes
+        for _ in stride(from: 0, to: excess, by: step) {
+            guard try await read(timeout, { $0.canDropDeletions }) else { return }
+            let upkeep = DurableCommand.upkeep(freesBytes: step).encoded
+            do { _ = try await cluster.client.submit(upkeep, timeout: timeout) } catch {
+                throw cluster.callError(timedOut: true)
+            }
         }
     }
 

@@ -5,8 +5,9 @@ import Synchronization
 /// The sizes of this server's replica. The applier reports their changes, and any thread may read them.
 final class SizeBoard: Sendable {
     private let ledger = Mutex(SizeLedger())
-    /// Relaxed: `revision` orders it.
+    /// Relaxed: `revision` orders them.
     private let state = Atomic(0)
+    private let deletions = Atomic(0)
     private let completed = Atomic(0)
 
     /// The last `ReplicaView.revision` whose sizes are all known. Acquire and release, so that a reader sees them.
@@ -14,8 +15,12 @@ final class SizeBoard: Sendable {
 
     var stateBytes: Int { state.load(ordering: .relaxed) }
 
+    /// Of the feeds' records of deletions, which `stateBytes` does not include.
+    var deletionBytes: Int { deletions.load(ordering: .relaxed) }
+
     /// Call this once for each revision, after the indexes have followed it.
-    func endRevision(stateBytes: Int) {
+    func endRevision(stateBytes: Int, deletionBytes: Int) {
+        deletions.store(deletionBytes, ordering: .relaxed)
         state.store(stateBytes, ordering: .relaxed)
         completed.add(1, ordering: .releasing)
     }

@@ -75,7 +75,9 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         let answer = state.apply(command)
         switch command {
         case .suspend, .evict, .retire, .leave: durable.follow(state.ownership)
-        case .join: durable.jobs.follow(state.ownership)
+        case .join:
+            durable.jobs.follow(state.ownership)
+            durable.feeds.beginGaps()
         default: break
         }
         return answer
@@ -103,7 +105,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         }
         replicaView.reads.lend(durable, after: output.replacements)
         output.replacements = []
-        replicaView.sizes.endRevision(stateBytes: memoryBytes)
+        replicaView.sizes.endRevision(stateBytes: memoryBytes, deletionBytes: durable.feeds.sizeBytes)
         replicaView.changeWaits.publish(durable.feeds)
         if let onBrokenTable { recount(onBrokenTable) }
     }
@@ -112,13 +114,11 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     private mutating func recount(_ onBrokenTable: (String) -> Void) {
         batchesUntilRecount -= 1
         guard batchesUntilRecount < 0 else { return }
-        batchesUntilRecount = 8 + tableBytes / 256
+        batchesUntilRecount = 8 + (tableBytes + durable.feeds.sizeBytes) / 256
         if let broken = durable.brokenInvariant { onBrokenTable(broken) }
     }
 
-    private var tableBytes: Int {
-        durable.sizeBytes + durable.jobs.sizeBytes + durable.repairs.sizeBytes + durable.feeds.sizeBytes
-    }
+    private var tableBytes: Int { durable.sizeBytes + durable.jobs.sizeBytes + durable.repairs.sizeBytes }
 
     /// Whether this batch has changed a job, or has added an inbox item that may be due before the next heartbeat.
     private var hasGivenWork: Bool {
@@ -156,16 +156,19 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         replicaView.watches.publishAll(in: durable)
         replicaView.reads.lend(durable, after: [])
         replicaView.changeWaits.publish(durable.feeds)
-        replicaView.sizes.endRevision(stateBytes: memoryBytes)
+        replicaView.sizes.endRevision(stateBytes: memoryBytes, deletionBytes: durable.feeds.sizeBytes)
     }
 
     /// Of the snapshot's bytes, which are equal for equal states.
     package var contentHash: UInt64? {
         var hash = FNV1a()
-        try? writeSnapshot { hash.add($0) }
+        var compared = self
+        compared.durable.feeds.removeGaps()
+        try? compared.writeSnapshot { hash.add($0) }
         return hash.value
     }
 
+    /// Without the records of deletions, which must cause no refusal. `Upkeep` drops them as the state grows.
     package var memoryBytes: Int {
         let bytes = state.nameBytes + tableBytes
         return countedBytes?(bytes) ?? bytes

@@ -200,7 +200,7 @@ extension DurableTable {
         case 9 where map.version.recordsFields:
             let name = try from.name()
             let fields = try from.fields()
-            map.kinds[name]?.record(fields)
+            if name == FeedTable.kindOfGaps { try feeds.readGaps(fields) } else { map.kinds[name]?.record(fields) }
         case let code where map.version.storesJobsAsRecords: try readRecord(code, &from)
         default: throw UnreadableClusterData()
         }

@@ -35,8 +35,11 @@ extension DurableTable {
         return time == .max ? nil : time + Self.upkeepDelay
     }
 
+    /// Whether an `upkeep` can drop records of deletions.
+    package var canDropDeletions: Bool { feeds.canFreeMemory(settings.feedLimits) }
+
     /// From when an `upkeep` can free memory.
-    package var freesMemoryAt: Microseconds? { feeds.canFreeMemory(settings.feedLimits) ? 0 : freesRequestsAt }
+    package var freesMemoryAt: Microseconds? { canDropDeletions ? 0 : freesRequestsAt }
 
     private var freesRequestsAt: Microseconds? {
         guard let oldest = expiries.oldest.next else { return nil }

@@ -192,7 +192,10 @@ package struct DurableTable: Sendable {
             return .done
         case .intervene(let intervention, let id):
             return intervene(intervention, inJob: id, at: now) ? .done : .absent
-        case .repair(let repair): return .committed(apply(repair, at: now, ownership, &output).encoded)
+        case .repair(let repair):
+            feeds.isInRepair = true
+            defer { feeds.isInRepair = false }
+            return .committed(apply(repair, at: now, ownership, &output).encoded)
         case .follow(let kind, let id):
             raise(to: .v4)
             return feeds.follow(kind, id: id) ? .done : .full

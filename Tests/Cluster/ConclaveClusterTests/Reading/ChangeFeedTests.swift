@@ -241,4 +241,59 @@ private func reason(_ call: () async throws -> Any?) async -> ClusterError.Reaso
             await system.shutdown()
         }
     }
+
+    @Test("a position from after a copy stays refused once the copy is put back", .proves("feed-7"))
+    func copiedDirectory() async throws {
+        let root = FileManager.default.temporaryDirectory.appendingPathComponent("feed-\(UUID())").path
+        try FileManager.default.createDirectory(atPath: root, withIntermediateDirectories: true)
+        defer { try? FileManager.default.removeItem(atPath: root) }
+        let timeout = Duration.seconds(120)
+        var positions: [String?] = []
+        for (start, name) in ["data", "data", "copy", "copy"].enumerated() {
+            let system = ActorSystem("feed", workers: 2, failureOutput: .none)
+            let cluster = try await ActorCluster(directory: "\(root)/\(name)", in: system)
+            _ = try await cluster.host(Journal.self).ask("a", timeout: timeout) {
+                .init(steps: [.append(1)], reply: $0)
+            }
+            positions.append(try await cluster.pages(after: nil).end)
+            for (index, position) in positions.enumerated() {
+                let refusal = await reason { try await cluster.pages(after: position) }
+                #expect(refusal == (index == 1 && name == "copy" ? .positionLost : nil))
+            }
+            // A backup begins with a snapshot, which the next start loads.
+            try await cluster.saveBackup(to: "\(root)/backup-\(start)", timeout: timeout)
+            await system.shutdown()
+            if start == 0 { try FileManager.default.copyItem(atPath: root + "/data", toPath: root + "/copy") }
+        }
+    }
+
+    @Test("records of deletions give way to the state, without a warning", .proves("feed-8"), arguments: [false, true])
+    func deletionsAndMemory(isImport: Bool) throws {
+        let counted = SharedValue(0)
+        let world = try DurableWorld(servers: 1) { options in
+            options.memoryLimitBytes = 64 << 20
+            options.durable.feedLimits.deletionBytes = 64 << 10
+            options.durable.countedBytes = { $0 + counted.value }
+        }
+        let cluster = try world.cluster(NodeID(1))
+        let position = try world.pages().end
+        counted.value = (24 << 20) - 10_000
+        for key in (0..<50).map({ String(repeating: "k", count: 250) + "\($0)" }) {
+            for step in [Journal.Step.append(1), .delete] { try world.ask(key, step) }
+        }
+        try world.simulation.advance(by: .seconds(6))
+        #expect(try cluster.status.sizes.warnings.isEmpty && world.pages(after: position).texts.count == 50)
+        counted.value = (32 << 20) - 10_000
+        try world.ask("a", .append(1))
+        if isImport {
+            let lines = [#"{"key":"b","state":{"entries":[1]}}"#]
+            _ = try world.simulation.run {
+                try await cluster.durableRepairs.importStates(lines, of: Journal.kind, requestID: "1")
+            }
+        } else {
+            try world.ask("b", .append(1))
+            try world.simulation.advance(by: .seconds(1))
+        }
+        #expect(cluster.replica.view.sizes.deletionBytes <= 2048)
+    }
 }

@@ -167,13 +167,13 @@ private struct FeedLog {
         try log.save(1, to: ["a"])
         try log.commit(.delete, to: ["a", "never stored"])
         let stamp = try log.feed.changedAt
-        #expect(log.machine.memoryBytes == empty + 129)
+        #expect(log.machine.memoryBytes == empty && log.table.feeds.sizeBytes == 129)
         log.now = stamp + Microseconds(count: 40 * 86_400_000_000 - 1)
         try log.apply(.upkeep())
         #expect(try log.feed.droppedThrough == 0)
         log.now = try #require(log.table.upkeepAt)
         try log.apply(.upkeep())
-        #expect(try log.feed.droppedThrough == stamp && log.machine.memoryBytes == empty)
+        #expect(try log.feed.droppedThrough == stamp && log.table.feeds.sizeBytes == 0)
         #expect(log.table.upkeepAt == nil)
     }
 
@@ -285,5 +285,62 @@ private struct FeedLog {
             table.shards[actor.shard]?.mailCount = 0
         }
         #expect(lostInbox.hasPrefix("the table's mailCount"))
+    }
+
+    @Test("a join or a repair ends a gap, which snapshots keep and hashes ignore", .proves("feed-7"))
+    func gaps() throws {
+        var log = try FeedLog()
+        try log.follow()
+        try log.apply(ClusterCommand.join(NodeID(2), process: 2, leaseNanoseconds: 1_000_000_000).encoded)
+        try log.restore(log.snapshot)
+        for _ in 0..<2 {
+            log.now += 100
+            try log.save(1, to: ["a"])
+        }
+        log.now += 100
+        try log.repair(.delete(ActorKey(kind: "k", key: "a"), revision: 0, isForced: true))
+        let bounds: [UInt64] = [1_000_001, 1_000_099, 1_000_201, 1_000_299]
+        let record: [UInt8] =
+            [9, 2, 0xFE, 1, 0, 4] + bounds.flatMap { withUnsafeBytes(of: $0.littleEndian, Array.init) }
+        #expect(log.snapshot.contains(record))
+        try log.restore(log.snapshot)
+        let gaps = try log.feed.gaps
+        let offsets = (0...300 as ClosedRange<UInt64>).filter { gaps.contains(Microseconds(count: 1_000_000 + $0)) }
+        #expect(offsets == Array(1...98) + Array(201...298))
+        // As release 0.6.0 reads it: the fields of an unknown kind.
+        let hash = log.machine.contentHash
+        try log.restore(log.snapshot.replacing([9, 2, 0xFE, 1], with: [9, 2, 0xFE, 0]))
+        #expect(try log.feed.gaps == FeedGaps() && log.machine.contentHash == hash)
+    }
+
+    @Test("many short gaps do not displace a long one", .proves("feed-7"))
+    func gapLimit() {
+        var gaps = FeedGaps()
+        var last: Microseconds = 0
+        for stamp in stride(from: UInt64(1000), to: 12_000, by: 10) {
+            gaps.begin(after: last)
+            last = Microseconds(count: stamp)
+            gaps.end(before: last)
+        }
+        #expect(gaps.contains(500) && gaps.bounds.count == 2 * FeedGaps.limit)
+    }
+
+    @Test("a typed position keeps its form, and release 0.6.0 skips no change after it", .proves("feed-2"))
+    func typedPositions() throws {
+        let keys = try ["a", "b", String(repeating: "k", count: 255), "\u{10FFFF}"].map { try ClusterName($0) }
+        let places = [0, 1, 5, DurableLimit.time].flatMap { time in keys.map { Timed(time: time, value: $0) } }
+        let unread = SkippedFields.Summary(firstStamp: DurableLimit.time, digest: .max)
+        for position in places.map(ChangePosition(since: 5).advanced) + [ChangePosition(since: 5)] {
+            let typed = TypedPosition(position, roundEnd: DurableLimit.time, type: 7, unread: unread)
+            let plain = try ChangePosition.read(typed.stored.text(origin: 1)).position
+            #expect(try TypedPosition(stored: plain) == typed && TypedPosition(stored: position) == nil)
+            for place in places {
+                #expect(plain.hasPassed(place) == (position.hasPassed(place) && place.time != position.cursor?.time))
+            }
+        }
+        let position = ChangePosition(since: 5).advanced(to: Timed(time: 6, value: keys[0]))
+        let typed = TypedPosition(position, roundEnd: 9, type: 7, unread: .init(firstStamp: 2, digest: 3))
+        let text = "0101000000000000000505" + "17ff0109" + "0700000000000000" + "01020300000000000000" + "0161"
+        #expect(typed.stored.text(origin: 1).dropLast(8) == text)
     }
 }

@@ -86,6 +86,7 @@ extension LocalReplica {
             hasAgreedTime: view.agreedTime != nil,
             isClockSettled: view.steadyClock.isSettled,
             stateBytes: raft.status.stateBytes,
+            deletionBytes: view.sizes.deletionBytes,
             stateLimitBytes: raft.memoryLimit?.stateBytes
         )
     }

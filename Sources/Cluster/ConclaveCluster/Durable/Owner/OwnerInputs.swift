@@ -34,5 +34,7 @@ struct OwnerView {
     /// See `SteadyClock.isSettled`.
     var isClockSettled = false
     var stateBytes = 0
+    /// See `SizeBoard.deletionBytes`.
+    var deletionBytes = 0
     var stateLimitBytes: Int?
 }

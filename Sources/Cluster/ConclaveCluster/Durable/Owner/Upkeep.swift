@@ -15,6 +15,8 @@ struct Upkeep {
     private var upgradesAt: Nanoseconds = 0
     /// The table's version, if the last command tries to raise it.
     private var upgradesFrom: StoredVersion?
+    /// Whether the last command frees memory, while the state and the records of deletions exceed the limit.
+    private var isUrgent = false
     /// Why the last command was not admitted.
     private(set) var gap: VersionGap?
 
@@ -34,6 +36,7 @@ struct Upkeep {
         let upgrades = content.shards.version.needsUpgrade && now >= upgradesAt
         guard upgrades || isDue || isForClocks || freesBytes > 0 else { return }
         quietUntil = nil
+        isUrgent = freesBytes > 0 && view.deletionBytes > 0 && view.usedBytes > view.stateLimitBytes ?? .max
         comparesClockAt = now + settings.times.recheck
         proposedEpoch = epoch
         upgradesFrom = upgrades ? content.shards.version : nil
@@ -50,6 +53,7 @@ struct Upkeep {
             return
         }
         quietUntil = now + (gap?.found == nil ? settings.times.tick / 2 : settings.times.patience)
+        if isUrgent, case .success = result { quietUntil = now }
     }
 
     /// Whether no command is needed for the clocks or for an upgrade.
@@ -67,7 +71,11 @@ struct Upkeep {
 
     /// 0 unless this server is short of memory. The steps are small, so that no more ids leave than necessary.
     private func wantedBytes(_ view: OwnerView) -> Int {
-        guard let limit = view.stateLimitBytes, view.stateBytes > limit - limit / 8 else { return 0 }
+        guard let limit = view.stateLimitBytes, view.usedBytes > limit - limit / 8 else { return 0 }
         return min(limit / 128, DurableCommand.freesLimitBytes)
     }
+}
+
+extension OwnerView {
+    fileprivate var usedBytes: Int { stateBytes + deletionBytes }
 }

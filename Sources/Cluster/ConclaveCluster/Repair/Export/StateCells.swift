@@ -54,8 +54,12 @@ struct StateCells: Sendable {
         case .array: cells.append((column, .text(json.text)))
         case .object where shape?.type is any DictionaryValue.Type: cells.append((column, .text(json.text)))
         case .object(let members) where shape?.isEnumCase == true:
-            let isBare = members.count == 1 && members[0].value.members?.isEmpty == true
-            cells.append((column, .text(isBare ? members[0].name : json.text)))
+            cells.append((column, .text(json.isBareCase ? members[0].name : json.text)))
+        // Without a type, this may also be a struct whose only field is empty. Its name is then all that it stores.
+        case .object(let members) where shape == nil && !path.isEmpty && json.isBareCase:
+            cells.append((column, .text(members[0].name)))
+        case .object(let members) where shape == nil && !path.isEmpty && members.isEmpty:
+            cells.append((column, .text(json.text)))
         case .object(let members):
             var absent = shape?.fields ?? [:]
             for (name, value) in members { add(value, absent.removeValue(forKey: name), to: Self.path(path, name)) }
@@ -76,6 +80,11 @@ struct StateCells: Sendable {
         guard isPlain, !isTaken else { return outer + "[" + name.jsonQuoted + "]" }
         return outer.isEmpty ? name : outer + "." + name
     }
+}
+
+extension JSONTree {
+    /// Whether it has the form of a case without payloads: `{"refunded":{}}`.
+    fileprivate var isBareCase: Bool { members?.count == 1 && members?[0].value.members?.isEmpty == true }
 }
 
 extension DurableBehavior {

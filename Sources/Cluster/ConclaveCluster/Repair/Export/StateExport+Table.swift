@@ -5,6 +5,16 @@ extension StateExport {
     /// How many states are searched for the fields of an optional struct.
     private static let sampleLimit = 100_000
 
+    /// A line has all that is stored, but a row has only the fields of this server's type.
+    var readerType: ReaderType {
+        ReaderType {
+            try await withType(kind.bytes.revision) { $0?.readerDigest ?? 0 }
+        } decode: { [replica = repairs.cluster.replica] changes in
+            let rows = changes.compactMap { change in change.stored.map { (actor: change.actor, state: $0) } }
+            return try await withType(Self.digest(of: rows)) { $0?.decode(changes, in: replica) ?? changes }
+        }
+    }
+
     /// The columns of the kind's type. They depend neither on the filter nor on the position.
     ///
     /// Only a value shows the fields of a struct. So for an optional one, this decodes a state that has a value.

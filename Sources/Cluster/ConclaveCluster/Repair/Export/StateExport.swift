@@ -95,7 +95,8 @@ struct StateExport: Sendable {
     }
 
     private func makeCollector() -> FeedCollector {
-        let changes = repairs.cluster.durableActors.changes(of: request.kind, after: start, timeout: timeout)
+        var changes = repairs.cluster.durableActors.changes(of: request.kind, after: start, timeout: timeout)
+        if request.isTable { changes.type = readerType }
         return FeedCollector(changes, in: repairs.cluster.system)
     }
 

@@ -54,6 +54,7 @@ package struct Feed: Sendable {
     /// Invariant: none of these keys has a state.
     package private(set) var deletions = DueQueue()
     private(set) var deletionBytes = 0
+    package internal(set) var gaps = FeedGaps()
 
     // No snapshot has these, and no command's result depends on them.
 
@@ -77,6 +78,7 @@ package struct Feed: Sendable {
     mutating func note(_ change: DurableTable.Replacement, at stamp: Microseconds, _ limits: FeedLimits) {
         guard change.old != nil || change.new != nil else { return }
         let actor = change.actor
+        gaps.end(before: stamp)
         changedAt = stamp
         if let old = change.old { removeRecent(actor.key, at: old.turnAt) } else { removeDeletion(of: actor) }
         if change.new == nil, PlantedBug.missedDeletion.fires { return }
@@ -85,6 +87,8 @@ package struct Feed: Sendable {
         addDeletion(of: actor, at: stamp)
         dropDeletions(keepingBytes: limits.deletionBytes)
     }
+
+    mutating func beginGap() { gaps.begin(after: changedAt) }
 
     // MARK: Deletions
 

@@ -5,6 +5,8 @@ package struct FeedTable: Sendable {
     ///
     /// Commands can share a log time. A reader that comes between two of them must still tell them apart.
     private var stamp: Microseconds = 0
+    /// Whether the current command is a repair.
+    var isInRepair = false
 
     package var sizeBytes: Int { kinds.values.reduce(0) { $0 + $1.deletionBytes } }
 
@@ -29,8 +31,15 @@ package struct FeedTable: Sendable {
     }
 
     mutating func note(_ change: DurableTable.Replacement, _ limits: FeedLimits) {
+        if isInRepair { kinds[change.actor.kind]?.beginGap() }
         kinds[change.actor.kind]?.note(change, at: stamp, limits)
     }
+
+    /// Call this when a process joins.
+    package mutating func beginGaps() { for kind in Array(kinds.keys) { kinds[kind]?.beginGap() } }
+
+    /// Replicas may differ in their gaps, because release 0.6.0 keeps none.
+    package mutating func removeGaps() { for kind in Array(kinds.keys) { kinds[kind]?.gaps = FeedGaps() } }
 
     func canFreeMemory(_ limits: FeedLimits) -> Bool {
         kinds.values.contains { $0.deletionBytes > limits.reservedDeletionBytes }
@@ -44,19 +53,28 @@ package struct FeedTable: Sendable {
     }
 }
 
-// The records 34 and 35 of a snapshot.
+// The records 34 and 35 of a snapshot, and those of the gaps.
 extension FeedTable {
     static let recordCodes: ClosedRange<UInt8> = 34...35
+    /// Gaps are stored as the fields of this kind, which no UTF-8 can name. So release 0.6.0 skips them.
+    static let kindOfGaps = ClusterName(bytes: [0xFE, 1])!
 
     /// Calls `record` for each record, with the function that writes it.
     func write(_ record: ((inout FieldWriter) -> Void) throws -> Void) rethrows {
-        for (kind, feed) in kinds.sorted(by: { $0.key < $1.key }) {
+        for (index, (kind, feed)) in kinds.sorted(by: { $0.key < $1.key }).enumerated() {
             try record {
                 $0.put(byte: 34)
                 $0.put(kind)
                 $0.put(feed.id)
                 $0.put(short: feed.changedAt)
                 $0.put(short: feed.droppedThrough)
+            }
+            if feed.gaps != FeedGaps() {
+                try record {
+                    $0.put(byte: 9)
+                    $0.put(Self.kindOfGaps)
+                    $0.put(KindFields(version: UInt64(index), digests: feed.gaps.bounds))
+                }
             }
             for shard in ShardID.all(of: kind) {
                 for (key, stamp) in feed.deletions.times(in: shard).sorted(by: { $0.key < $1.key }) {
@@ -68,6 +86,12 @@ extension FeedTable {
                 }
             }
         }
+    }
+
+    mutating func readGaps(_ record: KindFields) throws(UnreadableClusterData) {
+        guard record.version < kinds.count else { throw UnreadableClusterData() }
+        let kind = kinds.keys.sorted()[Int(record.version)]
+        kinds[kind]?.gaps = try FeedGaps(bounds: record.digests)
     }
 
     mutating func readRecord(_ code: UInt8, _ from: inout FieldReader) throws(UnreadableClusterData) {

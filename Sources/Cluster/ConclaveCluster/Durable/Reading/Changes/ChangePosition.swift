@@ -8,19 +8,27 @@ struct ChangePosition: Equatable, Sendable {
     ///
     /// In a first load, it may be much older than `since`.
     var cursor: Timed<ClusterName>?
+    /// Whether the reader lacks the change at `cursor` too. The end of a page never does.
+    var lacksCursor = false
 
     /// Whether the reader lacks this last change of a key.
     func lacks(_ change: KeyChange) -> Bool {
         !hasPassed(change.place) && (change.state != nil || change.place.time > since)
     }
 
-    func hasPassed(_ place: Timed<ClusterName>) -> Bool { cursor.map { place <= $0 } ?? (place.time <= since) }
+    func hasPassed(_ place: Timed<ClusterName>) -> Bool {
+        cursor.map { lacksCursor ? place < $0 : place <= $0 } ?? (place.time <= since)
+    }
 
     /// Whether all changes that the reader lacks are later than this stamp.
     func lacksOnlyChanges(after stamp: Microseconds) -> Bool { cursor.map { $0.time > stamp } ?? (since >= stamp) }
 
-    /// Whether the position cannot be from a feed whose last change has this stamp.
-    func isLater(than stamp: Microseconds) -> Bool { max(since, cursor?.time ?? 0) > stamp }
+    var latestStamp: Microseconds { max(since, cursor?.time ?? 0) }
+
+    /// For a reader that needs the states from this stamp on again.
+    func rewound(to stamp: Microseconds) -> Self {
+        Self(since: since, cursor: Timed(time: stamp, value: ClusterName(bytes: [0])!), lacksCursor: true)
+    }
 
     /// After a page that ends with this change. Further changes may have the same stamp.
     func advanced(to place: Timed<ClusterName>) -> Self { Self(since: max(since, place.time.since(1)), cursor: place) }

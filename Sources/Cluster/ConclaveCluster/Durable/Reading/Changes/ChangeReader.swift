@@ -8,7 +8,6 @@ import ConclaveRaft
 struct ChangeReader: Sendable {
     /// What the table says at the moment of a round.
     private struct Moment: Sendable {
-        let feedID: UInt64
         let changedAt: Microseconds
         let droppedThrough: Microseconds
         let tableOrigin: String?
@@ -25,6 +24,9 @@ struct ChangeReader: Sendable {
 
     private let directory: DurableDirectory
     private let kind: ClusterName
+    private let type: ReaderType?
+    private var typeDigest: UInt64?
+    private var unread = SkippedFields()
     /// Nil after a current page.
     private var round: ChangeRound?
     /// Nil before `follow`.
@@ -33,15 +35,18 @@ struct ChangeReader: Sendable {
 
     private var access: ReadAccess { directory.access }
 
-    init(_ directory: DurableDirectory, kind: ClusterName) {
+    init(_ directory: DurableDirectory, kind: ClusterName, type: ReaderType?) {
         self.directory = directory
         self.kind = kind
+        self.type = type
     }
 
     // MARK: The first round
 
     mutating func follow(after text: String?, requiresKnownKind: Bool, timeout: Duration) async throws {
         let start = try text.map(ChangePosition.read)
+        let typed = try start.flatMap { try TypedPosition(stored: $0.position) }
+        typeDigest = try await type?.digest()
         let beganAt = access.local.now
         var call = ReadCall(directory, timeout: timeout)
         let (isFollowed, isKnown) = try await call.look { [kind] table, _ in
@@ -52,13 +57,43 @@ struct ChangeReader: Sendable {
             guard isKnown || !requiresKnownKind || hasType else { throw unknownKind }
             try await beginFeed(timeout: max(timeout - .nanoseconds(access.local.now.since(beganAt)), .milliseconds(1)))
         }
-        var moment = try await call.look(lookup(after: start?.position))
-        let origin = ChangePosition.origin(ofFeed: moment.feedID, kind: kind, restoreTime: restoreTime)
-        // A position from the future shows that older data was put back by other means than a restore.
-        if let start, start.origin != origin || start.position.isLater(than: moment.changedAt) {
-            throw ClusterError.foreignPosition
+        let stamp = typed?.roundEnd ?? start?.position.latestStamp ?? 0
+        // Such a stamp shows that older data was put back by other means than a restore.
+        let (feedID, isLost) = try await call.look { [kind] table, _ in
+            table.feeds.kinds[kind].map { ($0.id, stamp > $0.changedAt || $0.gaps.contains(stamp)) }
         }
-        try await beginRound(at: &moment, after: start?.position, origin: origin)
+        let origin = ChangePosition.origin(ofFeed: feedID, kind: kind, restoreTime: restoreTime)
+        if let start, start.origin != origin || isLost { throw ClusterError.foreignPosition }
+        var position = start?.position
+        if let typed { position = try await continuation(of: typed, &call) }
+        // Decoding states again must not use up the time for a majority.
+        if typed?.unread != nil { call = ReadCall(directory, timeout: timeout) }
+        var moment = try await call.look(lookup(after: position))
+        try await beginRound(at: &moment, after: position, origin: origin)
+        if let hash = typed?.keyHash, position == typed?.position, let cursor = position?.cursor {
+            round?.skip(throughKeyWithHash: hash, from: cursor)
+        }
+    }
+
+    /// Goes back to the first state that this reader may read differently than the one that has saved the position.
+    private mutating func continuation(of saved: TypedPosition, _ call: inout ReadCall) async throws -> ChangePosition {
+        guard typeDigest ?? saved.type == saved.type else { return saved.position.rewound(to: 0) }
+        guard let summary = saved.unread else { return saved.position }
+        let rewound = saved.position.rewound(to: summary.firstStamp)
+        var states = try await ChangeRound(call.look(lookup(after: rewound)).source ?? .recent([]), after: rewound)
+        var found = SkippedFields()
+        // The state that has shown a field may have changed since, so later states count too.
+        while states.count > 0 {
+            for change in try await decode(states.takePage(access.registry.options.feedLimits)) {
+                found.add([change])
+                guard found.summary?.digest == summary.digest else { continue }
+                unread = found.beginning(at: summary.firstStamp)
+                return saved.position
+            }
+            try Task.checkCancellation()
+            await Task.yield()
+        }
+        return rewound
     }
 
     private var hasType: Bool { access.registry.stateTypes.withLock { $0[kind] != nil } }
@@ -108,12 +143,20 @@ struct ChangeReader: Sendable {
         let last = remainingCount == 0 ? nil : changes.last
         let position = last.map { old.position.advanced(to: $0.place) } ?? ChangePosition(since: old.roundEnd)
         progress?.position = position
+        let decoded = try await decode(changes)
+        unread.add(decoded)
+        let typed = typeDigest.map { TypedPosition(position, roundEnd: old.roundEnd, type: $0, unread: unread.summary) }
         return StoredChanges.Page(
-            changes: changes.map { StoredChanges.Change(kind: kind, name: $0.place.value, stored: $0.state) },
-            end: position.text(origin: old.origin),
+            changes: decoded,
+            end: (typed?.stored ?? position).text(origin: old.origin),
             remainingCount: remainingCount,
             origin: tableOrigin
         )
+    }
+
+    private func decode(_ changes: [KeyChange]) async throws -> [StoredChanges.Change] {
+        let stored = changes.map { StoredChanges.Change(kind: kind, name: $0.place.value, stored: $0.state) }
+        return try await type?.decode(stored) ?? stored
     }
 
     private mutating func awaitRound(after progress: Progress) async throws {
@@ -134,7 +177,6 @@ struct ChangeReader: Sendable {
         { [kind] table, _ in
             table.feeds.kinds[kind].map { feed in
                 Moment(
-                    feedID: feed.id,
                     changedAt: feed.changedAt,
                     droppedThrough: feed.droppedThrough,
                     tableOrigin: table.origin,

@@ -61,14 +61,29 @@ struct ChangeRound: Sendable {
     mutating func takePage(_ limits: FeedLimits) -> [KeyChange] {
         var page: [KeyChange] = []
         var bytes = 0
-        while page.count < limits.pageChanges, bytes < FeedLimits.pageBytes, var run = runs.popLast() {
-            let change = run.removeLast()
-            insert(run)
+        while page.count < limits.pageChanges, bytes < FeedLimits.pageBytes, let change = takeFirst() {
             bytes += change.state?.bytes.count ?? 0
             page.append(change)
         }
-        count -= page.count
         return page
+    }
+
+    /// Removes the changes up to that of the key with this hash. `start` has its stamp and its first bytes.
+    /// Does nothing if that key has changed again.
+    mutating func skip(throughKeyWithHash hash: UInt64, from start: Timed<ClusterName>) {
+        let prefix = start.value.bytes
+        var rest = self
+        while let place = rest.takeFirst()?.place, place.time == start.time, place.value.bytes.starts(with: prefix) {
+            if place.value.bytes.revision == hash { return self = rest }
+        }
+    }
+
+    private mutating func takeFirst() -> KeyChange? {
+        guard var run = runs.popLast() else { return nil }
+        let change = run.removeLast()
+        insert(run)
+        count -= 1
+        return change
     }
 
     private mutating func insert(_ run: [KeyChange]) {

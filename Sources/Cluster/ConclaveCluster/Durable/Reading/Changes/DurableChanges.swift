@@ -5,6 +5,7 @@
 /// - Keys arrive in the order of their last changes. A key that has changed ten times may arrive once.
 /// - The first current page arrives even if it is empty, and however fast the kind changes. The sequence then waits for
 ///   further changes.
+/// - If the type has changed since the position was made, keys arrive again, so that the copy gets the new fields.
 /// - A slow reader delays no turn. It holds at most one state of each key.
 ///
 /// The sequence ends only by an error. After `noMajority`, `timeout` or `stopped`, continue from the last position, on
@@ -27,11 +28,14 @@ public struct DurableChanges<Actor: DurableBehavior>: AsyncSequence, Sendable {
         /// The actor's key.
         public var key: String { stored.key }
 
-        /// The key's state, or nil if the key was deleted. Each access decodes it, in the caller's task.
+        /// The key's state, or nil if the key was deleted. Each access gets a value of its own.
         ///
         /// - Throws: `ClusterError` with `incompatible` if this build cannot use the state. The sequence continues.
         public var state: Actor? {
-            get throws { try stored.stored.map { try Actor.read($0, of: stored.actor, recorded: recordedFields) } }
+            get throws {
+                if let value = (stored.decoded as? DecodedState<Actor>)?.take() { return value }
+                return try stored.stored.map { try Actor.read($0, of: stored.actor, recorded: recordedFields) }
+            }
         }
 
         /// The stored form as JSON, also if this build cannot use it. Nil if the key was deleted.
@@ -55,7 +59,7 @@ public struct DurableChanges<Actor: DurableBehavior>: AsyncSequence, Sendable {
         fileprivate let directory: DurableDirectory
         fileprivate var stored: StoredChanges.AsyncIterator
 
-        /// Waits for the next page. Returns nil only after it has thrown.
+        /// Waits for the next page, and decodes it in the caller's task. Returns nil only after it has thrown.
         public mutating func next() async throws -> Page? {
             guard let page = try await stored.next() else { return nil }
             let version = UInt64(clamping: Actor.version)

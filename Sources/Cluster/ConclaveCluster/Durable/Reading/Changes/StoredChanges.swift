@@ -24,6 +24,10 @@ package struct StoredChanges: AsyncSequence, Sendable {
         let name: ClusterName
         /// Nil for a deletion.
         let stored: StoredState?
+        /// A `DecodedState`, if the reader has a type that can use the state.
+        var decoded: (any AnyObject & Sendable)?
+        /// The hashes of the fields that this type has not read, and of its error.
+        var unread: [UInt64] = []
 
         var actor: ActorKey { ActorKey(kind: kind, key: name) }
 
@@ -73,6 +77,8 @@ package struct StoredChanges: AsyncSequence, Sendable {
     }
 
     let directory: DurableDirectory
+    /// Nil for a reader that takes all that is stored.
+    var type: ReaderType?
     private let kind: String
     private let position: String?
     private let requiresKnownKind: Bool
@@ -95,7 +101,7 @@ package struct StoredChanges: AsyncSequence, Sendable {
     package func makeAsyncIterator() -> AsyncIterator { AsyncIterator(self) }
 
     private func open() async throws -> ChangeReader {
-        var reader = ChangeReader(directory, kind: try ClusterName(ofActors: kind))
+        var reader = ChangeReader(directory, kind: try ClusterName(ofActors: kind), type: type)
         try await reader.follow(after: position, requiresKnownKind: requiresKnownKind, timeout: timeout)
         return reader
     }

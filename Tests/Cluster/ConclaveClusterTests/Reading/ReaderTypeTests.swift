@@ -1,0 +1,136 @@
+import ConclaveSimulation
+import ConclaveTestSupport
+import Testing
+
+@testable import ConclaveCluster
+@testable import ConclaveClusterState
+
+private enum OldStep: Codable { case placed }
+private enum NewStep: Codable { case placed, refunded }
+private struct OldLine: Codable { var step: OldStep }
+private struct CouponLine: Codable { var step: OldStep, coupon: String? }
+private struct NewLine: Codable { var step: NewStep, coupon: String? }
+
+/// Its builds differ only in what the value of `init()` does not show.
+private struct Cart<Line: Codable & Sendable>: DurableBehavior {
+    static var kind: String { "cart" }
+    var lines: [Line] = []
+
+    func receive(_ message: consuming Done, _ turn: inout Turn<Self>) { turn.delete() }
+}
+
+private struct WideCart: DurableBehavior {
+    static let kind = "cart"
+    var lines: [NewLine] = []
+    var step = NewStep.refunded
+    var gifts: [String: Int] = [:]
+
+    func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
+}
+
+/// Server 1 hosts the carts. The others have no type for them.
+private struct CartWorld {
+    static let plain = #"{"step":{"placed":{}}}"#
+    static let withCoupon = #"{"step":{"placed":{}},"coupon":"spring"}"#
+    static let refunded = #"{"step":{"refunded":{}}}"#
+
+    let world: DurableWorld
+    let carts: DurableRef<Cart<NewLine>>
+    var position: String?
+
+    init() throws {
+        world = try DurableWorld { $0.durable.feedLimits.pageChanges = 1 }
+        carts = try world.cluster(NodeID(1)).host(Cart<NewLine>.self)
+    }
+
+    /// One command stores all keys.
+    func store(_ line: String, in keys: [String]) throws {
+        let repairs = try world.cluster(NodeID(1)).durableRepairs
+        let lines = keys.map { #"{"key":"\#($0)","state":{"lines":[\#(line)]}}"# }
+        let id = "\(world.simulation.time)"
+        _ = try world.simulation.run {
+            try await repairs.importStates(lines, of: "cart", replacing: true, requestID: id)
+        }
+    }
+
+    /// The keys up to a current page. The reader starts again for each page, on the next server.
+    mutating func keys<Actor: DurableBehavior>(readAs type: Actor.Type, pages: Int = 20) throws -> [String] {
+        var keys: [String] = []
+        for number in 0..<pages {
+            let changes = try world.cluster(world.running[number % 3]).changes(of: type, after: position)
+            let found = try world.simulation.run { try await changes.first { _ in true } }
+            let page = try #require(found)
+            keys += page.changes.map(\.key)
+            position = page.end
+            if page.isCurrent { break }
+        }
+        return keys
+    }
+
+    mutating func exportedCount(on server: UInt64, isTable: Bool) throws -> Int? {
+        var request = ExportRequest(kind: "cart")
+        request.isTable = isTable
+        request.source = position.map { .changes(after: $0) } ?? .firstLoad
+        let repairs = try world.cluster(NodeID(server)).durableRepairs
+        let page = try world.simulation.run { [request] in
+            try await repairs.exportPage(request, after: nil, timeout: .seconds(10))
+        }
+        position = page.position
+        return page.total
+    }
+}
+
+@Suite(.admitted(.computing)) struct ReaderTypeTests {
+    @Test("an upgrade and a rollback each repeat all keys once, and miss no deletion", .proves("feed-6"))
+    func addedField() throws {
+        var shop = try CartWorld()
+        try shop.store(CartWorld.plain, in: ["\\u0000", "b", "c"])
+        #expect(try shop.keys(readAs: Cart<NewLine>.self) == ["\0", "b", "c"])
+        shop.carts.send(Done(), to: "b")
+        try shop.world.simulation.advance(by: .seconds(2))
+        #expect(try shop.keys(readAs: WideCart.self) == ["\0", "c", "b"])
+        #expect(try shop.keys(readAs: WideCart.self) == [])
+        #expect(try shop.keys(readAs: Cart<NewLine>.self, pages: 1) == ["\0"])
+        #expect(try shop.keys(readAs: WideCart.self) == ["\0", "c"])
+    }
+
+    @Test("a new field of an element, or a new case, repeats the keys from its first use", .proves("feed-6"))
+    func nestedChanges() throws {
+        var shop = try CartWorld()
+        try shop.store(CartWorld.plain, in: ["a"])
+        try shop.store(CartWorld.withCoupon, in: ["b"])
+        try shop.store(CartWorld.refunded, in: ["c"])
+        #expect(try shop.keys(readAs: Cart<OldLine>.self) == ["a", "b", "c"])
+        try shop.store(CartWorld.withCoupon + "," + CartWorld.plain, in: ["b"])
+        for keys in [["b"], []] { #expect(try shop.keys(readAs: Cart<OldLine>.self) == keys) }
+        for keys in [["c", "b"], []] { #expect(try shop.keys(readAs: Cart<CouponLine>.self) == keys) }
+        for keys in [["c", "b"], []] { #expect(try shop.keys(readAs: Cart<NewLine>.self) == keys) }
+    }
+
+    @Test("long keys of one command that differ only at their ends arrive once", .proves("feed-2"))
+    func longKeys() throws {
+        var shop = try CartWorld()
+        let keys = (1...4).map { String(repeating: "k", count: 254) + "\($0)" }
+        try shop.store(CartWorld.withCoupon, in: keys)
+        #expect(try shop.keys(readAs: Cart<OldLine>.self) == keys)
+    }
+
+    @Test("CSV repeats keys for another type, but not after a position without one", .proves("feed-2", "feed-6"))
+    func exports() throws {
+        var shop = try CartWorld()
+        _ = try shop.world.cluster(NodeID(2)).reference(to: Cart<OldLine>.self)
+        try shop.store(CartWorld.withCoupon, in: ["a"])
+        #expect(try [2, 2, 1, 1, 3].map { try shop.exportedCount(on: $0, isTable: true) } == [1, 0, 1, 0, 1])
+        #expect(try [2, 1].map { try shop.exportedCount(on: $0, isTable: false) } == [0, 0])
+        // That position has the form of release 0.6.0.
+        #expect(try shop.keys(readAs: WideCart.self) == [])
+    }
+
+    @Test("without a type, a row has each case and each empty collection")
+    func untypedCells() throws {
+        let state = StoredState(version: 0, bytes: try encodeDurable(WideCart()))
+        let row = try StateCells(state, of: ActorKey(kind: "cart", key: "a"), type: nil, recorded: [])
+        let cells = Dictionary(uniqueKeysWithValues: row.cells.map { ($0.column, $0.cell) })
+        #expect(cells == ["lines": .text("[]"), "step": .text("refunded"), "gifts": .text("{}")])
+    }
+}
