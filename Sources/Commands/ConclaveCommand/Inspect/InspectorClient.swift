@@ -39,7 +39,12 @@ struct InspectorClient {
     {
         let descriptor = try open(target, body: isChange ? body ?? [] : body)
         defer { descriptor.close() }
-        let answer = try Self.decode(response(from: descriptor, isChange: isChange), as: type, isChange: isChange, advice: advice)
+        let answer = try Self.decode(
+            response(from: descriptor, isChange: isChange),
+            as: type,
+            isChange: isChange,
+            advice: advice
+        )
         history.hasAnswered.withLock { $0 = true }
         return answer
     }
