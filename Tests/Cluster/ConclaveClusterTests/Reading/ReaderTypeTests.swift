@@ -28,6 +28,15 @@ private struct WideCart: DurableBehavior {
     func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
 }
 
+/// Has renamed `lines` by mistake.
+private struct RenamedCart: DurableBehavior {
+    static let kind = "cart"
+    static let version = 1
+    var items: [OldLine] = []
+
+    func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
+}
+
 /// Server 1 hosts the carts. The others have no type for them.
 private struct CartWorld {
     static let plain = #"{"step":{"placed":{}}}"#
@@ -105,6 +114,19 @@ private struct CartWorld {
         for keys in [["b"], []] { #expect(try shop.keys(readAs: Cart<OldLine>.self) == keys) }
         for keys in [["c", "b"], []] { #expect(try shop.keys(readAs: Cart<CouponLine>.self) == keys) }
         for keys in [["c", "b"], []] { #expect(try shop.keys(readAs: Cart<NewLine>.self) == keys) }
+    }
+
+    @Test("a retained field counts as unread, so that a corrected reader gets it", .proves("feed-6"))
+    func retainedField() throws {
+        let world = try DurableWorld(servers: 1)
+        let replica = try world.cluster(NodeID(1)).replica
+        let actor = try ActorKey(kind: "cart", key: "a")
+        let old = StoredState(version: 0, bytes: try encodeDurable(Cart<OldLine>(lines: [OldLine(step: .placed)])))
+        let fields = Set(declaredFields(of: RenamedCart.self))
+        let new = try OpenedState<RenamedCart>(old, of: actor, fieldsOfVersion: fields).rewritten()
+        let change = StoredChanges.Change(kind: actor.kind, name: actor.key, stored: new)
+        let unread = RenamedCart.decode([change], in: replica).flatMap(\.unread)
+        #expect(unread.count == 1)
     }
 
     @Test("long keys of one command that differ only at their ends arrive once", .proves("feed-2"))

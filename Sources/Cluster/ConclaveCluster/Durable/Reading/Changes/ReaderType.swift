@@ -47,7 +47,8 @@ extension DurableBehavior {
             // An audit is slow, and most states need none.
             let audit = FieldAudit()
             _ = open(change.actor, audit)
-            var unread = (audit.unknown + audit.dropped).filter { !removedFields.contains($0) }
+            let fields = [audit.unknown, audit.dropped, audit.retained, audit.refused].joined()
+            var unread: [String] = fields.filter { !removedFields.contains($0) }
             if opened == nil { unread.append(audit.mismatch?.cause ?? "") }
             change.unread = unread.map { Array($0.utf8).revision }
             return change
