@@ -28,6 +28,7 @@ private struct Lend: AgentFunction {
 
 private struct Reservation: DurableBehavior {
     static let kind = "reservation"
+    static let listsAllRemovedFields = true
     enum Message: Codable { case due }
 
     mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {

@@ -61,6 +61,7 @@ private let importFile = JobKind("import", input: String.self, outcome: Catalog.
 
 private struct Catalog: DurableBehavior {
     static let kind = "catalog"
+    static let listsAllRemovedFields = true
     enum Message: Codable { case load(String), imported(JobOutcome<Int>) }
     var outcome: JobOutcome<Int>?
 

@@ -39,6 +39,7 @@ private let refunds = JobKind("refunds", input: String.self, outcome: Show.Messa
 
 private struct Show: DurableBehavior {
     static let kind = "show"
+    static let listsAllRemovedFields = true
     enum Message: Codable { case cancel, refunded(JobOutcome<Done>) }
     var isRefunded = false
 

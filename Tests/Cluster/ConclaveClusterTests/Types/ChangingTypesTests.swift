@@ -10,6 +10,7 @@ private enum OrderMessage: Codable { case place(Reply<Done>) }
 
 private struct FirstOrder: DurableBehavior {
     static let kind = "order"
+    static let listsAllRemovedFields = true
     var client = ""
     var items: [String] = []
     var price = 0
