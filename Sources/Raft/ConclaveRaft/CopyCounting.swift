@@ -2,6 +2,9 @@
 ///
 /// The figures differ between servers, so no command's result may depend on them.
 package protocol CopyCounting {
+    /// Whether queries renew leases that last for `requestTimeout`. Commands must then not wait long.
+    var hasLeases: Bool { get }
+
     /// A copy now shares all memory of this machine.
     mutating func copyTaken()
 

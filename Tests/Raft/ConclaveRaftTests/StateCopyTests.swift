@@ -59,8 +59,8 @@ struct StateCopyTests {
         #expect(allows(900, replaced: 900))
     }
 
-    @Test("commands wait for a copy once the process has grown by its share", arguments: [false, true])
-    func commandsWait(isHash: Bool) async throws {
+    @Test("commands wait for a copy once the process has grown by its share", arguments: [false, true], [false, true])
+    func commandsWait(isHash: Bool, hasLeases: Bool) async throws {
         let system = ActorSystem("applier", workers: 2)
         let resident = Mutex(5 << 30)
         let machine = LargeMachine { bytes in resident.withLock { $0 += bytes } }
@@ -74,7 +74,8 @@ struct StateCopyTests {
                 files: SnapshotFiles(disk: MemoryDisk(), cluster: ClusterID(name: "copies")),
                 snapshots: keeper,
                 status: StatusBoard(RaftStatus(id: NodeID(1), configuration: members)),
-                copies: copies
+                copies: copies,
+                pauseLimit: hasLeases ? Duration.milliseconds(1) : nil
             )
         }
         func count(at index: UInt64) async throws -> Int {
@@ -89,8 +90,10 @@ struct StateCopyTests {
             let entries = indexes.map { LogEntry(term: Term(1), index: LogIndex($0), kind: .command, payload: payload) }
             applier.send(.apply(entries, completions: entries.map { _ in nil }, reportsTo: nil))
         }
-        #expect(try await count(at: 1) == 3)
-        keeper.send(.closeExport(0))
+        if !hasLeases {
+            #expect(try await count(at: 1) == 3)
+            keeper.send(.closeExport(0))
+        }
         #expect(try await count(at: 7) == 7)
         await system.shutdown()
     }

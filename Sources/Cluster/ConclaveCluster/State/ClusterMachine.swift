@@ -191,6 +191,8 @@ package struct ClusterMachine: StateMachine, CommandStamper {
 }
 
 extension ClusterMachine: CopyCounting {
+    package var hasLeases: Bool { true }
+
     package mutating func copyTaken() { copiedAt = durable.time.now }
 
     package var replacedBytes: Int? { nil }

@@ -18,6 +18,8 @@ enum ApplierMessage: Sendable {
     case copyState(BackupTarget)
     /// `snapshots` no longer reads the state machine that was lent to it, or a copy of the state was freed.
     case resume
+    /// `pauseLimit` has passed since a pause began. That pause may have ended.
+    case pauseExpired
     /// A leader's snapshot will replace the state. Later messages wait for `restore`.
     case awaitRestore
     /// The announced snapshot is adopted. Restore the state from it.
@@ -27,7 +29,7 @@ enum ApplierMessage: Sendable {
     fileprivate var onlyReads: Bool {
         switch self {
         case .read, .expireReads, .discardAbandonedReads: true
-        case .apply, .takeSnapshot, .hashState, .copyState, .resume, .awaitRestore, .restore: false
+        case .apply, .takeSnapshot, .hashState, .copyState, .resume, .pauseExpired, .awaitRestore, .restore: false
         }
     }
 }
@@ -65,6 +67,8 @@ struct Applier<Machine: StateMachine>: Behavior {
     private let onState: StateObserver?
     /// Nil without a memory limit.
     private let copies: StateCopies?
+    /// How long entries may wait for the memory of a copy. Nil means until it is freed.
+    private let pauseLimit: Duration?
     private var alarm: StateAlarm?
     private let onNearLimit: @Sendable (Int) -> Void
     private let overdueLimitTicks: UInt64
@@ -78,6 +82,8 @@ struct Applier<Machine: StateMachine>: Behavior {
     /// Whether `snapshots` reads the state machine itself, because that is a class and has made no copy, or whether the
     /// next change needs the memory of a copy.
     private var isPaused = false
+    /// True while the messages of an expired pause are handled. Their entries do not wait again.
+    private var isPauseExpired = false
     /// Messages that wait for `resume`, in arrival order.
     private var held: [ApplierMessage] = []
 
@@ -95,6 +101,7 @@ struct Applier<Machine: StateMachine>: Behavior {
         snapshotThread: SnapshotThread? = nil,
         overdueLimitTicks: UInt64 = .max,
         copies: StateCopies? = nil,
+        pauseLimit: Duration? = nil,
         alarm: StateAlarm? = nil,
         onNearLimit: @escaping @Sendable (Int) -> Void = { _ in },
         onChange: (@Sendable () -> Void)? = nil,
@@ -108,6 +115,7 @@ struct Applier<Machine: StateMachine>: Behavior {
         self.snapshotThread = snapshotThread
         self.overdueLimitTicks = overdueLimitTicks
         self.copies = copies
+        self.pauseLimit = pauseLimit
         self.alarm = alarm
         self.onNearLimit = onNearLimit
         self.onChange = onChange
@@ -140,9 +148,16 @@ struct Applier<Machine: StateMachine>: Behavior {
         throws
     {
         if message.onlyReads { return try handle(message, context) }
-        guard case .resume = message else { return held.append(message) }
+        switch message {
+        case .resume: break
+        case .pauseExpired:
+            guard copies?.cancelWait() == true else { return }
+            isPauseExpired = true
+        default: return held.append(message)
+        }
         isPaused = false
         for message in exchange(&held, with: []) { try receive(message, context) }
+        isPauseExpired = false
     }
 
     private mutating func receiveBeforeRestore(
@@ -185,6 +200,7 @@ struct Applier<Machine: StateMachine>: Behavior {
         case .hashState(let completion): hashState(completion, context.myself)
         case .copyState(let target): copyState(to: target, context.myself)
         case .resume: preconditionFailure("the applier was resumed without a pause")
+        case .pauseExpired: break
         case .awaitRestore:
             guard copies?.delaysRestore(resume: Self.resumption(of: context.myself)) != true else {
                 return pause(before: .awaitRestore)
@@ -313,13 +329,14 @@ struct Applier<Machine: StateMachine>: Behavior {
         _ consensus: ActorRef<ConsensusMessage>?,
         _ context: borrowing Context<ApplierMessage>
     ) throws {
-        let resume = copies?.canExceedLimit == true ? Self.resumption(of: context.myself) : nil
+        let resume = !isPauseExpired && copies?.canExceedLimit == true ? Self.resumption(of: context.myself) : nil
         for position in entries.indices {
             if let resume, entries[position].kind == .command,
                 copies?.delays(entries[position].payload, on: state.machine, resume: resume) == true
             {
                 let rest = position...
                 pause(before: .apply(Array(entries[rest]), completions: Array(completions[rest]), reportsTo: consensus))
+                if let pauseLimit { context.after(pauseLimit, send: .pauseExpired) }
                 if position == 0 { return }
                 break
             }

@@ -51,6 +51,8 @@ struct ServerActors<Machine: StateMachine>: Sendable {
             SnapshotSender(files, current: snapshot, outbox: outbox)
         }
         let onChange = configuration.onReplicaChange
+        let hasLeases = (machine as? any CopyCounting)?.hasLeases ?? false
+        let pauseLimit: Duration? = hasLeases ? options.requestTimeout / 8 : nil
         let applier = try node.spawn("applier") { [self] in
             Applier(
                 state.take(),
@@ -61,6 +63,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                 snapshotThread: thread,
                 overdueLimitTicks: max(1, options.requestTimeout.nanoseconds / options.tick.nanoseconds),
                 copies: options.memoryLimit.map { StateCopies($0, isSimulated: configuration.writesSnapshotsInline) },
+                pauseLimit: pauseLimit,
                 alarm: options.memoryLimit.map { StateAlarm(limitBytes: $0.stateBytes, replaying: logEnd) },
                 onNearLimit: configuration.onNearStateLimit,
                 onChange: onChange,

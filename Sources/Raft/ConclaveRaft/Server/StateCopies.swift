@@ -97,6 +97,9 @@ final class StateCopies: Sendable {
     /// Like `delays`, for a leader's snapshot, whose state shares nothing with the copies.
     func delaysRestore(resume: @escaping Resume) -> Bool { wait(resume) { $0.canBeExceeded } }
 
+    /// Returns false if nothing waits, or if the call of `resume` can no longer be prevented.
+    func cancelWait() -> Bool { state.withLock { $0.resume.take() != nil } }
+
     private func wait(_ resume: @escaping Resume, if isNeeded: (CopyBudget) -> Bool) -> Bool {
         state.withLock { state in
             guard isNeeded(state.budget) else { return false }

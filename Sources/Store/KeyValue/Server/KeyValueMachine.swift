@@ -155,6 +155,8 @@ package struct KeyValueMachine: StateMachine, CommandStamper {
 }
 
 extension KeyValueMachine: CopyCounting {
+    package var hasLeases: Bool { false }
+
     package mutating func copyTaken() { store.copyTaken() }
 
     package var replacedBytes: Int? { store.sharing.replacedBytes }
