@@ -88,7 +88,7 @@ import Testing
             ifMissing: .create,
             options: RaftStorage.memory().logOptions
         )
-        defer { log.close() }
+        defer { log.markEndAndClose() }
         let entries = (1...count).map { index in
             let records = zip(UInt64(1)..., [1, index < 3 ? 2 : 20, 3]).map {
                 MemberRecord(NodeID($0), incarnation: $1)
@@ -146,6 +146,13 @@ import Testing
             try files.removeItem(atPath: "\(path)/node-2/\(name)")
         }
         #expect(refusal(OtherServers(of: "\(path)/node-3")) == "")
+        try makeServer(2, entries: 2, at: "\(path)/b/node-2")
+        try makeServer(3, entries: 2, at: "\(path)/b/node-3")
+        try makeServer(2, entries: 1, at: "\(path)/b/monday")
+        for name in try files.contentsOfDirectory(atPath: "\(path)/b/monday") where name.hasPrefix("segment-") {
+            try files.removeItem(atPath: "\(path)/b/monday/\(name)")
+        }
+        #expect(refusal(OtherServers(of: "\(path)/b/node-3")).contains("majority"), "only the copy is damaged")
     }
 
     @Test("recovery keeps the permissions of the data, and other files in its directory")

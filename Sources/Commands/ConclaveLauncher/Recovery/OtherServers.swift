@@ -30,8 +30,10 @@ struct OtherServers {
         lastIndex = all.map(\.remains.last.index).max() ?? .zero
         for directory in all.sorted(by: { $0.remains.last < $1.remains.last }) where directory.isMember(of: members) {
             // Beside a damaged directory of the same server, an intact one may be a copy that lacks later writes.
-            let isDamaged = all.contains { $0.remains.identity == directory.remains.identity && !$0.remains.isIntact }
-            if let id = directory.id, !isDamaged { intact[id] = "in \(directory.path)" }
+            // If the damaged one ends earlier, that may be the copy.
+            let damaged = all.map(\.remains).filter { $0.identity == directory.remains.identity && !$0.isIntact }
+            let isIntact = damaged.allSatisfy { $0.endsBefore(directory.remains) }
+            if let id = directory.id, isIntact { intact[id] = "in \(directory.path)" }
         }
         if let newest = relatives.max(by: { $0.remains.last < $1.remains.last }),
             newest.remains.last > own.remains.last

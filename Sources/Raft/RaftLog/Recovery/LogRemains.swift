@@ -29,6 +29,12 @@ package struct LogRemains: Sendable {
 
     package var isRecoverable: Bool { last.index > .zero }
 
+    /// Whether `other` has entries after all that this log is known to have had. False if none is known.
+    package func endsBefore(_ other: LogRemains) -> Bool {
+        let end = max(reached, last.index)
+        return end > .zero && end < other.last.index
+    }
+
     /// Says which writes a recovery of this directory loses.
     package var losses: String {
         let known = reached > last.index ? ": entries \(last.index.next.rawValue) to \(reached.rawValue) at least" : ""
