@@ -74,7 +74,9 @@ struct CommandLineTests {
         let expected = try ParsedArguments(words + ["--host", "db"])
         for host in [["-h", "db"], ["-h=db"]] { #expect(try ParsedArguments(words + host) == expected) }
         #expect(try CommandLineRequest(arguments: [words[0], "-h"]) == .help(Verb(rawValue: words[0])))
-        for unset in [["-h", ""], ["-h", "--json"], ["--json", "-h"]] + (words.count > 1 ? [["-h"]] : []) {
+        let subcommand = Array(words.prefix(2))
+        #expect(try CommandLineRequest(arguments: subcommand + ["-h"]) == .help(Verb(rawValue: words[0])))
+        for unset in [["-h", ""], ["-h", "--json"], ["--json", "-h"]] + (words.count > 2 ? [["-h"]] : []) {
             #expect(throws: UsageError.self) { try ParsedArguments(words + unset) }
         }
     }

@@ -38,6 +38,7 @@ package struct ScannedArguments: Equatable {
 
     /// A script's `-h $HOST` loses its word if the variable is not set. The help's exit code would hide that.
     private func requireHost(after argument: String, next: String?, among arguments: [String]) throws(UsageError) {
+        if arguments.count == 2, verb.subcommands.contains(arguments[0]) { return }
         guard argument == "-h", next.map(looksLikeOption) != false, arguments.count > 1,
             verb.options.contains(where: { $0.name == "--host" && $0.matches("-h") })
         else { return }
