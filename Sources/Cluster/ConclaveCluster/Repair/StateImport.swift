@@ -123,7 +123,7 @@ package struct StateImport: Sendable {
             part.entries.append(row.entry)
             if let state { replaced.append((state, row.entry)) }
         }
-        try await planLosses(of: replaced)
+        try await planLosses(of: replaced, digest: digest(of: replacements))
         guard isLast else { return try await pass(repairs.isDryRun ? nil : part, checksPlans: found.checksPlans) }
         return try await commit(part, checksPlans: found.checksPlans)
     }
@@ -282,11 +282,15 @@ package struct StateImport: Sendable {
     }
 
     /// Refuses or reports the fields of replaced states that this build does not know.
-    private mutating func planLosses(of replaced: [(old: StoredState, new: ImportPart.Entry)]) async throws {
+    ///
+    /// - Parameter digest: the one that `differences` uses, so that a state that has trapped is not decoded again.
+    private mutating func planLosses(of replaced: [(old: StoredState, new: ImportPart.Entry)], digest: UInt64)
+        async throws
+    {
         guard !replaced.isEmpty, let type = repairs.type(of: kind) else { return }
-        let digest = replaced.reduce(request.digest) { $0.mixed &+ $1.old.bytes.revision }
+        let digestOfNew = replaced.reduce(digest) { $0.mixed &+ $1.new.state.bytes.revision }
         let find = { [repairs, timeout] (mayOpen: Bool) async throws -> [[String]] in
-            try await repairs.cluster.isolated(digest &+ (mayOpen ? 1 : 0), timeout: timeout) {
+            try await repairs.cluster.isolated(mayOpen ? digest : digestOfNew, timeout: timeout) {
                 try replaced.map { try type.fields(of: $0.old, lostIn: $0.new.state, mayOpen: mayOpen) }
             }
         }
@@ -296,6 +300,10 @@ package struct StateImport: Sendable {
             try type.requireListed(fields, lostBy: "line \(change.new.line): the stored state")
             progress.add(dropped: fields, line: change.new.line)
         }
+    }
+
+    private func digest(of replacements: [Replacement?]) -> UInt64 {
+        replacements.reduce(kind.bytes.revision) { $0.mixed &+ ($1?.old.bytes.revision ?? 0) }
     }
 
     private func differences(_ replacements: [Replacement?]) async throws -> [[JSONDifference]] {
@@ -313,7 +321,7 @@ package struct StateImport: Sendable {
             }
         }
         guard replaces, let type = repairs.type(of: kind) else { return compare(nil) }
-        let digest = replacements.reduce(kind.bytes.revision) { $0.mixed &+ ($1?.old.bytes.revision ?? 0) }
+        let digest = self.digest(of: replacements)
         do { return try await repairs.cluster.isolated(digest, timeout: timeout) { compare(type) } } catch is CoderTrap
         {
             return compare(nil)
