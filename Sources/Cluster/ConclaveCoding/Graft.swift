@@ -13,6 +13,10 @@ struct Graft {
         case changed
         /// A value without a certain place goes too. One whose name the build uses gets `FieldRule.retainedSuffix`.
         case retaining
+        /// Like `retaining`, for the unchanged value. Its elements may have fields that `init(from:)` has supplied.
+        case retainingUnchanged
+
+        var retains: Bool { self == .retaining || self == .retainingUnchanged }
     }
 
     private struct Side {
@@ -26,12 +30,18 @@ struct Graft {
         func value(at offset: Int) -> UnsafeRawBufferPointer { input[offset..<input.end(at: offset)] }
 
         /// A digest of what the build has read, without nil fields. It ignores order, because a set's may change.
-        func fingerprint(at offset: Int) -> UInt64 {
+        func fingerprint(at offset: Int) -> UInt64 { fingerprint(at: offset, path: Digest.root) { _ in true } }
+
+        /// The same, of the fields whose paths are included.
+        func fingerprint(at offset: Int, path: UInt64, includes: (UInt64) -> Bool) -> UInt64 {
             guard input[offset] >= Tag.list else { return Digest.of(value(at: offset)) }
             var sum: UInt64 = 0
             for child in children(at: offset) where survey.isRead(child.offset, in: input) {
                 if child.field != nil && input[child.offset] == Tag.null { continue }
-                sum &+= Digest.join(child.field == nil ? Digest.element : child.name, fingerprint(at: child.offset))
+                let step = child.field == nil ? Digest.element : child.name
+                let inner = Digest.join(path, step)
+                guard includes(inner) else { continue }
+                sum &+= Digest.join(step, fingerprint(at: child.offset, path: inner, includes: includes))
             }
             return Digest.join(UInt64(input[offset]), sum)
         }
@@ -68,7 +78,7 @@ struct Graft {
     }
 
     private func merge(_ source: Int, _ target: Int) throws -> [UInt8] {
-        do { return try mergeAll(source, target) } catch is Ambiguity where mode == .retaining {
+        do { return try mergeAll(source, target) } catch is Ambiguity where mode.retains {
             return Array(new.value(at: target))
         }
     }
@@ -100,7 +110,7 @@ struct Graft {
             content += WireBytes.length(name.count) + side.input[name] + value
         }
         var renamed: [UInt8] = []
-        for child in sources where mode == .retaining {
+        for child in sources where mode.retains {
             guard let value = firstUnknown(in: child.offset), value.offset == child.offset, value.kind != .field,
                 let field = child.field
             else { continue }
@@ -154,13 +164,19 @@ struct Graft {
     /// The source of each target. Equal elements match in order. With a `step` of 2, pairs match by their keys.
     private func match(_ sources: [Int], _ targets: [Int], step: Int) throws -> [Int?] {
         var groups: [UInt64: (members: [Int], used: Int)] = [:]
+        // A field that the build has read in no source cannot tell the sources apart.
+        var readPaths: Set<UInt64>? = mode == .retainingUnchanged ? [] : nil
         for index in stride(from: 0, to: sources.count, by: step) {
-            groups[old.fingerprint(at: sources[index]), default: ([], 0)].members.append(index)
+            let key = old.fingerprint(at: sources[index], path: Digest.root) { path in
+                readPaths?.insert(path)
+                return true
+            }
+            groups[key, default: ([], 0)].members.append(index)
         }
         var matches = [Int?](repeating: nil, count: targets.count)
         var hasNewElement = false
         for index in stride(from: 0, to: targets.count, by: step) {
-            let key = new.fingerprint(at: targets[index])
+            let key = new.fingerprint(at: targets[index], path: Digest.root) { readPaths?.contains($0) ?? true }
             guard let group = groups[key], group.used < group.members.count else {
                 hasNewElement = true
                 continue
@@ -180,7 +196,7 @@ struct Graft {
             let first = old.value(at: sources[members[0]])
             let areAlike = members.allSatisfy { old.value(at: sources[$0]).elementsEqual(first) }
             if step == 2 || (!hasNewElement && (used == 0 || areAlike)) { continue }
-            guard mode == .retaining else { throw Ambiguity() }
+            guard mode.retains else { throw Ambiguity() }
             if !areAlike { uncertain.formUnion(members.map { sources[$0] }) }
         }
         return matches.map { $0.map(uncertain.contains) == true ? nil : $0 }

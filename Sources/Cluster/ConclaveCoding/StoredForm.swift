@@ -48,6 +48,7 @@ package struct StoredForm<Value: Codable> {
     /// Decodes stored bytes. Throws a ``Problem``, or what `defaults` throws.
     ///
     /// - Parameters:
+    ///   - willRewrite: If false, `rewrite` must not follow.
     ///   - audit: Is filled with the reasons for the result.
     ///   - defaults: Returns the encoded value that supplies missing fields. It is called only if one is missing.
     ///   - mayDrop: Whether the build may remove an unread field. It gets nil for a value that has no name, or
@@ -55,6 +56,7 @@ package struct StoredForm<Value: Codable> {
     package mutating func open(
         _ stored: [UInt8],
         rule: @autoclosure () -> FieldRule = FieldRule(),
+        willRewrite: Bool = true,
         audit: FieldAudit? = nil,
         defaults: () throws -> [UInt8],
         mayDrop: (FieldPath?) -> Bool
@@ -73,12 +75,18 @@ package struct StoredForm<Value: Codable> {
         hasUnread = true
         let note = stored.withUnsafeBytes { WriterNote(in: WireBytes(checked: $0)) }
         var unread = UnreadFields(survey, note, rule: rule(), mayDrop: mayDrop)
-        if audit == nil, unread.all(to: .drop).count == unread.entries.count { return decoded.value }
+        let ignored = unread.all(to: .drop).count + (willRewrite ? 0 : unread.all(to: .retain).count)
+        if audit == nil, ignored == unread.entries.count { return decoded.value }
         unread.markOverwritten(try survey.paths(writtenBy: decoded.value, context: nil))
         audit?.record(unread, in: survey)
         if case let refused = unread.all(to: .refuse), !refused.isEmpty { throw Problem.unlisted(refused.names) }
-        if case let values = unread.all(to: .retain).map(\.value), !values.isEmpty {
-            retained = Kept(survey: survey, unknown: values, note: note)
+        if willRewrite, case let values = unread.all(to: .retain).map(\.value), !values.isEmpty {
+            let old = Kept(survey: survey, unknown: values, note: note)
+            retained = old
+            // A change finds an element by its content, so the values first move into this build's form of it.
+            if unread.seemsReplaced || unread.lacksFields, let own = try Self.survey(of: decoded.value) {
+                _ = add(old, to: own, WriterNote(own), limit: .max, mode: .retainingUnchanged)
+            }
         }
         try keep(unread, survey, note, of: decoded.value, hasDefaults: !decoded.added.isEmpty, audit)
         return decoded.value
@@ -189,16 +197,22 @@ package struct StoredForm<Value: Codable> {
         {
             return bytes
         }
-        if notesDerivedFields, let retained, let stored = add(retained, to: survey, note, limit: limit) {
+        if notesDerivedFields, let retained,
+            let stored = add(retained, to: survey, note, limit: limit, mode: .retaining)
+        {
             return stored
         }
         return note.attached(to: survey.bytes, limit: limit)
     }
 
     /// The bytes to store with the retained values. Nil if those do not fit, or would change what the type reads.
-    private mutating func add(_ old: Kept, to survey: Survey, _ note: WriterNote, limit: Int) -> [UInt8]? {
+    ///
+    /// After a success, `retained` refers to the new bytes.
+    private mutating func add(_ old: Kept, to survey: Survey, _ note: WriterNote, limit: Int, mode: Graft.Mode)
+        -> [UInt8]?
+    {
         let log = ReadLog(findsPairs: true)
-        guard let merged = try? Graft.copy(old.unknown, from: old.survey, into: survey, mode: .retaining),
+        guard let merged = try? Graft.copy(old.unknown, from: old.survey, into: survey, mode: mode),
             (try? Self.check(merged, log)) != nil, case let next = Survey(merged, log), Graft.readsSame(survey, next)
         else { return nil }
         let others = Set(survey.unread.map(\.path))
@@ -219,14 +233,17 @@ package struct StoredForm<Value: Codable> {
     ///
     /// The first is the path of the whole value, so the result is never empty.
     package static func fields(of value: Value) -> [UInt64] {
-        var bytes: [UInt8] = []
-        let log = ReadLog(findsPairs: false)
-        guard (try? WireFormat.encode(value, into: &bytes, context: nil, for: .transport)) != nil,
-            (try? check(bytes, log)) != nil
-        else { return [Digest.root] }
-        let survey = Survey(bytes, log)
+        guard let survey = try? Self.survey(of: value) else { return [Digest.root] }
         let written = try? survey.paths(writtenBy: value, context: nil, withPositions: false)
         return (written ?? []).union(survey.absent + [Digest.root]).sorted()
+    }
+
+    /// Of the value's own encoding. Nil if the type cannot decode that.
+    private static func survey(of value: Value) throws -> Survey? {
+        var bytes: [UInt8] = []
+        let log = ReadLog(findsPairs: false)
+        try WireFormat.encode(value, into: &bytes, context: nil, for: .transport)
+        return (try? check(bytes, log)) == nil ? nil : Survey(bytes, log)
     }
 
     /// Takes each field that `stored` lacks from `defaults`.
@@ -292,12 +309,8 @@ package struct StoredForm<Value: Codable> {
         guard candidates.isEmpty || !unread.lacksFields else {
             throw Problem.renamed(survey.describe(candidates))
         }
-        var bytes: [UInt8] = []
-        let log = ReadLog(findsPairs: false)
-        try WireFormat.encode(value, into: &bytes, context: nil, for: .transport)
-        let hasPlace =
-            (try? Self.check(bytes, log)) != nil
-            && (try? Graft.copy(unknown, from: survey, into: Survey(bytes, log), mode: .unchanged)) != nil
+        let own = try Self.survey(of: value)
+        let hasPlace = own.flatMap { try? Graft.copy(unknown, from: survey, into: $0, mode: .unchanged) } != nil
         audit?.canKeepUnknown = hasPlace
         kept = Kept(survey: survey, unknown: unknown, note: note, hasPlace: hasPlace)
     }

@@ -44,7 +44,7 @@ final class OpenedState<Actor: DurableBehavior> {
         var defaults: [UInt8]?
         let value: Actor
         do {
-            value = try form.open(stored.bytes, rule: Actor.fieldRule, audit: audit) {
+            value = try form.open(stored.bytes, rule: Actor.fieldRule, willRewrite: willSave, audit: audit) {
                 let bytes = try Self.encode(Actor(), limit: .max)
                 defaults = bytes
                 return bytes

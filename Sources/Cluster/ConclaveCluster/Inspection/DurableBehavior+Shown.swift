@@ -8,7 +8,7 @@ extension DurableBehavior {
         var form = StoredForm<Self>()
         var hasOtherFields = false
         var lacksFields = false
-        let value = try? form.open(stored.bytes) {
+        let value = try? form.open(stored.bytes, willRewrite: false) {
             // A default such as `UUID()` would look as if it were stored.
             lacksFields = true
             return try encodeDurable(Self(), limit: .max)

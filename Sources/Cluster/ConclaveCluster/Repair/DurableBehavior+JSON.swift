@@ -12,7 +12,7 @@ extension DurableBehavior {
         guard stored.version <= UInt64(clamping: version) else { return nil }
         var form = StoredForm<Self>()
         var hasOtherFields = false
-        let value = try? form.open(stored.bytes, rule: fieldRule) {
+        let value = try? form.open(stored.bytes, rule: fieldRule, willRewrite: false) {
             try encodeDurable(Self(), limit: .max)
         } mayDrop: { _ in
             hasOtherFields = true
@@ -32,7 +32,7 @@ extension DurableBehavior {
     static func editableJSON(of stored: StoredState, _ actor: ActorKey) -> String? {
         let audit = FieldAudit()
         guard let opened = try? OpenedState<Self>(stored, of: actor, willSave: false, audit: audit),
-            audit.dropped.isEmpty, audit.retained.isEmpty, audit.canKeepUnknown
+            audit.dropped.isEmpty, audit.canKeepUnknown
         else { return shownState(stored)?.json }
         return try? TypedJSON.text(of: opened.value)
     }
@@ -136,7 +136,7 @@ extension DurableBehavior {
         var hints = TypeHints()
         for stored in states where stored.version <= UInt64(clamping: version) {
             var form = StoredForm<Self>()
-            let value = try? form.open(stored.bytes) {
+            let value = try? form.open(stored.bytes, willRewrite: false) {
                 try encodeDurable(Self(), limit: .max)
             } mayDrop: { _ in
                 true

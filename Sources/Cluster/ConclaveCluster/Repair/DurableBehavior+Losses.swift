@@ -50,7 +50,8 @@ extension DurableBehavior {
         let audit = FieldAudit(readScalar: readScalar)
         var form = StoredForm<Self>()
         let defaults = { try encodeDurable(Self(), limit: .max) }
-        return (try? form.open(bytes, audit: audit, defaults: defaults, mayDrop: { _ in true })) == nil ? nil : audit
+        let value = try? form.open(bytes, willRewrite: false, audit: audit, defaults: defaults) { _ in true }
+        return value == nil ? nil : audit
     }
 }
 

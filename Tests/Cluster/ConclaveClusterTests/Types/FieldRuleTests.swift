@@ -1,6 +1,7 @@
 import ConclaveCoding
 import ConclaveTestSupport
 import Foundation
+import Synchronization
 import Testing
 
 @testable import ConclaveCluster
@@ -134,6 +135,73 @@ private struct Renamed: Raised { var total = 0, text = "" }
         #expect(untypedJSON(stored.bytes) == #"{"lines":[{"count":3},{"count":1,"note":"a"}]}"#)
     }
 
+    @Test("an element retains a field in whose place init(from:) puts a default", .proves("types-6"))
+    func defaultsInElements() throws {
+        struct Item: Codable, Hashable { var id = 0, cents = 0 }
+        struct Lenient: Codable, Hashable {
+            var id = 0, total = 0
+
+            init(total: Int) { self.total = total }
+            init(from decoder: any Decoder) throws {
+                let fields = try decoder.container(keyedBy: CodingKeys.self)
+                id = try fields.decode(Int.self, forKey: .id)
+                total = try fields.decodeIfPresent(Int.self, forKey: .total) ?? 0
+            }
+        }
+        struct First: Build { var list: [Item] = [], set: Set<Item> = [] }
+        struct Second: Raised { var list: [Lenient] = [], set: Set<Lenient> = [] }
+        var stored = try change(nil, as: First.self) {
+            $0.list = [Item(cents: 7), Item(cents: 8)]
+            $0.set = Set((1...9).map { Item(id: $0, cents: 11 * $0) })
+        }
+        stored = try change(stored, as: Second.self, { $0.list.insert(Lenient(total: 5), at: 0) })
+        let json = untypedJSON(stored.bytes)
+        #expect(json.contains(#"[{"id":0,"total":5},{"id":0,"total":0,"cents":7},{"id":0,"total":0,"cents":8}]"#))
+        for id in 1...9 { #expect(json.contains(#"{"id":\#(id),"total":0,"cents":\#(11 * id)}"#)) }
+    }
+
+    @Test("an element retains a value whose error the type catches", .proves("types-6"))
+    func caughtErrorInElements() throws {
+        struct Line: Codable { var count = 1, note = OrderForms.CaughtError.Step() }
+        struct First: Build { var lines: [OrderForms.Line] = [], text = "" }
+        struct Second: Raised { var lines: [Line] = [], text = "" }
+        var stored = try change(nil, as: First.self, { $0.lines = [.init(note: "a")] })
+        stored = try change(stored, as: Second.self, { $0.text = "b" })
+        #expect(untypedJSON(stored.bytes) == #"{"lines":[{"count":1,"note":0,"note~old":"a"}],"text":"b"}"#)
+    }
+
+    @Test("a changed entry of a dictionary retains its field", .proves("types-6"))
+    func entries() throws {
+        struct First: Build { var named: [String: OrderForms.Line] = [:], paired: [Bool: OrderForms.Line] = [:] }
+        struct Second: Raised {
+            var named: [String: OrderForms.RemarkedLine] = [:], paired: [Bool: OrderForms.RemarkedLine] = [:]
+        }
+        var stored = try change(nil, as: First.self, { $0.named["a"] = .init() }, { $0.paired[true] = .init() })
+        stored = try change(stored, as: Second.self, { $0.named["a"]?.count = 2 }, { $0.paired[true]?.count = 2 })
+        #expect(untypedJSON(stored.bytes).ranges(of: #"{"count":2,"note":"fragile"}"#).count == 2)
+    }
+
+    @Test("an operator edits a state with a retained field in the form of the build", .proves("types-6"))
+    func edited() throws {
+        struct First: Build { var lines = [OrderForms.Line()], cents = 0 }
+        struct Second: Raised { var lines: [OrderForms.RemarkedLine] = [], cents = 0 }
+        let stored = try change(change(nil, as: First.self, { $0.cents = 6 }), as: Second.self, { $0.cents = 7 })
+        let json = try #require(Second.editableJSON(of: stored, actor))
+        let tree = try JSONTree(parsing: Array(json.replacing("7", with: "8").utf8))
+        let new = try Second.state(from: tree, replacing: stored, mayOpen: true, of: actor, fieldsOfVersion: [])
+        #expect(untypedJSON(new.state.bytes) == #"{"lines":[{"count":1,"note":"fragile"}],"cents":8}"#)
+    }
+
+    @Test("a read does not encode a state for its retained field")
+    func readsOnlyDecode() throws {
+        struct Reader: Raised {
+            var total: Int?, text = ""
+
+            func encode(to encoder: any Encoder) { Issue.record("the read has encoded the state") }
+        }
+        #expect(try [old(), retained()].map { try Reader.read($0, of: actor, recorded: []).text } == ["", "b"])
+    }
+
     @Test("a value whose error the type catches is retained under another name", .proves("types-6"))
     func caughtError() throws {
         struct Lenient: Raised { var cents = 0, text = OrderForms.CaughtError.Step() }
@@ -193,3 +261,43 @@ private struct Renamed: Raised { var total = 0, text = "" }
         #expect(try differences(change(old(), as: Tagged.self, { $0.text = "a" }), as: Tagged.self).isEmpty)
     }
 }
+
+#if os(Linux)
+    private struct Trapping: Raised {
+        static let traps = Atomic(0)
+        var cents = 0
+
+        init() {}
+        init(from decoder: any Decoder) throws {
+            cents = try decoder.container(keyedBy: CodingKeys.self).decode(Int.self, forKey: .cents)
+            if cents != 0 { Self.traps.add(1, ordering: .relaxed) }
+            precondition(cents == 0, "the test's decoding traps")
+        }
+    }
+
+    @Suite(.admitted(.realTime)) struct FieldRuleTrapTests {
+        @Test("an import over a state that traps decodes it once, and names its fields", .proves("types-7"))
+        func replaced() async {
+            await #expect(processExitsWith: .success) {
+                var options = ActorClusterOptions(directory: "", isNewCluster: true)
+                options.storage = .memory()
+                let cluster = try await ActorCluster(options, in: ActorSystem("orders", workers: 2))
+                _ = try cluster.reference(to: Trapping.self)
+                let state = try StoredState(version: 0, bytes: encodeDurable(Old(cents: 1)))
+                let old = try StateLine.text(of: state, ActorKey(kind: "order", key: "a"), type: nil)
+                let repairs = cluster.durableRepairs
+                try await repairs.importStates([old], of: "order", requestID: "old", timeout: .seconds(120))
+                let receipt = try await repairs.importStates(
+                    [#"{"key":"a","state":{"cents":0}}"#],
+                    of: "order",
+                    replacing: true,
+                    requestID: "new",
+                    timeout: .seconds(120)
+                )
+                let count = Trapping.traps.load(ordering: .relaxed)
+                precondition(receipt.droppedFields == ["text"] && count == 1, "\(count) traps, \(receipt)")
+                await cluster.system.shutdown()
+            }
+        }
+    }
+#endif
