@@ -1,7 +1,8 @@
 import Conclave
-import ConclaveNet
 import SocketTestSupport
 import Testing
+
+@testable import ConclaveNet
 
 extension Loopback {
     @Suite("Flow control") struct FlowControlTests {
@@ -41,14 +42,55 @@ extension Loopback {
             await server.system.shutdown()
         }
 
-        @Test("a client can write up to the output limit before it reads", arguments: Watcher.allCases)
-        func writesFirst(watcher: Watcher) async throws {
+        @Test("a client that never reads occupies far less than the output limit", arguments: Watcher.allCases)
+        func readAhead(watcher: Watcher) async throws {
             let server = try HookServer(echo, watcher)
-            let (client, _) = try await server.connect()
-            #expect(client.write(16 << 20) == 16 << 20)
+            let (client, actor) = try await server.connect()
+            client.socket.shrinkBuffers()
+            await actor.inspect { $0.socket?.shrinkBuffers() }
+            let count = client.write(16 << 20, timeout: .milliseconds(300))
+            #expect(count < 6 << 20)
             client.closeOutput()
-            #expect(client.read() == 16 << 20)
+            #expect(client.read() == count)
             await server.system.shutdown()
+        }
+
+        @Test("a server can answer a greeting with pipelined requests", arguments: [20, 140], [1, 4])
+        func requestsAfterGreeting(requests: Int, answerFactor: Int) async throws {
+            let hooks = Hooks(received: { connection, bytes, _ in
+                if bytes == [1] { try connection.send(filler(requests * 100_000)) }
+            })
+            let server = try HookServer(hooks)
+            let (peer, actor) = try await server.connect()
+            peer.socket.shrinkBuffers()
+            await actor.inspect { $0.socket?.shrinkBuffers() }
+            _ = send([1], on: peer.socket)
+            for _ in 0..<requests {
+                try #require(peer.write(peer.read(100_000) * answerFactor) == 100_000 * answerFactor)
+            }
+            await server.system.shutdown()
+        }
+
+        @Test("the input of a client waits while answers from background work are unsent")
+        func backgroundAnswers() async throws {
+            let system = ActorSystem("worker", workers: 2, failureOutput: .none)
+            let answered = Inbox<Void>()
+            let answer = Code { connection, _ in
+                try connection.send(filler(12_000_000))
+                answered.add(())
+            }
+            let hooks = Hooks(received: { _, _, context in context.run({}, then: { _ in answer }) })
+            let listener = try Socket.listen(on: .loopback(port: 0))
+            try system.connect(to: try #require(listener.localAddress)) { Hooked(connection: $0, hooks: hooks) }
+            let peer = try RawClient(acceptedBy: listener)
+            peer.socket.shrinkBuffers()
+            await hooks.opened.next().inspect { $0.socket?.shrinkBuffers() }
+            peer.write(1)
+            await answered.next()
+            // More than the kernel holds, so the connection has read some of it.
+            #expect(peer.write(4 << 20) == 4 << 20)
+            #expect(peer.read(10_000_000) == 10_000_000)
+            await system.shutdown()
         }
 
         @Test("a client that never reads has to wait, and loses nothing", arguments: Watcher.allCases)

@@ -55,7 +55,7 @@ struct ConnectionDriver: @unchecked Sendable {
     private var isTurnDue = false
     private var owesDrained = false
     private var hasSentAfterClose = false
-    /// The last `bytesReceived` has left an ask open, so later output may be an answer.
+    /// The last `bytesReceived` has left an ask or background work open, so later output may be an answer.
     private var answersLater = false
     private var bufferUse = BufferUse()
     private var buffersExpire: UInt64?
@@ -89,6 +89,10 @@ struct ConnectionDriver: @unchecked Sendable {
     private var bufferedBytes: Int { io?.outgoing.count ?? earlyOutput.count }
 }
 
+extension ActorProgress {
+    fileprivate var awaitsResult: Bool { awaitsReply || awaitsBackgroundWork }
+}
+
 // MARK: - Calls of the actor
 
 extension ConnectionDriver {
@@ -106,7 +110,10 @@ extension ConnectionDriver {
         }
         guard bytes.count <= input.limitBytes - bufferedBytes else { return OutputFull(limitBytes: input.limitBytes) }
         if let io { _ = io.outgoing.append(bytes) } else { earlyOutput += bytes }
-        if isAccepted || turn.isReceiving || answersLater { input.countAnswer(sizeBytes: bytes.count) }
+        let followsInput = turn.isReceiving || answersLater
+        if isAccepted || followsInput {
+            input.countAnswer(sizeBytes: bytes.count, mayBeRequest: !(isAccepted && followsInput))
+        }
         owesDrained = true
         return nil
     }
@@ -143,7 +150,7 @@ extension ConnectionDriver {
 
     /// Call it until the step is `stop`, `fail` or `wait`.
     mutating func nextStep(_ actor: ActorProgress) -> Step {
-        if exchange(&turn.isReceiving, with: false) { answersLater = actor.awaitsReply }
+        if exchange(&turn.isReceiving, with: false) { answersLater = actor.awaitsResult }
         write()
         input.update(unsentBytes: pausesAutomatically ? bufferedBytes : 0)
         if actor.isEnding { return .wait(needsResult: false) }

@@ -1,8 +1,8 @@
 /// Input that was read and waits for the actor, and the rule that pauses it automatically. A pure value.
 ///
 /// The actor gets no input while too many of its answers are unsent. But the other side may write before it reads
-/// again, and then both would wait. So the connection continues to read into this queue, up to the output limit. Beyond
-/// that, the actor gets as much input as it takes without using an eighth of the free output buffer for answers.
+/// again, and then both would wait. So the connection continues to read into this queue, up to `readAheadBytes`. Beyond
+/// that, the actor gets input in short chunks for as long as its unsent answers hardly grow.
 struct InputQueue: Sendable {
     private enum State: Equatable {
         case flowing
@@ -21,19 +21,22 @@ struct InputQueue: Sendable {
     private var count = 0
     /// At most this many of the unsent bytes are answers.
     private var answerBytes = 0
+    /// The size of the answers since the output was last empty, or the limit if some of them may be requests.
+    private var readAheadBytes = 0
 
     init(limitBytes: Int) { self.limitBytes = limitBytes }
 
     var isEmpty: Bool { count == 0 }
     var isHeld: Bool { state != .flowing }
-    var wantsInput: Bool { isHeld ? count < limitBytes : isEmpty }
+    var wantsInput: Bool { isHeld ? count < readAheadBytes : isEmpty }
     var hasChunk: Bool { !isEmpty && allowedBytes > 0 }
 
     private var allowedBytes: Int {
         switch state {
         case .flowing: .max
         case .held: 0
-        case .overflowing(let answerLimitBytes): count < limitBytes ? 0 : answerLimitBytes - answerBytes
+        case .overflowing(let answerLimitBytes):
+            count < readAheadBytes ? 0 : min(answerLimitBytes - answerBytes, Self.shortChunkBytes)
         }
     }
 
@@ -65,16 +68,20 @@ struct InputQueue: Sendable {
 
     mutating func removeAll() { self = InputQueue(limitBytes: limitBytes) }
 
-    mutating func countAnswer(sizeBytes: Int) { answerBytes += sizeBytes }
+    mutating func countAnswer(sizeBytes: Int, mayBeRequest: Bool) {
+        answerBytes += sizeBytes
+        readAheadBytes = mayBeRequest ? limitBytes : readAheadBytes + min(sizeBytes, limitBytes - readAheadBytes)
+    }
 
     /// Call it after each attempt to write, and after `append`.
     mutating func update(unsentBytes: Int) {
         answerBytes = min(answerBytes, unsentBytes)
+        if answerBytes == 0 { readAheadBytes = 0 }
         let highWaterBytes = min(limitBytes / 2, 1 << 20)
         if answerBytes <= highWaterBytes / 4 { state = .flowing }
         if state == .flowing, answerBytes > highWaterBytes { state = .held }
-        if state == .held, count >= limitBytes {
-            state = .overflowing(answerLimitBytes: answerBytes + (limitBytes - unsentBytes) / 8)
+        if state == .held, count >= readAheadBytes {
+            state = .overflowing(answerLimitBytes: answerBytes + min(limitBytes - unsentBytes, readAheadBytes) / 8)
         }
     }
 }
