@@ -29,13 +29,6 @@ struct ChatConnection: ConnectionBehavior {
         if unfinished.count > Self.longestLine { context.stop() }
     }
 
-    /// A client may leave without its last lines. By default, that loss would fail the actor.
-    mutating func inputEnded(_ failure: SocketError?, _ context: borrowing Context<Message>) {
-        if failure == nil { connection.finish() } else { context.stop() }
-    }
-
-    mutating func outputFailed(_ failure: SocketError, _ context: borrowing Context<Message>) { context.stop() }
-
     mutating func receive(_ line: consuming Message, _ context: borrowing Context<Message>) {
         // A client that does not read its lines is disconnected.
         do { try connection.send(line) } catch { context.stop() }

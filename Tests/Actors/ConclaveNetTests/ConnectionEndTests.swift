@@ -1,21 +1,22 @@
 import Conclave
-import ConclaveNet
 import Dispatch
 import SocketTestSupport
 import Testing
 
+@testable import ConclaveNet
+
 /// Continues after a half-close, and does not implement `outputFailed`.
 private struct Feed: ConnectionBehavior {
     let connection: Connection
-    let ticks: Bool
-    let ends: Inbox<SocketError?>
+    let ends: Inbox<(failure: SocketError?, actor: ActorRef<Code>)>
 
-    func receive(_ tick: consuming UInt8, _ context: borrowing Context<UInt8>) throws { try connection.send([tick]) }
-    func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<UInt8>) {}
+    func receive(_ code: consuming Code, _ context: borrowing Context<Code>) throws {
+        try code.run(connection, context)
+    }
+    func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Code>) {}
 
-    func inputEnded(_ failure: SocketError?, _ context: borrowing Context<UInt8>) {
-        ends.add(failure)
-        if ticks { context.every(.milliseconds(1)) { 65 } }
+    func inputEnded(_ failure: SocketError?, _ context: borrowing Context<Code>) {
+        ends.add((failure, context.myself))
     }
 }
 
@@ -52,6 +53,8 @@ extension Loopback {
 
         @Test("background work that never ends does not keep a half-closed connection")
         func endlessWork() async throws {
+            let events = Inbox<String?>()
+            system.onLog { events.add($0.fields["event"]) }
             let hooks = Hooks(received: { _, _, context in
                 context.run({ try await Task.sleep(for: .seconds(3600)) }, then: { _ in Code { _, _ in } })
             })
@@ -59,35 +62,71 @@ extension Loopback {
             client.write(1)
             client.closeOutput()
             #expect(client.untilClosed() == [])
+            while await events.next() != "resultsDropped" {}
             await system.shutdown()
         }
 
-        @Test("a loss after a half-close fails the actor", arguments: Watcher.allCases, [true, false])
-        func lateLoss(watcher: Watcher, ticks: Bool) async throws {
+        @Test("after a half-close, only lost output ends the actor, and after its work", arguments: Watcher.allCases)
+        func lateLoss(watcher: Watcher) async throws {
             let exits = system.collectExits()
-            let ends = Inbox<SocketError?>()
+            let ends = Inbox<(failure: SocketError?, actor: ActorRef<Code>)>()
             let socket = try Socket.listen(on: .loopback(port: 0))
             let events = try watcher.make(for: system)
             try system.spawn {
-                Listener(on: socket, 1, 1 << 20, events: events, { _ in }) {
-                    Feed(connection: $0, ticks: ticks, ends: ends)
-                }
+                Listener(on: socket, 1, 1 << 20, events: events, { _ in }) { Feed(connection: $0, ends: ends) }
             }
+            let actor: ActorRef<Code>
             do {
                 let client = try RawClient(to: try #require(socket.localAddress))
                 client.closeOutput()
-                #expect(await ends.next() == nil)
-                if !ticks { client.socket.resetWhenClosed() }
+                actor = await ends.next().actor
+                client.socket.resetWhenClosed()
             }
-            #expect(await exits.next().socketError != nil)
+            while await actor.inspect({ $0.resource.driver.withLock { $0.life.failure == nil } }) {
+                try await Task.sleep(for: .milliseconds(10))
+            }
+            let store = try system.spawn { SlowStore() }
+            let unsent = Inbox<Int>()
+            actor.send(
+                Code { connection, context in
+                    try connection.send([1])
+                    context.ask(store, { $0 }) { _ in Code { connection, _ in unsent.add(connection.unsentBytes) } }
+                }
+            )
+            #expect(await unsent.next() == 1)
+            #expect(await exits.next().isNormal)
+            await system.shutdown()
+        }
+
+        @Test("inputEnded learns of output that is lost after finish")
+        func lossAfterFinish() async throws {
+            let exits = system.collectExits()
+            let ends = Inbox<(failure: SocketError?, actor: ActorRef<Code>)>()
+            try system.connect(to: try freeAddress()) { connection in
+                try connection.send([1])
+                connection.finish()
+                return Feed(connection: connection, ends: ends)
+            }
+            try #require(await exits.next().isNormal)
+            #expect(await ends.next().failure?.operation == .connect)
+            await system.shutdown()
+        }
+
+        @Test("a refused connection to an address ends normally if it has no output")
+        func refusal() async throws {
+            let exits = system.collectExits()
+            try system.connect(to: try freeAddress()) { Hooked(connection: $0, hooks: Hooks()) }
+            #expect(await exits.next().isNormal)
             await system.shutdown()
         }
 
         enum Situation: CaseIterable { case paused, sending, finishing }
 
-        @Test("a reset fails an actor that is paused or has output", arguments: Watcher.allCases, Situation.allCases)
+        @Test("a client's reset is a normal end with a known loss", arguments: Watcher.allCases, Situation.allCases)
         func reset(watcher: Watcher, situation: Situation) async throws {
-            let server = try HookServer(Hooks(), watcher, system: system)
+            let unsent = Inbox<Int>()
+            let hooks = Hooks(stopping: { connection, _ in unsent.add(connection.unsentBytes) })
+            let server = try HookServer(hooks, watcher, system: system)
             do {
                 let (client, actor) = try await server.connect()
                 await actor.inspect { connection in
@@ -97,7 +136,9 @@ extension Loopback {
                 client.write(1)
                 client.socket.resetWhenClosed()
             }
-            #expect(await server.exits.next().socketError != nil)
+            #expect(await server.exits.next().isNormal)
+            let lostBytes = await unsent.next()
+            #expect((lostBytes == 0) == (situation == .paused))
             await system.shutdown()
         }
 

@@ -27,6 +27,7 @@ private struct Relay: ConnectionBehavior {
     }
 
     func outputDrained(_ context: borrowing Context<Message>) { other?.send(.drained) }
+    func outputFailed(_ failure: SocketError, _ context: borrowing Context<Message>) throws { throw failure }
 
     mutating func inputEnded(_ failure: SocketError?, _ context: borrowing Context<Message>) throws {
         if let failure { throw failure }

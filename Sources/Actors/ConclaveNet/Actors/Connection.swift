@@ -14,8 +14,8 @@ public final class Connection {
     /// The remote address, or nil before connecting and after the connection is lost.
     public var remoteAddress: SocketAddress? { resource.driver.withLock { $0.io?.remoteAddress } }
 
-    /// The number of bytes that ``send(_:)`` has accepted and the kernel has not taken. It is 0 once a hook has
-    /// reported their loss.
+    /// The number of bytes that ``send(_:)`` has accepted and the kernel has not taken. It is 0 once a hook of
+    /// your own has been told of their loss.
     public var unsentBytes: Int { resource.driver.withLock { $0.unsentBytes } }
 
     /// Sends `bytes` without waiting.

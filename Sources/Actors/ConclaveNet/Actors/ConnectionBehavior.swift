@@ -41,7 +41,7 @@ public protocol ConnectionBehavior: OpenBehavior, SendableMetatype {
     /// own half: it may still read, and gets what the actor sends now.
     ///
     /// By default, the actor sends its last answers and ends. If you implement this method, the actor runs until it
-    /// stops itself, or until ``outputFailed(_:_:)`` reports a later loss.
+    /// stops itself, or until a later loss drops output: see ``outputFailed(_:_:)``.
     mutating func inputEnded(_ failure: SocketError?, _ context: borrowing Context<Message>) throws
 
     /// Called after one or more sends, when the kernel has taken all output, unless the actor is finishing.
@@ -51,8 +51,8 @@ public protocol ConnectionBehavior: OpenBehavior, SendableMetatype {
 
     /// Called at most once, for a loss that ``inputEnded(_:_:)`` cannot report now.
     ///
-    /// That is so if the input has ended before or is paused, or if output is lost after ``Connection/finish()``.
-    /// By default, the actor fails.
+    /// That is so if the input has ended before or is paused. By default, the actor ends once output is dropped, or if
+    /// its input is paused.
     mutating func outputFailed(_ failure: SocketError, _ context: borrowing Context<Message>) throws
 }
 
@@ -62,22 +62,25 @@ extension ConnectionBehavior {
 
     /// Ends the actor once it has the results of `Context.ask` and `Context.run`, and its output is sent.
     ///
-    /// After a loss, the actor ends at once. It fails if output was dropped or the connection could not be made.
+    /// After a loss, the actor ends at once. The actor of an outgoing connection fails if output was dropped, or if
+    /// `connect(toHost:)` could not connect.
     public mutating func inputEnded(_ failure: SocketError?, _ context: borrowing Context<Message>) throws {
-        guard let failure else { return connection.resource.driver.withLock { $0.request(.lastAnswersRequested) } }
+        guard failure != nil else { return connection.resource.driver.withLock { $0.request(.lastAnswersRequested) } }
         context.stop()
-        if failure.operation == .connect || connection.resource.driver.withLock({ $0.hasLostOutput }) { throw failure }
+        try connection.resource.driver.withLock { driver in
+            driver.request(.failureUnhandled)
+            if let failure = driver.exitFailure { throw failure }
+        }
     }
 
     /// Does nothing.
     public mutating func outputDrained(_ context: borrowing Context<Message>) throws {}
 
-    /// Fails the actor. While no output is dropped, it first gets the results of `Context.ask` and `Context.run`.
+    /// Ends the actor once output is dropped, or if its input is paused.
+    ///
+    /// The actor of an outgoing connection fails if output was dropped.
     public mutating func outputFailed(_ failure: SocketError, _ context: borrowing Context<Message>) throws {
-        connection.resource.driver.withLock { driver in
-            driver.request(.failureUnhandled)
-            driver.request(.lastAnswersRequested)
-        }
+        connection.resource.driver.withLock { $0.request(.failureUnhandled) }
     }
 }
 

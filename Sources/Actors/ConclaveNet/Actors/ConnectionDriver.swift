@@ -36,7 +36,7 @@ struct ConnectionDriver: @unchecked Sendable {
     }
 
     private let owner: ResourceOwner
-    private var life = ConnectionLifecycle()
+    private(set) var life = ConnectionLifecycle()
     private var dialer: Dialer?
     /// Nil until the connection is open, and after the actor's end.
     private(set) var io: ConnectionIO?
@@ -48,6 +48,7 @@ struct ConnectionDriver: @unchecked Sendable {
     private var keepAlive: Socket.Probing?
 
     private let isAccepted: Bool
+    private let isForHost: Bool
     /// Dispatch reports no loss of a socket that is neither read nor written.
     private let pollsForLoss: Bool
     private var turn = Turn()
@@ -57,6 +58,9 @@ struct ConnectionDriver: @unchecked Sendable {
     private var hasSentAfterClose = false
     /// The last `bytesReceived` has left an ask or background work open, so later output may be an answer.
     private var answersLater = false
+    /// The actor had not agreed to end with its connection, so it still gets the results of its work.
+    private var awaitsResultsAfterLoss = false
+    private(set) var hasDroppedResults = false
     private var bufferUse = BufferUse()
     private var buffersExpire: UInt64?
     private var nextPoll: UInt64?
@@ -80,13 +84,22 @@ struct ConnectionDriver: @unchecked Sendable {
         self.dialer = dialer
         input = InputQueue(limitBytes: limits.sendBytes)
         isAccepted = dialer == nil
+        isForHost = dialer?.isForHost == true
         pollsForLoss = events is DispatchSocketEvents
     }
 
     /// Lost bytes count until a hook has received the error, so that `stopping` cannot miss them.
     var unsentBytes: Int { if case .reported = life.output { 0 } else { bufferedBytes + lostBytes } }
-    var hasLostOutput: Bool { lostBytes > 0 }
+    private var hasLostOutput: Bool { lostBytes > 0 }
     private var bufferedBytes: Int { io?.outgoing.count ?? earlyOutput.count }
+
+    /// The error that fails the actor if a loss ends it.
+    ///
+    /// A client that leaves is no failure of a server. Otherwise any client could end the actors that are linked to it.
+    var exitFailure: SocketError? {
+        guard case .unhandled(let failure) = life.output, !isAccepted else { return nil }
+        return hasLostOutput || (isForHost && failure.operation == .connect) ? failure : nil
+    }
 }
 
 extension ActorProgress {
@@ -154,7 +167,10 @@ extension ConnectionDriver {
         write()
         input.update(unsentBytes: pausesAutomatically ? bufferedBytes : 0)
         if actor.isEnding { return .wait(needsResult: false) }
-        if case .unhandled(let failure) = life.output, hasLostOutput { return .fail(failure) }
+        if case .unhandled = life.output, life.owner == .running, hasLostOutput || life.input != .reported {
+            awaitsResultsAfterLoss = true
+            request(.lastAnswersRequested)
+        }
         if hasSentAfterClose { return .fail(SocketError(.send, .brokenPipe)) }
         return (life.owner == .finishing ? nextStepOfFinish() : nextHook() ?? endOfAnswers(actor)) ?? endTurn(actor)
     }
@@ -165,11 +181,16 @@ extension ConnectionDriver {
         requestTurn()
     }
 
+    private var lastStep: Step { exitFailure.map(Step.fail) ?? .stop }
+
     private mutating func nextStepOfFinish() -> Step? {
         if life.input == .connected { life.handle(.openingReported) }
-        guard let failure = life.unreportedFailure, hasLostOutput else { return bufferedBytes == 0 ? .stop : nil }
+        guard let failure = life.unreportedFailure, hasLostOutput else { return bufferedBytes == 0 ? lastStep : nil }
         life.handle(.failureReported)
-        return .outputFailed(failure)
+        guard life.input != .reported else { return .outputFailed(failure) }
+        life.handle(.inputEnded)
+        life.handle(.inputEndReported)
+        return .inputEnded(failure)
     }
 
     private mutating func nextHook() -> Step? {
@@ -204,10 +225,12 @@ extension ConnectionDriver {
 
     private var isDrainedDue: Bool { owesDrained && bufferedBytes == 0 }
 
-    private func endOfAnswers(_ actor: ActorProgress) -> Step? {
+    private mutating func endOfAnswers(_ actor: ActorProgress) -> Step? {
         guard life.owner == .answering else { return nil }
-        guard hasLostOutput || (!owesDrained && owner.now >= answerDeadline(actor)) else { return nil }
-        return life.failure.map(Step.fail) ?? .stop
+        if life.failure != nil, !awaitsResultsAfterLoss { return lastStep }
+        guard !owesDrained, owner.now >= answerDeadline(actor) else { return nil }
+        hasDroppedResults = actor.awaitsResult
+        return lastStep
     }
 
     private func answerDeadline(_ actor: ActorProgress) -> UInt64 {

@@ -22,7 +22,7 @@ struct ConnectionLifecycle: Sendable {
         case failed(SocketError)
         /// A hook has received the error.
         case reported(SocketError)
-        /// Only the default `outputFailed` has received the error. Dropped output fails the actor.
+        /// Only a default hook has received the error. Dropped output ends the actor.
         case unhandled(SocketError)
     }
 

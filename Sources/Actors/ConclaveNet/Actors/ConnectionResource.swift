@@ -14,7 +14,11 @@ final class ConnectionResource: ActorResource {
     func drain(until deadline: UInt64) throws -> Bool { try driver.withLock { try $0.drain(until: deadline) } }
 
     func close() {
-        let count = driver.withLock { $0.close() }
+        let (count, hasDroppedResults) = driver.withLock { ($0.close(), $0.hasDroppedResults) }
+        if hasDroppedResults {
+            let text = "\(owner.path) has ended with its connection, before an ask or background work had a result"
+            owner.system.logLines.publish(LogLine(.info, text, event: "resultsDropped", ["actor": owner.path]))
+        }
         guard count > 0 else { return }
         let text = "\(owner.path) has ended with \(count) unsent bytes"
         let fields = ["actor": owner.path, "count": "\(count)"]

@@ -23,6 +23,8 @@ final class Dialer {
     /// When the lookup or the current attempt times out.
     private(set) var stepDeadline: UInt64?
 
+    var isForHost: Bool { deadline != nil }
+
     /// Makes one attempt without a timeout.
     init(to address: SocketAddress, _ limits: ConnectionLimits, _ events: any SocketEvents, _ owner: ResourceOwner)
         throws(SocketError)

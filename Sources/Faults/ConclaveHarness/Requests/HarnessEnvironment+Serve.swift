@@ -52,8 +52,6 @@ private struct LineService: ConnectionBehavior {
         if failure == nil { connection.finish() } else { context.stop() }
     }
 
-    mutating func outputFailed(_ failure: SocketError, _ context: borrowing Context<String>) { context.stop() }
-
     private func answerNext(_ context: borrowing Context<String>) {
         guard let line = waiting.first else { return }
         context.run { [answer] in
