@@ -265,10 +265,10 @@ public struct ActorClusterOptions: Sendable {
         raft.internals.raisesIndexAfterRestore = false
         raft.internals.serviceError = { ClusterError(.stopped, "Raft has stopped (\($0)). Restart the program") }
         // Jobs need the current version of the state machine, and a majority may found the cluster alone.
-        raft.internals.ignoresUnseenFounders = raft.isNewCluster
+        raft.internals.consensus.ignoresUnseenFounders = raft.isNewCluster
         raft.heartbeat = .nanoseconds(times.tick)
         raft.requestTimeout = lease
-        raft.internals.memberLimit = ClusterState.serverLimit
+        raft.internals.consensus.memberLimit = ClusterState.serverLimit
         raft.snapshotPolicy.leastEntries = 100_000
         // The log is also in memory. With the defaults, a cluster with little state would keep 200 MB of it.
         raft.snapshotPolicy.shortLogBytes = runsAlone ? 4 << 20 : 8 << 20
@@ -276,11 +276,9 @@ public struct ActorClusterOptions: Sendable {
         raft.logTailEntries = runsAlone ? 0 : 10_000
         raft.logTailBytes = 8 << 20
         // This server's actors have callers on all servers.
-        raft.internals.forwardsWithFullDisk = true
+        raft.internals.consensus.forwardsWithFullDisk = true
         // Each command of the cluster is repeated until it has a result.
-        raft.internals.timesOutWithLink = true
-        // Each renewal of the lease is a query, so an idle server would check deadlines at each tick.
-        raft.internals.expiresOnlyWaitingReads = true
+        raft.internals.consensus.timesOutWithLink = true
         return raft
     }
 

@@ -32,8 +32,6 @@ func startNode(
         onFailure: onFailure
     )
     raft.internals.probe = probe
-    // All other actors of this process have short handlers.
-    raft.internals.hasStandby = false
     let store = StoreBoard(clock: try ClockShiftFile.clock(reading: options.clockShiftFile))
     let node = try RaftNode(
         raft,

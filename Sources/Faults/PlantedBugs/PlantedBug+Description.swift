@@ -11,7 +11,9 @@ extension PlantedBug {
 
     package var part: Part {
         switch self {
-        case .revivesExpiredKeys, .expiresByOwnClock, .tearsTransactions, .losesWatches, .skipsMessages: .store
+        case .revivesExpiredKeys, .expiresByOwnClock, .tearsTransactions, .losesWatches, .skipsMessages,
+            .dropsHeldReads:
+            .store
         case .twiceAfterReconnect, .lostMonitor, .earlyEviction, .ignoredGap: .actors
         case .noEpochCheck, .earlyReply, .uncheckedRead, .sendOutsideCommit, .lateCall, .ownClock, .timerFirst,
             .askFirst,
@@ -54,6 +56,7 @@ extension PlantedBug {
         case .tearsTransactions: "Only the first four commands of a transaction are applied."
         case .losesWatches: "EXEC overlooks that a watched key was created and deleted again."
         case .skipsMessages: "A server that catches up from a snapshot keeps its subscribers."
+        case .dropsHeldReads: "A read that waits for a leader is not tried again."
         case .twiceAfterReconnect: "The last messages of an association are sent again in the next one."
         case .lostMonitor: "The end of an association does not end its proxies."
         case .earlyEviction: "The leader evicts a suspended server without waiting for its lease."
@@ -104,6 +107,7 @@ extension PlantedBug {
         case .tearsTransactions: "MULTI"
         case .losesWatches: "WATCH"
         case .skipsMessages: "PUBSUB"
+        case .dropsHeldReads: "GET"
         default: nil
         }
     }

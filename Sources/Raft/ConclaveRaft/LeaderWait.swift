@@ -1,3 +1,4 @@
+import ConclaveFaultSites
 import RaftCore
 
 /// Holds requests while a server looks for its leader or connects to it, as after a start or an election. A pure value.
@@ -31,7 +32,7 @@ struct LeaderWait<Order> {
     /// Returns false if the read must fail.
     mutating func hold(read id: ReadID, at now: UInt64) -> Bool {
         guard admits(at: now) else { return false }
-        reads.append(id)
+        if !PlantedBug.dropsHeldReads.fires { reads.append(id) }
         return true
     }
 

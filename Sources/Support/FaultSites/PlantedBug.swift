@@ -8,7 +8,7 @@ package enum PlantedBug: String, CaseIterable, FaultSite {
     case ignoresOutgoingVoters, appliesByChance, mixesClusters
 
     // The store.
-    case revivesExpiredKeys, expiresByOwnClock, tearsTransactions, losesWatches, skipsMessages
+    case revivesExpiredKeys, expiresByOwnClock, tearsTransactions, losesWatches, skipsMessages, dropsHeldReads
 
     // Actors across servers.
     case twiceAfterReconnect, lostMonitor, earlyEviction, ignoredGap

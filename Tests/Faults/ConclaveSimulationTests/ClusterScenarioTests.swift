@@ -37,27 +37,21 @@ import Testing
         _ = try RaftSimulation.run(seed: read.seed, read.options)
     }
 
-    @Test(
-        "no server is wiped while the operators are too busy to replace it",
-        .enabled(if: TestSettings.isFull, "takes long; CONCLAVE_TEST_SIZE=full runs it")
-    )
+    @Test("no server is wiped while the operators are too busy to replace it")
     func busyOperators() throws {
-        // Found by seed 146.
         let text = """
-            > cluster 3 seed=146 milliseconds=189000
-            > at 31892 fill-disk 1
-            > at 126304 power-cut 3
-            > at 131752 replace 2
-            > at 142280 transfer 2
-            > at 161399 replace 2
-            > at 170507 transfer 3
-            > at 187578 rot-identity 3
-            > at 187926 wipe 1
+            > cluster 3 seed=146 milliseconds=3100
+            > at 3000 replace 2
+            > at 3000 transfer 2
+            > at 3000 replace 2
+            > at 3000 transfer 3
+            > at 3000 wipe 1
             > run
-
             """
         let scenario = try ClusterScenario(text: text)
-        _ = try RaftSimulation.run(seed: scenario.seed, scenario.options)
+        let report = try RaftSimulation.run(seed: scenario.seed, scenario.options)
+        #expect(report.skipped.map(\.reason) == ["the operators have too many open tasks"])
+        #expect(report.replacements == 2)
     }
 
     @Test("a cluster's scenario survives writing and parsing, and other text is refused")

@@ -4,8 +4,6 @@ import ConclaveTestSupport
 import RaftCore
 import Testing
 
-@testable import ConclaveSimulator
-
 private struct Counter: DurableBehavior {
     static let kind = "counter"
     enum Message: Codable { case add(Reply<Int>) }
@@ -21,18 +19,6 @@ private struct Counter: DurableBehavior {
 }
 
 @Suite("Snapshots that are written after further entries", .admitted(.computing)) struct LateSnapshotTests {
-    @Test("the store agrees with its models")
-    func store() throws {
-        var options = RaftRunOptions()
-        options.workload = StoreWorkload.self
-        options.profile = .all
-        options.faultPhase = .seconds(5)
-        options.hasLateSnapshots = true
-        for seed in testSeeds(count: 1) {
-            // A snapshot is due after 40 entries.
-            #expect(try RaftSimulation.run(seed: seed, options).commits > 40)
-        }
-    }
 
     @Test("a durable actor counts each request once")
     func durableActors() throws {
@@ -41,10 +27,9 @@ private struct Counter: DurableBehavior {
             let servers = try SimulatedActorCluster(
                 simulation,
                 servers: 3,
-                hasLateSnapshots: true,
                 setUp: { try $0.host(Counter.self) }
             )
-            // A snapshot is due after 100 entries.
+            // A snapshot is due after at most 100 entries.
             for round in 0..<4 {
                 let id = servers.servers[round % 3]
                 try simulation.eventually("the server has started", within: .seconds(30)) { [weak servers] in

@@ -58,7 +58,7 @@ import Testing
         }
     }
 
-    /// Writes 150 commands in batches, with a restart. Each node takes a snapshot every 100 entries.
+    /// Writes 150 commands in batches, with a restart. Each node takes a snapshot within 100 entries.
     private func run(_ flaw: Flaw, isHashed: Bool = true, seed: UInt64 = 1) throws {
         let simulation = Simulation(seed: seed)
         let cluster = try SimulatedCluster(simulation, nodes: 3) { _ in Words(flaw: flaw, isHashed: isHashed) }
@@ -73,6 +73,8 @@ import Testing
                     try await group.waitForAll()
                 }
                 if number == 45 {
+                    // A snapshot is written up to 0.3 s late.
+                    await simulation.sleep(for: .milliseconds(400))
                     cluster.kill(cluster.nodes[1])
                     try cluster.restart(cluster.nodes[1])
                 }

@@ -47,7 +47,8 @@ private final class Store {
             on: "server",
             configure: { $0.isNewCluster = true },
             makeMachine: { KeyValueMachine(board: board) },
-            onStart: { server, system in
+            onStart: { node, system in
+                let server = node.server
                 let information = ServerInformation(
                     of: server,
                     store: board,

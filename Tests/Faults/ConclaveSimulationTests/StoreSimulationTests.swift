@@ -32,6 +32,7 @@ import Testing
         arguments: [
             (PlantedBug.revivesExpiredKeys, "expiry"), (.expiresByOwnClock, "expiry"),
             (.tearsTransactions, "transactions"), (.losesWatches, "watch"), (.skipsMessages, "subscriptions"),
+            (.dropsHeldReads, "liveness phase"),
         ]
     )
     func planted(bug: PlantedBug, checker: String) throws {
@@ -43,8 +44,8 @@ import Testing
         }
         for seed in 0..<20 as Range<UInt64> {
             do throws(RaftRunFailure) { _ = try RaftSimulation.run(seed: seed, options) } catch {
-                #expect(error.checker == checker, "\(error)")
-                return
+                // Another model may see a consequence of the bug first.
+                if error.checker == checker { return }
             }
         }
         Issue.record("\(bug) was not caught")

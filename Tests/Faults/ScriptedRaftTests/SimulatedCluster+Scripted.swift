@@ -32,7 +32,7 @@ extension SimulatedCluster<CountingMachine> {
             Simulation(seed: 1, order),
             nodes: 3,
             spares: spares,
-            hasEqualDisks: true,
+            isScripted: true,
             wrapTransport: wrap,
             machine: { _ in CountingMachine() },
             configureServer: { configuration in

@@ -31,9 +31,7 @@ extension TestCluster<CountingMachine> {
             clocks: clocks,
             program: { Program(CountingMachine()) },
             configure: { [options] configuration in
-                let asksAboutRemoval = configuration.options.asksAboutRemoval
                 configuration.options = options
-                configuration.options.asksAboutRemoval = asksAboutRemoval
                 if let limit = memoryLimits[configuration.id] { configuration.options.memoryLimit = limit }
                 if let isNew { configuration.isNewCluster = isNew }
                 configuration.refusesUnconfirmedFounder = false

@@ -39,6 +39,8 @@ package final class StoreWorkload: ClusterWorkload {
 
     // MARK: Servers
 
+    package static func configure(_ options: inout RaftNodeOptions) { options.configureForStore() }
+
     package func makeMachine(for id: NodeID) -> KeyValueMachine {
         let board = StoreBoard(
             clock: setting.clock(of: id, epoch: StoreWatch.epoch * 1000),

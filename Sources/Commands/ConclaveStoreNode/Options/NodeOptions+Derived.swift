@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveKeyValue
 import ConclaveNet
 package import ConclaveRaft
 import ConclaveRaftLog
@@ -46,8 +47,7 @@ extension NodeOptions {
         options.encryption = access.encryption
         options.routes = routes
         options.internals.clusterID = cluster
-        options.internals.memoryOption = "--memory"
-        options.internals.waitsForLeader = true
+        options.configureForStore()
         options.internals.maximumConnections = OpenFiles.peerConnections
         options.internals.proxy = peerProxy
         return options

@@ -12,7 +12,7 @@ struct ActorWorld<Program: Sendable>: Sendable {
     /// Carries the actors' messages. `site` has Raft's network.
     let network: SimulatedNetwork
     let options: ActorClusterOptions
-    let consensus: ConsensusOptions
+    let raft: RaftNodeOptions
     /// The times of day, for the timers of durable actors.
     let clocks: WrongClocks
     let surprises: Surprises?
@@ -23,17 +23,14 @@ struct ActorWorld<Program: Sendable>: Sendable {
         _ simulation: Simulation,
         _ options: ActorClusterOptions,
         _ setUp: @escaping @Sendable (ActorCluster) async throws -> Program,
-        hasLateSnapshots: Bool,
         onReplicaChange: @escaping @Sendable () -> Void
     ) throws {
         var raft = try options.raftOptions()
         simulation.world.skipEmptyBatches()
-        // Short runs should take and send snapshots too.
-        raft.snapshotAfterEntries = 100
-        raft.logTailEntries = 20
-        consensus = raft.consensus
+        raft.scaleSnapshots(seed: simulation.seed, entries: 100, growingFrom: 40, entryBytes: 256)
+        self.raft = raft
         clocks = WrongClocks(simulation, nodes: 0, start: Int64(SimulatedWorld.start / 1000))
-        site = ClusterSite(simulation, linkPatience: consensus.linkPatience, hasLateSnapshots: hasLateSnapshots)
+        site = ClusterSite(simulation, linkPatience: raft.consensus.linkPatience)
         network = SimulatedNetwork(simulation, linkPatience: options.remote.patience) { _ in false }
         var options = options
         // Half of the seeds decode states often, which shows the faults of a type that loses something on the way.
@@ -90,16 +87,15 @@ final class ActorHost<Program: Sendable>: Sendable {
             founders: founders,
             at: world.site,
             on: "server-\(id.rawValue)",
-            configure: { [weak self, consensus = world.consensus, onChange = world.onReplicaChange] configuration in
-                configuration.onReplicaChange = onChange
-                configuration.options = consensus
+            options: world.raft,
+            configure: { [weak self, onChange = world.onReplicaChange] configuration in
+                configuration.hooks?.onReplicaChange = onChange
                 configuration.runsAlone = self?.runsAlone == true
                 let address = configuration.runsAlone ? "" : address
                 configuration.own = MemberRecord(id, peerAddress: address, clientAddress: address)
             },
             makeMachine: { [weak self, clocks = world.clocks, options = world.options] in
-                // The epoch leaves room for a clock that is behind.
-                let machine = ClusterMachine(options, clock: clocks.clock(of: id, epoch: 30 * 86_400_000_000))
+                let machine = ClusterMachine(options, clock: clocks.clock(of: id, epoch: WrongClocks.epoch))
                 self?.state.withLock { $0.replicaView = machine.replicaView }
                 return machine
             },

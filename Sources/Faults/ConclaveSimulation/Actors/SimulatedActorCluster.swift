@@ -32,27 +32,16 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     ///   - setUp: your program. Runs as a task on a server's machine at each start, and is cancelled by a crash. Any
     ///     other error fails the simulation. `program(on:)` returns its result.
     /// - Throws: `ClusterError` for invalid options; any error from starting a server.
-    public convenience init(
+    public init(
         _ simulation: Simulation,
         servers count: Int,
-        options: (inout ActorClusterOptions) -> Void = { _ in },
-        setUp: @escaping @Sendable (ActorCluster) async throws -> Program
-    ) throws {
-        try self.init(simulation, servers: count, hasLateSnapshots: false, options: options, setUp: setUp)
-    }
-
-    /// - Parameter hasLateSnapshots: whether servers apply further entries before they write a prepared snapshot.
-    package init(
-        _ simulation: Simulation,
-        servers count: Int,
-        hasLateSnapshots: Bool,
         options: (inout ActorClusterOptions) -> Void = { _ in },
         setUp: @escaping @Sendable (ActorCluster) async throws -> Program
     ) throws {
         precondition((1...9).contains(count), "a cluster has 1 to 9 servers, not \(count)")
         var common = ActorClusterOptions(directory: "", isNewCluster: false)
         options(&common)
-        world = try ActorWorld(simulation, common, setUp, hasLateSnapshots: hasLateSnapshots) { [states] in
+        world = try ActorWorld(simulation, common, setUp) { [states] in
             states.noteChange()
         }
         let ids = (1...count).map { NodeID(UInt64($0)) }

@@ -13,10 +13,12 @@ final class ClusterSite: Sendable {
     let network: SimulatedNetwork
     let watch: RaftWatch
     let story: RunStory
-    /// Whether all logs have the same layout, and so grow alike. Otherwise odd and even servers test different ones.
-    let hasEqualDisks: Bool
-    /// Nil if the servers write each snapshot at once.
-    let snapshotDelays: SnapshotDelays?
+    /// Whether a test prescribes every event. Then all logs have the same layout, snapshots are written at once, and
+    /// only a state machine's own clock is compared.
+    let isScripted: Bool
+    let snapshotDelays: SnapshotDelays
+    /// The times of day of the servers whose state machine has no clock.
+    let clocks: WrongClocks
     let wrapDisk: @Sendable (any Disk) -> any Disk
     let wrapTransport: @Sendable (NodeID, any Transport) -> any Transport
     private let random: Mutex<SimulationRandom>
@@ -27,13 +29,12 @@ final class ClusterSite: Sendable {
         _ simulation: Simulation,
         linkPatience: Duration = SimulatedNetwork.defaultLinkPatience,
         faultInjection: FaultInjection = FaultInjection(),
-        hasEqualDisks: Bool = false,
-        hasLateSnapshots: Bool = false,
+        isScripted: Bool = false,
         wrapDisk: @escaping @Sendable (any Disk) -> any Disk = { $0 },
         wrapTransport: @escaping @Sendable (NodeID, any Transport) -> any Transport = { $1 }
     ) {
         self.simulation = simulation
-        self.hasEqualDisks = hasEqualDisks
+        self.isScripted = isScripted
         self.wrapDisk = wrapDisk
         self.wrapTransport = wrapTransport
         let story = RunStory(simulation)
@@ -44,7 +45,8 @@ final class ClusterSite: Sendable {
             if case .raft = try? frame.withUnsafeBytes({ try WireCodec.decode($0) }) { true } else { false }
         }
         random = Mutex(simulation.makeRandom())
-        snapshotDelays = hasLateSnapshots ? SnapshotDelays(simulation.makeRandom()) : nil
+        snapshotDelays = SnapshotDelays(seed: simulation.seed)
+        clocks = WrongClocks(simulation, nodes: 0)
     }
 
     /// `body` runs under a lock.

@@ -24,7 +24,7 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
     let site: ClusterSite
     private let usesLeaseReads: Bool
     private let servers: [NodeID: SimulatedServer<Replica>]
-    /// Nil if the cluster has bare servers, whose every event a test prescribes.
+    /// Nil if the cluster is scripted.
     private let programs: SimulatedNodes<Machine>?
     /// For all attempts of a request.
     private let timeout: Duration
@@ -35,8 +35,9 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
     /// - Parameters:
     ///   - simulation: the simulation to run in.
     ///   - count: the number of nodes, 1 to 9.
-    ///   - options: changes the options of all nodes. Unlike a real node, they start with a snapshot every 100 entries
-    ///     and a request timeout of 2 s. `cluster`, `id`, `members` and `isNewCluster` must stay as they are.
+    ///   - options: changes the options of all nodes. Unlike a real node, they start with a request timeout of 2 s, and
+    ///     with frequent snapshots and a short tail of the log, which the seed chooses. `cluster`, `id`, `members` and
+    ///     `isNewCluster` must stay as they are.
     ///   - machine: creates an empty state machine each time a node starts.
     /// - Throws: any error from starting a node.
     public convenience init(
@@ -64,9 +65,8 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
         machine: @escaping @Sendable (NodeID) -> Machine,
         setUp: @escaping @Sendable (RaftNode<Machine>, ActorSystem) throws -> Void
     ) throws {
-        var node = RaftNodeOptions(joining: "simulated", id: NodeID(1))
-        node.snapshotAfterEntries = 100
-        node.requestTimeout = .seconds(2)
+        var node = RaftNodeOptions.simulated
+        node.scaleSnapshots(seed: simulation.seed, entries: 100, growingFrom: 5, entryBytes: 32)
         options(&node)
         let consensus = node.consensus
         try self.init(
@@ -95,12 +95,12 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
 
     /// - Parameters:
     ///   - spares: servers that follow `nodes` in their ids, and wait to be added.
-    ///   - setUp: nil starts bare servers, without nodes and clients.
+    ///   - setUp: nil starts no clients.
     init(
         _ simulation: Simulation,
         nodes count: Int,
         spares: Int = 0,
-        hasEqualDisks: Bool = false,
+        isScripted: Bool = false,
         wrapTransport: @escaping @Sendable (NodeID, any Transport) -> any Transport = { $1 },
         machine: @escaping @Sendable (NodeID) -> Machine,
         setUp: SimulatedNodes<Machine>.SetUp? = nil,
@@ -116,15 +116,13 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
         site = ClusterSite(
             simulation,
             linkPatience: sample.options.linkPatience,
-            hasEqualDisks: hasEqualDisks,
+            isScripted: isScripted,
             wrapTransport: wrapTransport
         )
         timeout = .seconds(10) + sample.options.requestTimeout
         let comparison = ReplicaComparison(simulation)
-        let programs = setUp.map { SimulatedNodes(simulation, setUp: $0) }
+        let programs = setUp.map { SimulatedNodes(setUp: $0) }
         self.programs = programs
-        let owner = programs.map { programs -> SimulatedServer<Replica>.Owner in { try programs.start($0, in: $1, $2) }
-        }
         var servers: [NodeID: SimulatedServer<Replica>] = [:]
         for id in ids {
             servers[id] = try SimulatedServer(
@@ -135,15 +133,15 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
                 on: "node-\(id.rawValue)",
                 configure: { configuration in
                     configureServer(&configuration)
-                    configuration.onState = comparison.observer(of: id, hasLateSnapshots: programs != nil)
+                    if !isScripted { configuration.own = MemberRecord(id) }
+                    configuration.hooks?.onState = comparison.observer(of: id, hasLateSnapshots: !isScripted)
                 },
                 makeMachine: {
                     let empty = machine(id)
                     comparison.started(empty, on: id)
                     return empty
                 },
-                owner: owner,
-                onStart: { try programs?.started(id, in: $1) },
+                onStart: { try programs?.started($0, id, in: $1) },
                 onEnd: { programs?.ended(id) }
             )
         }

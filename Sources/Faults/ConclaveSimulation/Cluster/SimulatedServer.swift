@@ -7,16 +7,8 @@ internal import ConclaveRaftLog
 internal import RaftCore
 internal import Synchronization
 
-/// A real Raft server with its machine and disk, and a launcher that restarts it.
+/// A real `RaftNode` with its machine and disk, and a launcher that restarts it.
 final class SimulatedServer<Machine: StateMachine>: Sendable {
-    /// Starts a server with `assemble`, and builds around it what a program has.
-    typealias Owner =
-        @Sendable (
-            RaftServerConfiguration,
-            ActorSystem,
-            _ assemble: (RaftServerConfiguration, AgreedClock?) throws -> RaftServer<Machine>
-        ) throws -> RaftServer<Machine>
-
     private struct State {
         var incarnation: UInt64
         var disk: MemoryDisk
@@ -39,15 +31,15 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
     private let site: ClusterSite
     private let founders: Configuration
     private let firstIncarnation: UInt64
+    private let options: RaftNodeOptions
     private let configure: @Sendable (inout RaftServerConfiguration) -> Void
     private let makeMachine: @Sendable () -> Machine
-    private let owner: Owner?
-    private let onStart: @Sendable (RaftServer<Machine>, ActorSystem) throws -> Void
+    private let onStart: @Sendable (RaftNode<Machine>, ActorSystem) throws -> Void
     private let onEnd: @Sendable () -> any Sendable
     private let onRefusal: (@Sendable (any Error) -> Void)?
     private let state: Mutex<State>
 
-    /// Starts a server on a new machine with an empty disk. Each start uses `founders`, `configure` and an empty state
+    /// Starts a server on a new machine with an empty disk. Each start uses `options`, `configure` and an empty state
     /// machine from `makeMachine`, then calls `onStart`. A permanent startup failure calls `onRefusal`, or fails the
     /// simulation if it is nil. `onEnd` runs before each crash, and its result is kept until the machine is down.
     init(
@@ -57,10 +49,10 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         at site: ClusterSite,
         on name: String,
         clockPartsPerMillion: Int = 0,
+        options: RaftNodeOptions = .simulated,
         configure: @escaping @Sendable (inout RaftServerConfiguration) -> Void,
         makeMachine: @escaping @Sendable () -> Machine,
-        owner: Owner? = nil,
-        onStart: @escaping @Sendable (RaftServer<Machine>, ActorSystem) throws -> Void = { _, _ in },
+        onStart: @escaping @Sendable (RaftNode<Machine>, ActorSystem) throws -> Void = { _, _ in },
         onEnd: @escaping @Sendable () -> any Sendable = { true },
         onRefusal: (@Sendable (any Error) -> Void)? = nil
     ) throws {
@@ -68,9 +60,9 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         self.founders = founders
         firstIncarnation = incarnation
         self.site = site
+        self.options = options
         self.configure = configure
         self.makeMachine = makeMachine
-        self.owner = owner
         self.onStart = onStart
         self.onEnd = onEnd
         self.onRefusal = onRefusal
@@ -87,58 +79,57 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
             let server = try otherBoot(machine)
             return state.withLock { $0.otherServer = server }
         }
-        let server =
-            try owner?(configuration(), machine.system) { try assemble(makeMachine(), $0, clock: $1, on: machine) }
-            ?? assemble(makeMachine(), configuration(), on: machine)
-        state.withLock { $0.server = server }
-        try onStart(server, machine.system)
+        let node = try startNode(makeMachine(), on: machine)
+        state.withLock { $0.server = node.server }
+        try onStart(node, machine.system)
     }
 
-    private func assemble<Replica: StateMachine>(
-        _ replica: @autoclosure () -> Replica,
-        _ configuration: RaftServerConfiguration,
-        clock: AgreedClock? = nil,
-        on machine: SimulatedMachine
-    ) throws -> RaftServer<Replica> {
+    private func startNode<Replica: StateMachine>(_ replica: Replica, on machine: SimulatedMachine) throws -> RaftNode<
+        Replica
+    > {
         let now = site.simulation.world.now
         state.withLock { $0.startedAt = now }
         let disk = disk
         disk.setFaults(diskFaults.rule)
-        let server = try RaftServer(
-            configuration,
-            machine: replica(),
-            disk: site.wrapDisk(disk),
-            network: { handshake in
-                let transport = site.network.transport(of: id, incarnation: handshake.incarnation, on: machine)
-                return WatchedTransport(of: id, site.wrapTransport(id, transport), site.watch)
-            },
-            clock: clock,
-            random: { site.draw { $0.next() } },
-            in: machine.system
-        )
-        let options = configuration.options
-        machine.server = RaftServerView(server: server, tick: options.tick * options.timing.heartbeatTicks)
-        return server
+        let configuration = configuration()
+        let clock = (replica as? any CommandStamper)?.clock ?? site.clocks.clock(of: id, epoch: WrongClocks.epoch)
+        let node = try RaftNode(simulated: configuration, options.internals, clock: clock, in: machine.system) {
+            try RaftServer(
+                $0,
+                machine: replica,
+                disk: site.wrapDisk(disk),
+                network: { handshake in
+                    let transport = site.network.transport(of: id, incarnation: handshake.incarnation, on: machine)
+                    return WatchedTransport(of: id, site.wrapTransport(id, transport), site.watch)
+                },
+                clock: site.isScripted ? nil : clock,
+                random: { site.draw { $0.next() } },
+                in: machine.system
+            )
+        }
+        let consensus = configuration.options
+        machine.server = RaftServerView(server: node.server, tick: consensus.tick * consensus.timing.heartbeatTicks)
+        return node
     }
 
-    private func configuration() -> RaftServerConfiguration {
-        var configuration = RaftServerConfiguration(
-            id: id,
-            cluster: Self.cluster,
-            founders: site.watch.faultInjection.firstConfiguration(id, founders)
-        )
+    /// The settings of the next start. `SimulatedSettingsTests` lists how they differ from those of a real node.
+    func configuration() -> RaftServerConfiguration {
+        var configuration = options.server
+        configuration.id = id
+        configuration.cluster = Self.cluster
+        configuration.founders = site.watch.faultInjection.firstConfiguration(id, founders)
         configuration.newIncarnation = incarnation
         configuration.logOptions = Self.logOptions
-        configuration.writesSnapshotsInline = true
-        if let delays = site.snapshotDelays { configuration.snapshotDelay = { delays.next() } }
         // So that a cluster tests both background and blocking syncs.
-        let syncsInBackground = !id.rawValue.isMultiple(of: 2) && !site.hasEqualDisks
-        configuration.probe = site.watch.probe(of: id, syncsInBackground: syncsInBackground)
+        let syncsInBackground = !id.rawValue.isMultiple(of: 2) && !site.isScripted
+        var hooks = ServerHooks(probe: site.watch.probe(of: id, syncsInBackground: syncsInBackground))
+        hooks.writesSnapshotsInline = true
+        if !site.isScripted { hooks.snapshotDelay = { [delays = site.snapshotDelays] in delays.next() } }
+        configuration.hooks = hooks
         // A sole founder has no peer to confirm that the cluster is new. After a wipe it must not found another
         // cluster, because servers added later have the data. It waits instead, so that the checkers see what it does.
         configuration.isNewCluster = founders.voters == [id] && incarnation == firstIncarnation
         configuration.refusesUnconfirmedFounder = false
-        configuration.options.requestTimeout = .seconds(2)
         configuration.options.limits.needsRollCall = !site.watch.faultInjection.skipsRollCall
         configure(&configuration)
         let start = state.withLock { $0.starts + 1 }
@@ -164,7 +155,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
 
     /// On every second server, a power cut destroys the sectors that it interrupts (rule P33).
     private static func medium(of id: NodeID, at site: ClusterSite) -> DiskMedium {
-        DiskMedium(sectorBytes: id.rawValue.isMultiple(of: 2) && !site.hasEqualDisks ? MemoryDisk.sectorSizeBytes : 1)
+        DiskMedium(sectorBytes: id.rawValue.isMultiple(of: 2) && !site.isScripted ? MemoryDisk.sectorSizeBytes : 1)
     }
 
     static var cluster: ClusterID { ClusterID(high: 1, low: 2) }
@@ -229,7 +220,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
     /// is nil, `runningOther` has the server, and the launcher does not restart it.
     func restart(as replica: some StateMachine) throws {
         kill()
-        state.withLock { $0.otherBoot = { [unowned self] in try assemble(replica, configuration(), on: $0) } }
+        state.withLock { $0.otherBoot = { [unowned self] in try startNode(replica, on: $0).server } }
         try restart()
     }
 
@@ -269,6 +260,15 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         }
         site.network.forget(id)
         site.watch.wiped(id)
+    }
+}
+
+extension RaftNodeOptions {
+    /// The defaults, with a request timeout that fits into a short fault. A `SimulatedServer` replaces id and members.
+    static var simulated: RaftNodeOptions {
+        var options = RaftNodeOptions(joining: "simulated", id: NodeID(1))
+        options.requestTimeout = .seconds(2)
+        return options
     }
 }
 

@@ -8,6 +8,8 @@ internal import Synchronization
 final class WrongClocks: Sendable {
     /// In microseconds, as all times here.
     static let allowedLead: Int64 = 500_000
+    /// The time of day at which a user's cluster begins. A clock can be weeks behind it.
+    static let epoch: Int64 = 30 * 86_400_000_000
 
     private let bound: Int
     private let trueTime: @Sendable () -> Int64

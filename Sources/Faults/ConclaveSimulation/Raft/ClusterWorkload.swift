@@ -36,6 +36,9 @@ package protocol ClusterWorkload: SeededWorkload {
 
     init(_ setting: WorkloadSetting)
 
+    /// Sets the options that the real program sets.
+    static func configure(_ options: inout RaftNodeOptions)
+
     /// An empty state machine for a server that starts. It must not retain the simulation.
     func makeMachine(for id: NodeID) -> Machine
 

@@ -37,10 +37,6 @@ package struct RaftRunOptions: Sendable {
     package var clocksPartsPerMillion: [Int] = []
     /// Whether half of the seeds with network faults also get wrong times of day.
     package var hasWrongClocks = false
-    /// Whether servers apply further entries before they write a prepared snapshot. This changes a seed's steps.
-    package var hasLateSnapshots = false
-    /// Whether the interval between a Raft server's snapshots follows their size, at the scale of a simulated state.
-    package var growsSnapshotInterval = false
     /// False plants a bug: leaders trust their own time of day.
     package var comparesClocks = true
     /// Maximum time between leadership transfers to a random server. Nil, the default, disables them.

@@ -156,6 +156,7 @@ private struct ClusterRun<Workload: ClusterWorkload>: Sendable {
         do { try workload.finish(on: servers) } catch let error as WorkloadFailure {
             throw failure(error.kind, error.complaint, timeline: error.timeline)
         }
+        if world.nodeOptions.consensus.waitsForLeader { try checkHeldRequests() }
         let calls = workload.calls
         let counts = world.counts
         return RaftRunReport(
@@ -299,6 +300,25 @@ private struct ClusterRun<Workload: ClusterWorkload>: Sendable {
         }
         // The last commit index is still on its way to the followers.
         try simulation.advance(by: .milliseconds(300))
+    }
+
+    /// A server that has just started knows no leader. It must hold a read and a write until it does.
+    private func checkHeldRequests() throws {
+        let losses = world.site.withRecord { $0.losses }
+        let intact = world.places.filter { !losses.contains($0) }
+        guard let id = intact.first(where: { world.server($0)?.status.current.role == .follower }) else { return }
+        world.site.story.tell("> a last check: \(world.name(id)) restarts, and gets requests at once")
+        world.crash(id, losesPower: false, isFault: false)
+        world.launch(id)
+        let isAnswered = try simulation.run {
+            guard let server = world.server(id) else { return false }
+            async let isWritten = workload.write("held", on: server, id)
+            let isRead = await confirmsRead(server)
+            return await isWritten && isRead
+        }
+        if !isAnswered {
+            throw failure(.liveness, "server \(id) did not answer a read and a write within its wait for a leader")
+        }
     }
 
     private func confirmsRead(_ server: RaftServer<Workload.Machine>) async -> Bool {

@@ -45,22 +45,27 @@ extension RaftWorld {
         configuration.newIncarnation = site.draw { $0.next() }
         configuration.own = MemberRecord(id, peerAddress: Self.address(of: id))
         configuration.logOptions = Host.logOptions
-        configuration.writesSnapshotsInline = true
+        configuration.hooks = ServerHooks()
+        configuration.hooks?.writesSnapshotsInline = true
         configuration.onEvent = { [weak simulation = site.simulation] event in
             guard case .leaderChanged(let leader?, _) = event, leader != id else { return }
             simulation?.fail("cluster identity: server \(id) of another cluster follows server \(leader)")
         }
         do {
             _ = try simulation.machine("server-\(id.rawValue)") { [configuration, unowned site] machine in
-                _ = try RaftServer(
-                    configuration,
-                    machine: RegisterMachine(forgets: { _ in false }, onState: { _, _ in }, onApply: { _ in }),
-                    disk: MemoryDisk(location: "disk of \(id)"),
-                    network: { site.network.transport(of: id, incarnation: $0.incarnation, on: machine) },
-                    clock: nil,
-                    random: { site.draw { $0.next() } },
-                    in: machine.system
-                )
+                let clock = site.clocks.clock(of: id, epoch: WrongClocks.epoch)
+                let internals = RaftNodeOptions.simulated.internals
+                _ = try RaftNode(simulated: configuration, internals, clock: clock, in: machine.system) {
+                    try RaftServer(
+                        $0,
+                        machine: RegisterMachine(forgets: { _ in false }, onState: { _, _ in }, onApply: { _ in }),
+                        disk: MemoryDisk(location: "disk of \(id)"),
+                        network: { site.network.transport(of: id, incarnation: $0.incarnation, on: machine) },
+                        clock: clock,
+                        random: { site.draw { $0.next() } },
+                        in: machine.system
+                    )
+                }
             }
         } catch {
             simulation.fail("server \(id) cannot start: \(error)")

@@ -39,8 +39,7 @@ final class RaftWorld<Workload: ClusterWorkload>: Sendable {
     let clocks: WrongClocks?
     let faultPhase: Duration
     let workload: Workload
-    private let leaseDriftPercent: Int?
-    private let snapshotPolicy: SnapshotPolicy
+    let nodeOptions: RaftNodeOptions
     private let state: Mutex<State>
 
     convenience init(_ simulation: Simulation, _ options: RaftRunOptions) throws where Workload == RegisterWorkload {
@@ -53,7 +52,6 @@ final class RaftWorld<Workload: ClusterWorkload>: Sendable {
             simulation,
             linkPatience: options.linkPatience,
             faultInjection: options.faultInjection,
-            hasLateSnapshots: options.hasLateSnapshots,
             wrapDisk: options.wrapDisk
         )
         faultPhase = options.faultPhase
@@ -67,8 +65,11 @@ final class RaftWorld<Workload: ClusterWorkload>: Sendable {
                 clocks: clocks
             )
         )
-        leaseDriftPercent = options.leaseDriftPercent
-        snapshotPolicy = Self.snapshotPolicy(grows: options.growsSnapshotInterval)
+        var nodeOptions = RaftNodeOptions.simulated
+        nodeOptions.leaseReadDriftPercent = options.leaseDriftPercent
+        nodeOptions.scaleSnapshots(seed: simulation.seed, entries: 40, growingFrom: 10, entryBytes: 4)
+        Workload.configure(&nodeOptions)
+        self.nodeOptions = nodeOptions
         let ids = (1...options.nodes).map { NodeID(UInt64($0)) }
         let founders = Configuration(
             voters: ids,
@@ -92,18 +93,6 @@ final class RaftWorld<Workload: ClusterWorkload>: Sendable {
 
     // MARK: Servers
 
-    /// Short runs should take and send snapshots too.
-    private static func snapshotPolicy(grows: Bool) -> SnapshotPolicy {
-        var policy = SnapshotPolicy()
-        if grows {
-            policy.leastEntries = 10
-            policy.entryBytes = 4
-        } else {
-            policy.entries = 40
-        }
-        return policy
-    }
-
     func startServer(_ id: NodeID, founders: Configuration, clockPartsPerMillion: Int = 0) throws {
         let incarnation = site.draw { $0.next() }
         let host = try Host(
@@ -113,17 +102,15 @@ final class RaftWorld<Workload: ClusterWorkload>: Sendable {
             at: site,
             on: "server-\(id.rawValue)",
             clockPartsPerMillion: clockPartsPerMillion,
-            configure: { [weak self, leaseDriftPercent, snapshotPolicy] configuration in
+            options: nodeOptions,
+            configure: { [weak self] configuration in
                 configuration.own = MemberRecord(id, peerAddress: Self.address(of: id))
-                configuration.options.timing.leaseDriftPercent = leaseDriftPercent
-                configuration.options.snapshotPolicy = snapshotPolicy
-                configuration.options.logTail.entries = 10
                 // Commands are tiny here. Every third server treats a few of them as bulk.
                 if id.rawValue.isMultiple(of: 3) { configuration.options.limits.bulkBytes = 200 }
                 configuration.onEvent = { [weak self] in self?.count($0) }
             },
             makeMachine: { [workload] in workload.makeMachine(for: id) },
-            onStart: { [workload] in try workload.started($0, id, in: $1) },
+            onStart: { [workload] in try workload.started($0.server, id, in: $1) },
             onRefusal: { [weak self] in self?.refusesToStart(id, $0) }
         )
         withState { $0.hosts[id] = host }

@@ -19,6 +19,8 @@ struct RegisterWorkload: ClusterWorkload {
 
     init(_ setting: WorkloadSetting) { self.setting = setting }
 
+    static func configure(_ options: inout RaftNodeOptions) {}
+
     func makeMachine(for id: NodeID) -> Machine {
         let watch = watch
         var machine = RegisterMachine(

@@ -61,7 +61,6 @@ struct Membership {
     private let patience: UInt64
     /// When to try the other addresses, in ticks.
     private var nextSwitchAt: UInt64
-    private let asksAboutRemoval: Bool
     private let outbox: Outbox
     private let incarnations: KnownIncarnations
     private var administration: Administration<AdminCompletion>
@@ -83,10 +82,8 @@ struct Membership {
         patience: UInt64,
         outbox: Outbox,
         incarnations: KnownIncarnations,
-        memberLimit: Int = .max,
-        asksAboutRemoval: Bool = false
+        memberLimit: Int = .max
     ) {
-        self.asksAboutRemoval = asksAboutRemoval
         administration = Administration(process: process, memberLimit: memberLimit)
         self.own = own
         self.operatorRecords = operatorRecords
@@ -124,7 +121,7 @@ struct Membership {
             // The core accepts only a report of an entry after its own configuration. If that configuration is the
             // removal, this server has missed only the commit, so report the next index.
             let confirmsOwnEntry = index == core.configurationIndex && !core.configuration.members.contains(core.id)
-            core.removalReported(of: asksAboutRemoval && confirmsOwnEntry ? index.next : index)
+            core.removalReported(of: confirmsOwnEntry ? index.next : index)
         case .asked(let command, let completion):
             perform(administration.request(command, by: .client(completion), &core, deadline: deadline))
         case .planned(let step, let configuration, let completion):
@@ -224,7 +221,7 @@ struct Membership {
             nextSwitchAt = now + patience
             switchAddresses()
             repeatIntroduction(core)
-            if asksAboutRemoval { askAboutRemoval(core) }
+            askAboutRemoval(core)
         }
         follow(core)
     }

@@ -19,18 +19,8 @@ package struct NodeInternals: Sendable {
     package var warnsOfStateSize = true
     /// See `IndexJump`. False if the state machine raises its own tokens.
     package var raisesIndexAfterRestore = true
-    /// See `ConsensusOptions.waitsForLeader`. A `RaftClient` retries instead.
-    package var waitsForLeader = false
-    /// See `ConsensusOptions.memberLimit`.
-    package var memberLimit = Int.max
-    /// See `ConsensusOptions.forwardsWithFullDisk`.
-    package var forwardsWithFullDisk = false
-    /// See `ConsensusOptions.ignoresUnseenFounders`.
-    package var ignoresUnseenFounders = false
-    /// See `ConsensusOptions.timesOutWithLink`.
-    package var timesOutWithLink = false
-    /// See `ConsensusOptions.expiresOnlyWaitingReads`.
-    package var expiresOnlyWaitingReads = false
+    /// The public options replace the times, the memory limit, the snapshot policy and the tail of the log.
+    package var consensus = ConsensusOptions()
     /// See `RaftServerConfiguration.hasStandby`.
     package var hasStandby = true
     /// The limit of connections from peers. Nil keeps the transport's default.

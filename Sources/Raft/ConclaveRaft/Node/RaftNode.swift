@@ -116,7 +116,7 @@ public struct RaftNodeOptions: Sendable {
         precondition(requestTimeout > .zero, "a request that may take \(requestTimeout) would never be answered")
         precondition(snapshotAfterBytes >= 1 && snapshotAfterEntries >= 1, "a snapshot after nothing would never end")
         precondition(logTailEntries >= 0 && logTailBytes >= 0, "the tail of a log cannot be negative")
-        var consensus = ConsensusOptions()
+        var consensus = internals.consensus
         consensus.memoryLimit = memoryLimitBytes.map { MemoryLimit(totalBytes: $0) }
         consensus.timing.leaseDriftPercent = leaseReadDriftPercent
         consensus.setTimes(
@@ -124,12 +124,6 @@ public struct RaftNodeOptions: Sendable {
             electionTimeout: electionTimeout ?? ConsensusOptions.defaultElectionTimeout(heartbeat: heartbeat)
         )
         consensus.requestTimeout = requestTimeout
-        consensus.waitsForLeader = internals.waitsForLeader
-        consensus.memberLimit = internals.memberLimit
-        consensus.forwardsWithFullDisk = internals.forwardsWithFullDisk
-        consensus.timesOutWithLink = internals.timesOutWithLink
-        consensus.expiresOnlyWaitingReads = internals.expiresOnlyWaitingReads
-        consensus.ignoresUnseenFounders = internals.ignoresUnseenFounders
         consensus.snapshotPolicy = snapshotPolicy
         // A long log only saves writes. It must not get a server killed that would run with a short one.
         if memoryLimitBytes == nil { consensus.snapshotPolicy.mostMemoryBytes = ProcessMemory.firstLimitBytes / 2 }
@@ -315,11 +309,12 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
     /// A node on a simulated machine. `start` passes its disk and its network to the server.
     package init(
         simulated configuration: RaftServerConfiguration,
+        _ internals: NodeInternals,
         clock: AgreedClock,
         in system: ActorSystem,
         start: (RaftServerConfiguration) throws -> RaftServer<Machine>
     ) throws {
-        try self.init(configuration, NodeInternals(), clock: clock, executor: system.taskExecutor, in: system) {
+        try self.init(configuration, internals, clock: clock, executor: system.taskExecutor, in: system) {
             configuration,
             _,
             _ in try start(configuration)
@@ -339,7 +334,6 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
         let failure = NodeFailure()
         let observer = internals.observer ?? publisher
         var configuration = base.reporting(to: observer)
-        configuration.options.asksAboutRemoval = true
         if let limit = base.options.memoryLimit, internals.warnsOfStateSize {
             let warn = internals.limitWarning(publisher, in: system)
             let option = internals.memoryOption

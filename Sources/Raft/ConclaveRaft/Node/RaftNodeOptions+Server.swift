@@ -12,7 +12,7 @@ extension RaftNodeOptions {
         configuration.runsAlone = internals.runsAlone
         configuration.adoptedTerm = adoptedTerm
         configuration.hasStandby = internals.hasStandby
-        configuration.probe = internals.probe
+        configuration.hooks = internals.probe.map { ServerHooks(probe: $0) }
         return configuration
     }
 }

@@ -515,9 +515,8 @@ struct Consensus: Behavior {
             completions.removeAll { passOn(query: $0, deadline: waiting.deadline) }
             if completions.isEmpty { return }
         }
-        if !options.expiresOnlyWaitingReads || read.index > status.appliedIndex {
-            applierDeadline = max(applierDeadline, waiting.deadline)
-        }
+        // Only a query that waits for the applier can miss its deadline there.
+        if read.index > status.appliedIndex { applierDeadline = max(applierDeadline, waiting.deadline) }
         applier.send(.read(completions, at: read.index, deadline: waiting.deadline))
     }
 

@@ -76,12 +76,6 @@ package struct ConsensusOptions: Sendable {
     /// Whether forwarded commands time out as soon as the link to the leader breaks, so that their callers repeat them.
     /// Otherwise a lost one waits for a new leader, or for `requestTimeout`.
     package var timesOutWithLink = false
-    /// Whether only queries that wait for the applier make it check deadlines. Otherwise each query does, for
-    /// `requestTimeout`. The saved scenarios of Raft clusters depend on those steps.
-    package var expiresOnlyWaitingReads = false
-    /// Whether a server that does not campaign asks if it was removed, see `Membership.askAboutRemoval`. Set by each
-    /// `RaftNode`. The saved scenarios of `conclave sim` have their steps without it.
-    var asksAboutRemoval = false
     package var snapshotPolicy = SnapshotPolicy()
     /// How much of the log to keep before a snapshot, in memory and on disk, for followers that are slightly behind.
     package var logTail = LogTail()

@@ -153,7 +153,7 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
             lost: recovered.lost,
             lostTerm: recovered.lostTerm
         )
-        configuration.probe?.willRestore(&restored)
+        configuration.hooks?.probe?.willRestore(&restored)
         try restored.check()
         let core = RaftCore(
             id: configuration.id,

@@ -28,16 +28,8 @@ package struct RaftServerConfiguration: Sendable {
     package var logOptions = WriteAheadLog.Options()
     /// Whether the server's actors run even if other actors occupy all workers.
     package var hasStandby = true
-    /// Observes and may change the messages to the server's actors. Only for tests.
-    package var probe: (any ServerProbe)?
-    /// Called when `RaftServer.simulatedReplica` may have changed. Only for simulations.
-    package var onReplicaChange: (@Sendable () -> Void)?
-    /// Called after each batch and restore, and for each snapshot. Only for simulations.
-    package var onState: StateObserver?
-    /// Whether `writeSnapshot` gets no thread of its own. Only for simulations.
-    package var writesSnapshotsInline = false
-    /// Draws the time between preparing a snapshot and writing it. Only for simulations, where a handler takes no time.
-    package var snapshotDelay: (@Sendable () -> Duration)?
+    /// Nil in production.
+    package var hooks: ServerHooks?
     /// Called once with the content of the log, before the server's actors start.
     package var onOpen: @Sendable (Recovered) -> Void = { _ in }
     /// Called for each event. Must return quickly and never block.

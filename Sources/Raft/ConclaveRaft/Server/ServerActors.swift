@@ -42,15 +42,15 @@ struct ServerActors<Machine: StateMachine>: Sendable {
 
     func start(under node: borrowing Context<Never>) throws -> References {
         let outbox = Outbox(transport: transport, identity: identity)
-        let thread = SnapshotThread(runsInline: configuration.writesSnapshotsInline)
+        let thread = SnapshotThread(runsInline: configuration.hooks?.writesSnapshotsInline == true)
         let keeper = try node.spawn("snapshots", options: Self.blocking) {
-            [files, snapshot, warn, delay = configuration.snapshotDelay] in
+            [files, snapshot, warn, delay = configuration.hooks?.snapshotDelay] in
             SnapshotKeeper(files, current: snapshot, thread: thread, delay: delay, warn: warn)
         }
         let sender = try node.spawn("snapshot-sender") { [files, snapshot] in
             SnapshotSender(files, current: snapshot, outbox: outbox)
         }
-        let onChange = configuration.onReplicaChange
+        let onChange = configuration.hooks?.onReplicaChange
         let hasLeases = (machine as? any CopyCounting)?.hasLeases ?? false
         let pauseLimit: Duration? = hasLeases ? options.requestTimeout / 8 : nil
         let applier = try node.spawn("applier") { [self] in
@@ -62,12 +62,14 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                 status: status,
                 snapshotThread: thread,
                 overdueLimitTicks: max(1, options.requestTimeout.nanoseconds / options.tick.nanoseconds),
-                copies: options.memoryLimit.map { StateCopies($0, isSimulated: configuration.writesSnapshotsInline) },
+                copies: options.memoryLimit.map {
+                    StateCopies($0, isSimulated: configuration.hooks?.writesSnapshotsInline == true)
+                },
                 pauseLimit: pauseLimit,
                 alarm: options.memoryLimit.map { StateAlarm(limitBytes: $0.stateBytes, replaying: logEnd) },
                 onNearLimit: configuration.onNearStateLimit,
                 onChange: onChange,
-                onState: configuration.onState
+                onState: configuration.hooks?.onState
             )
         }
         if let onChange { ActorHandle(applier).watch { _ in onChange() } }
@@ -123,7 +125,9 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                 gauge: disk
             )
         )
-        guard let probe = configuration.probe else { return try node.spawn("log", options: options) { writer.take() } }
+        guard let probe = configuration.hooks?.probe else {
+            return try node.spawn("log", options: options) { writer.take() }
+        }
         return try node.spawn("log", options: options) { ProbedLogWriter(writer.take(), outbox, probe) }
     }
 
@@ -148,8 +152,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                     patience: 2 * UInt64(options.timing.electionTicks.upperBound),
                     outbox: outbox,
                     incarnations: incarnations,
-                    memberLimit: options.memberLimit,
-                    asksAboutRemoval: options.asksAboutRemoval
+                    memberLimit: options.memberLimit
                 ),
                 outbox: outbox,
                 applier: applier,
@@ -165,7 +168,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                 onStanding: configuration.onStanding
             )
         }
-        guard let probe = configuration.probe else { return try node.spawn("consensus", make) }
+        guard let probe = configuration.hooks?.probe else { return try node.spawn("consensus", make) }
         return try node.spawn("consensus") { ProbedConsensus(make(), probe) }
     }
 }

@@ -55,7 +55,7 @@ struct SnapshotKeeper: Behavior {
     /// The last backup to a file. It may have ended.
     private var saving: EncodingPass?
 
-    /// For `delay`, see `RaftServerConfiguration.snapshotDelay`.
+    /// For `delay`, see `ServerHooks.snapshotDelay`.
     init(
         _ files: SnapshotFiles,
         current: SnapshotInfo?,
