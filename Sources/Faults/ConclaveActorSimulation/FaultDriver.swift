@@ -137,6 +137,16 @@ package struct FaultDriver: Sendable {
         return true
     }
 
+    /// Schedules a later part of a surprise. The story has told the surprise, and gets no further line.
+    package func completeSurprise(at time: UInt64, _ change: @escaping @Sendable () -> Void) {
+        world.at(time) {
+            tell {
+                change()
+                return nil
+            }
+        }
+    }
+
     @discardableResult
     private func begin(_ fault: PlannedFault) -> InjectedFault.Repair? {
         guard fault.isRepair || admits(fault) else { return nil }

@@ -128,6 +128,7 @@ extension RaftClient where Machine: CodableStateMachine {
     public func submit(_ command: Machine.Command, timeout: Duration = .seconds(5)) async throws -> Machine.Response {
         let encoded = EncodedCommand(bytes: try Machine.encode(command: command), value: command)
         let version = try EncodedCommand.current.withValue(encoded) { try Self.check(encoded.bytes) }
+        onSubmit?(command)
         return try await submit(checked: encoded.bytes, version: version, timeout: timeout)
     }
 }

@@ -22,8 +22,6 @@ struct CodableStateChecker {
 
     /// Comparisons thin out as the state grows, so that a server encodes about this much for each command.
     private static let bytesPerCommand = 2_048
-    /// How often to encode and decode two states that differ, to find the parts that this alone changes.
-    private static let confirmations = 32
 
     private var samples: [Int: Sample] = [:]
     private var latestSizeBytes = 0
@@ -82,20 +80,8 @@ struct CodableStateChecker {
     /// The path of a replicated part that differs.
     private mutating func difference<Machine: Codable>(_ type: Machine.Type, _ first: Data, _ second: Data) -> String? {
         guard let one = Self.decode(type, first), let other = Self.decode(type, second) else { return nil }
-        guard !ValueDifference.paths(between: one, and: other, except: localPaths).isEmpty else { return nil }
-        // The copies stay alive, because the order of a set depends on its address.
-        var copies: [Machine] = []
-        for value in [one, other] {
-            var copy = value
-            for _ in 0..<Self.confirmations {
-                guard let json = try? MachineJSON.encode(copy), let next = Self.decode(type, json) else { return nil }
-                copy = next
-                copies.append(copy)
-                localPaths.formUnion(ValueDifference.paths(between: value, and: copy, except: localPaths))
-            }
-        }
-        return withExtendedLifetime(copies) {
-            ValueDifference.paths(between: one, and: other, except: localPaths).min()
+        return try? ValueDifference.firstPath(between: one, and: other, except: &localPaths) {
+            try MachineJSON.decodeWhole(type, MachineJSON.encode($0))
         }
     }
 }

@@ -2,6 +2,9 @@
 ///
 /// A path names a part, such as `jobs[].owner`. All elements of a collection have the same path.
 struct ValueDifference {
+    /// How often to encode and decode two values that differ, to find the parts that this alone changes.
+    private static let confirmations = 32
+
     private let ignored: Set<String>
     private var paths: Set<String> = []
     /// The pairs of objects that were compared, because objects may form cycles.
@@ -12,6 +15,27 @@ struct ValueDifference {
         var difference = ValueDifference(ignored: ignored)
         difference.compare(one, other, at: "")
         return difference.paths
+    }
+
+    /// The first part in which two decoded values differ. Adds the parts that `recode` alone changes to `ignored`.
+    static func firstPath<Value>(
+        between one: Value,
+        and other: Value,
+        except ignored: inout Set<String>,
+        recode: (Value) throws -> Value
+    ) rethrows -> String? {
+        guard !paths(between: one, and: other, except: ignored).isEmpty else { return nil }
+        // The copies stay alive, because the order of a set depends on its address.
+        var copies: [Value] = []
+        for value in [one, other] {
+            var copy = value
+            for _ in 0..<confirmations {
+                copy = try recode(copy)
+                copies.append(copy)
+                ignored.formUnion(paths(between: value, and: copy, except: ignored))
+            }
+        }
+        return withExtendedLifetime(copies) { paths(between: one, and: other, except: ignored).min() }
     }
 
     private init(ignored: Set<String>) { self.ignored = ignored }

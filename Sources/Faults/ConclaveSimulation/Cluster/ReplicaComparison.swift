@@ -4,11 +4,14 @@ internal import RaftCore
 internal import Synchronization
 
 /// Compares the replicas and the snapshots of a user's state machine at the same entry: by its `contentHash`, or else
-/// as a `CodableStateMachine`. Of other machines, it checks only the snapshots.
-final class ReplicaComparison: Sendable {
+/// as a `CodableStateMachine`. Of other machines, it checks only the snapshots and the responses.
+final class ReplicaComparison<Machine: StateMachine>: Sendable {
     private let fail: @Sendable (String) -> Void
     private let hashes = Mutex(ReplicaStateChecker(unit: "entries"))
     private let values = Mutex(CodableStateChecker())
+    private let responses = Mutex(ResponseChecker<Machine>())
+    /// Waits for the end of its batch, because a difference of the states would say more.
+    private let responseComplaint = Mutex<String?>(nil)
     private let snapshots = Mutex<[NodeID: SharedStateChecker]>([:])
     /// Whether a machine has neither a hash nor an encoding. Known after the first start.
     private let isOpaque = Mutex(false)
@@ -24,12 +27,19 @@ final class ReplicaComparison: Sendable {
         values.withLock { $0.started(machine) }
     }
 
+    func answered(_ response: [UInt8], to index: LogIndex, on id: NodeID) {
+        guard let complaint = responses.withLock({ $0.look(at: response, to: index, of: id) }) else { return }
+        responseComplaint.withLock { $0 = $0 ?? complaint }
+    }
+
     /// - Parameter hasLateSnapshots: whether the server applies entries between preparing and writing a snapshot.
     func observer(of id: NodeID, hasLateSnapshots: Bool) -> StateObserver {
         { [self] machine, index, occasion in
             let count = Int(index.rawValue)
             let complaint = occasion == .prepared ? nil : look(at: machine, after: count, of: id)
-            if let complaint, occasion == .applied { return fail(complaint) }
+            if occasion == .applied, let complaint = complaint ?? responseComplaint.withLock({ $0 }) {
+                return fail(complaint)
+            }
             guard complaint != nil || hasLateSnapshots && sharesState(machine, occasion, of: id) else { return }
             // The same server has reported its state at this entry before, so only the snapshot differs.
             fail(

@@ -16,13 +16,14 @@ public import RaftCore
 ///
 /// Raft's invariants are checked after every step, as in `conclave sim`. A violation fails the simulation. If your
 /// state machine is a `CodableStateMachine` or has a `contentHash`, replicas and snapshots are compared after the same
-/// entries, even across restarts. This finds an `apply` that uses random numbers, for example. Check everything else
-/// with `Simulation.fail` or `LinearizabilityChecker`.
+/// entries, even across restarts. So are the responses of any state machine. This finds an `apply` that uses random
+/// numbers, for example. Check everything else with `Simulation.fail` or `LinearizabilityChecker`.
 public final class SimulatedCluster<Machine: StateMachine>: Sendable {
     /// All nodes, each of which is a voter.
     public let nodes: [NodeID]
     let site: ClusterSite
     private let usesLeaseReads: Bool
+    private let aimedFaults: AimedFaults<Machine>
     private let servers: [NodeID: SimulatedServer<Replica>]
     /// Nil if the cluster is scripted.
     private let programs: SimulatedNodes<Machine>?
@@ -120,7 +121,9 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
             wrapTransport: wrapTransport
         )
         timeout = .seconds(10) + sample.options.requestTimeout
-        let comparison = ReplicaComparison(simulation)
+        let comparison = ReplicaComparison<Machine>(simulation)
+        let aimedFaults = AimedFaults<Machine>(simulation)
+        self.aimedFaults = aimedFaults
         let programs = setUp.map { SimulatedNodes(setUp: $0) }
         self.programs = programs
         var servers: [NodeID: SimulatedServer<Replica>] = [:]
@@ -131,10 +134,19 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
                 founders: nodes.contains(id) ? founders : .unknown,
                 at: site,
                 on: "node-\(id.rawValue)",
-                configure: { configuration in
+                configure: { [world = simulation.world] configuration in
                     configureServer(&configuration)
-                    if !isScripted { configuration.own = MemberRecord(id) }
                     configuration.hooks?.onState = comparison.observer(of: id, hasLateSnapshots: !isScripted)
+                    guard !isScripted else { return }
+                    configuration.own = MemberRecord(id)
+                    configuration.hooks?.onSubmit = { command in
+                        world.tellCall("submits", command, to: "node-\(id.rawValue)")
+                        aimedFaults.commandIsSubmitted()
+                    }
+                    configuration.hooks?.onResponse = { response, index, isAwaited in
+                        comparison.answered(response, to: index, on: id)
+                        return !(isAwaited && aimedFaults.losesResponse(on: id))
+                    }
                 },
                 makeMachine: {
                     let empty = machine(id)
@@ -169,14 +181,14 @@ extension SimulatedCluster {
     ///
     /// - Throws: `NotDone`, at once if the node is down; the other errors of `RaftClient.submit`.
     public func submit(_ command: [UInt8], to node: NodeID) async throws -> Machine.Response {
-        try await submit(command, to: node, shownAs: command)
+        try await client(of: node, for: command, shownAs: command).submit(command, timeout: timeout)
     }
 
     /// - Parameter value: stands for the command in a story.
-    private func submit(_ command: [UInt8], to node: NodeID, shownAs value: Any) async throws -> Machine.Response {
+    private func client(of node: NodeID, for command: [UInt8], shownAs value: Any) throws -> RaftClient<Machine> {
         guard Machine.canApply(command[...]) else { throw NotDone(.unreadable) }
-        simulation.world.tellCall("submits", value, to: name(node))
-        return try await client(of: node).submit(command, timeout: timeout)
+        if !member(node).isUp { simulation.world.tellCall("submits", value, to: name(node) + ", which is down") }
+        return try client(of: node)
     }
 
     /// Sends a node a linearizable query: its answer includes every command that was answered before.
@@ -199,7 +211,8 @@ extension SimulatedCluster where Machine: CodableStateMachine {
     ///
     /// - Throws: the errors of the overload that takes bytes; any error from encoding or decoding the command.
     public func submit(_ command: Machine.Command, to node: NodeID) async throws -> Machine.Response {
-        try await submit(Machine.encode(command: command), to: node, shownAs: command)
+        let client = try client(of: node, for: Machine.encode(command: command), shownAs: command)
+        return try await client.submit(command, timeout: timeout)
     }
 }
 
@@ -220,13 +233,17 @@ extension SimulatedCluster {
     /// drift. Links are cut, thin or lossy. Most faults hit the leader. A repair of the network also repairs the links
     /// that you have cut.
     ///
+    /// Further faults are aimed at commands: a response is lost, a node crashes between a commit and its response, or
+    /// the leader is replaced before it notices.
+    ///
     /// Up to 4.5 s pass between two faults or repairs. If `duration` is under 8 s, these gaps shrink in proportion.
     ///
     /// `Simulation.explore` removes the faults that a failure does not need, and reports the others.
     public func injectFaults(for duration: Duration) {
         // The options may promise a smaller drift than that of the faults.
         let weights = FaultKind.survivable.filter { $0.key != .clockRate || !usesLeaseReads }
-        startFaults(weights, for: duration, lease: .seconds(1))
+        let driver = startFaults(weights, for: duration, lease: .seconds(1))
+        aimedFaults.begin(on: self, with: driver, for: duration)
     }
 
     /// The machine of a node, to pause it, slow its disk or change its clock. To crash it, use `kill` or `cutPower`.

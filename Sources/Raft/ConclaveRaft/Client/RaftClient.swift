@@ -14,6 +14,8 @@ public final class RaftClient<Machine: StateMachine>: Sendable {
     }
     /// Whether nodes are added with their ports.
     let usesAddresses: Bool
+    /// See `ServerHooks`.
+    let onSubmit: (@Sendable (Any) -> Void)?
 
     /// - Parameters:
     /// - nodes: at least one. If a node knows no leader or does not answer, the next one is used.
@@ -22,11 +24,13 @@ public final class RaftClient<Machine: StateMachine>: Sendable {
     public init(_ nodes: [RaftNode<Machine>], in system: ActorSystem) throws {
         precondition(!nodes.isEmpty, "a client needs a node")
         usesAddresses = nodes[0].server.usesAddresses
+        onSubmit = nodes[0].server.hooks?.onSubmit
         requester = try ClientRequester(nodes.map(\.server), in: system)
     }
 
     package init(_ server: RaftServer<Machine>, in system: ActorSystem) throws {
         usesAddresses = server.usesAddresses
+        onSubmit = server.hooks?.onSubmit
         requester = try ClientRequester([server], in: system)
     }
 
@@ -39,7 +43,8 @@ public final class RaftClient<Machine: StateMachine>: Sendable {
     ///   early enough; `OutcomeUnknown` if it may have been applied; `AnswerLost` if it was applied but its response is
     ///   lost.
     public func submit(_ command: [UInt8], timeout: Duration = .seconds(5)) async throws -> Machine.Response {
-        try await submit(checked: command, version: Self.check(command), timeout: timeout)
+        onSubmit?(command)
+        return try await submit(checked: command, version: Self.check(command), timeout: timeout)
     }
 
     /// Returns the version of the state machine that the command needs.

@@ -7,6 +7,7 @@ struct AppliedState<Machine: StateMachine> {
     var sessions = SessionTable()
     var configuration: Configuration
     var last = LogPosition.start
+    var onResponse: ResponseObserver?
 
     var memoryBytes: Int { machine.memoryBytes + sessions.memoryBytes }
 }
@@ -90,11 +91,11 @@ extension AppliedState {
             sessions.end(session)
             if let completion { unsafeDowncast(completion, to: SessionCompletion.self).succeed(session) }
         case .sessionCommand(let label):
-            let result = try applyOnce(label, command, at: index)
+            let result = try applyOnce(label, command, at: index, isAwaited: completion != nil)
             guard let completion else { return }
             switch result {
             case .success(let response): succeed(completion, response, status)
-            case .failure(let refusal): completion.fail(.session(refusal))
+            case .failure(let error): completion.fail(error)
             }
         }
     }
@@ -103,17 +104,19 @@ extension AppliedState {
     private mutating func applyOnce(
         _ label: SessionCommand,
         _ command: ArraySlice<UInt8>,
-        at index: LogIndex
-    ) throws -> Result<Machine.Response, SessionRefusal> {
+        at index: LogIndex,
+        isAwaited: Bool
+    ) throws -> Result<Machine.Response, RaftError> {
         switch sessions.admit(label) {
         case .answered(let answer):
             // The state does not depend on this. An error would stop every server here, also after each restart.
-            return Result { try Machine.decode(response: answer) }.mapError { _ in .answerForgotten }
-        case .refused(let refusal): return .failure(refusal)
+            return Result { try Machine.decode(response: answer) }.mapError { _ in .session(.answerForgotten) }
+        case .refused(let refusal): return .failure(.session(refusal))
         case .new:
             let response = try machine.apply(command, at: index, wantsResponse: true)
-            sessions.record(Machine.encode(response), of: label)
-            return .success(response)
+            let encoded = Machine.encode(response)
+            sessions.record(encoded, of: label)
+            return onResponse?(encoded, index, isAwaited) == false ? .failure(.timeout) : .success(response)
         }
     }
 }

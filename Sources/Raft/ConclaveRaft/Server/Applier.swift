@@ -63,8 +63,7 @@ struct Applier<Machine: StateMachine>: Behavior {
     private let snapshots: ActorRef<SnapshotMessage>
     private let status: StatusBoard
     private let snapshotThread: SnapshotThread?
-    private let onChange: (@Sendable () -> Void)?
-    private let onState: StateObserver?
+    private let hooks: ServerHooks?
     /// Nil without a memory limit.
     private let copies: StateCopies?
     /// How long entries may wait for the memory of a copy. Nil means until it is freed.
@@ -91,7 +90,6 @@ struct Applier<Machine: StateMachine>: Behavior {
     ///   - fresh: a machine that has applied nothing, for restoring later snapshots.
     ///   - overdueLimitTicks: how long to run reads after their deadline, before further such reads fail.
     ///   - onNearLimit: called with the state's size when `alarm` is due.
-    ///   - onChange: called at the start, and after each change of `state`.
     init(
         _ state: AppliedState<Machine>,
         fresh: Machine,
@@ -104,8 +102,7 @@ struct Applier<Machine: StateMachine>: Behavior {
         pauseLimit: Duration? = nil,
         alarm: StateAlarm? = nil,
         onNearLimit: @escaping @Sendable (Int) -> Void = { _ in },
-        onChange: (@Sendable () -> Void)? = nil,
-        onState: StateObserver? = nil
+        hooks: ServerHooks? = nil
     ) {
         self.state = state
         self.fresh = fresh
@@ -118,8 +115,8 @@ struct Applier<Machine: StateMachine>: Behavior {
         self.pauseLimit = pauseLimit
         self.alarm = alarm
         self.onNearLimit = onNearLimit
-        self.onChange = onChange
-        self.onState = onState
+        self.hooks = hooks
+        self.state.onResponse = hooks?.onResponse
     }
 
     private var applied: LogIndex { state.last.index }
@@ -238,13 +235,13 @@ struct Applier<Machine: StateMachine>: Behavior {
 
     private mutating func prepareJob(_ myself: ActorRef<ApplierMessage>) throws -> SnapshotJob {
         let (copy, release) = try prepare(myself)
-        if let onState { copy.read { onState($0, applied, .prepared) } }
+        if let onState = hooks?.onState { copy.read { onState($0, applied, .prepared) } }
         return SnapshotJob(
             metadata: SnapshotMetadata(last: state.last, configuration: state.configuration),
             sessions: state.sessions.encoded(),
-            writeState: { [onState, applied] write in
+            writeState: { [hooks, applied] write in
                 try copy.read { machine in
-                    onState?(machine, applied, .writing)
+                    hooks?.onState?(machine, applied, .writing)
                     try machine.writeSnapshot(write)
                 }
             },
@@ -295,6 +292,7 @@ struct Applier<Machine: StateMachine>: Behavior {
             state = AppliedState(machine: fresh, configuration: state.configuration)
             state = try AppliedState(fresh, snapshot: info, from: files)
         }
+        state.onResponse = hooks?.onResponse
         publish()
         checkSize(context)
         let messages = postponed
@@ -308,8 +306,8 @@ struct Applier<Machine: StateMachine>: Behavior {
         status.setStateBytesAtSnapshot(state.memoryBytes)
         status.setLogTime(state.sessions.time)
         status.setVersionInUse(state.sessions.versionInUse)
-        onChange?()
-        if applied > .zero { onState?(state.machine, applied, .applied) }
+        hooks?.onReplicaChange?()
+        if applied > .zero { hooks?.onState?(state.machine, applied, .applied) }
     }
 
     private mutating func checkSize(_ context: borrowing Context<ApplierMessage>) {
@@ -345,8 +343,8 @@ struct Applier<Machine: StateMachine>: Behavior {
         try state.machine.batchEnded()
         status.setApplied(applied, sizeBytes: state.memoryBytes)
         checkSize(context)
-        onChange?()
-        onState?(state.machine, applied, .applied)
+        hooks?.onReplicaChange?()
+        hooks?.onState?(state.machine, applied, .applied)
         consensus?.send(.applied)
         if !waiting.isEmpty { answerWaiting() }
     }

@@ -16,6 +16,7 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
     let applier: ActorRef<ApplierMessage>
     let snapshots: ActorRef<SnapshotMessage>
     private let reachesOtherHosts: Bool
+    let hooks: ServerHooks?
     package let status: StatusBoard
     package let disk: DiskGauge
     /// Nil means no limit.
@@ -116,6 +117,7 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
         applier = references.applier
         snapshots = references.snapshots
         reachesOtherHosts = transport.reachesOtherHosts
+        hooks = configuration.hooks
         Self.report(failuresOf: node, in: system, to: configuration.onFailure)
     }
 

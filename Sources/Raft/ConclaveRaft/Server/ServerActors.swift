@@ -68,8 +68,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                 pauseLimit: pauseLimit,
                 alarm: options.memoryLimit.map { StateAlarm(limitBytes: $0.stateBytes, replaying: logEnd) },
                 onNearLimit: configuration.onNearStateLimit,
-                onChange: onChange,
-                onState: configuration.hooks?.onState
+                hooks: configuration.hooks
             )
         }
         if let onChange { ActorHandle(applier).watch { _ in onChange() } }

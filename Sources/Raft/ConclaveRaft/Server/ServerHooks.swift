@@ -1,3 +1,5 @@
+package import RaftCore
+
 /// All that simulations and tests add to a server.
 package struct ServerHooks: Sendable {
     /// Observes and may change the messages to the server's actors.
@@ -6,6 +8,10 @@ package struct ServerHooks: Sendable {
     package var onReplicaChange: (@Sendable () -> Void)?
     /// Called after each batch and restore, and for each snapshot.
     package var onState: StateObserver?
+    /// Called with each command that a `RaftClient` submits to this server, as its caller has passed it.
+    package var onSubmit: (@Sendable (Any) -> Void)?
+    /// Called when a session's command is first applied.
+    package var onResponse: ResponseObserver?
     /// Whether `writeSnapshot` gets no thread of its own.
     package var writesSnapshotsInline = false
     /// Draws the time between preparing a snapshot and writing it, because a simulated handler takes no time.
@@ -13,3 +19,6 @@ package struct ServerHooks: Sendable {
 
     package init(probe: (any ServerProbe)? = nil) { self.probe = probe }
 }
+
+/// Receives an encoded response and its entry. Returns false to lose the response, so that the client repeats.
+package typealias ResponseObserver = @Sendable ([UInt8], LogIndex, _ isAwaited: Bool) -> Bool
