@@ -39,15 +39,12 @@ public struct LinearizabilityReport<Model: SequentialModel>: Sendable, CustomStr
             case .linearizable: "linearizable\n"
             case .violation(let violation): "\(violation)"
             case .undecided where answered == 0: "undecided: no operation was answered\n"
-            case .undecided(let keys): "undecided: the search reached its limit for \(Self.list(keys))\n"
+            case .undecided(let keys): "undecided: the search reached its limit for \(list(keys))\n"
             }
         return finding + "operations: \(answered) answered, \(failed) without effect, \(unknown) with unknown outcome; "
-            + "keys: \(keyCount)" + (untestedKeys.isEmpty ? "" : "; without any answer: \(Self.list(untestedKeys))")
+            + "keys: \(keyCount)" + (untestedKeys.isEmpty ? "" : "; without any answer: \(list(untestedKeys))")
     }
 
-    private static func list(_ keys: [String]) -> String {
-        keys.prefix(5).map(\.excerpt).joined(separator: ", ") + (keys.count > 5 ? " and \(keys.count - 5) more" : "")
-    }
 }
 
 extension LinearizabilityChecker {
@@ -55,4 +52,21 @@ extension LinearizabilityChecker {
     public func report(on history: History<Model>) -> LinearizabilityReport<Model> {
         LinearizabilityReport(check(history), history)
     }
+}
+
+extension LinearizabilityVerdict: CustomStringConvertible {
+    /// A sentence, or the description of the violation.
+    public var description: String {
+        switch self {
+        case .linearizable: "the history is linearizable"
+        case .violation(let violation): "\(violation)"
+        case .undecided([]): "the history is undecided, because it has no operation"
+        case .undecided(let keys):
+            "the history of \(list(keys)) is undecided: no operation was answered, or the search reached its limit"
+        }
+    }
+}
+
+private func list(_ keys: [String]) -> String {
+    keys.prefix(5).map(\.excerpt).joined(separator: ", ") + (keys.count > 5 ? " and \(keys.count - 5) more" : "")
 }

@@ -446,9 +446,11 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
             simulation.note(text)
             throw Complaint(text)
         }
-        #expect(failure.description.split(separator: "\n").count == 4)
-        #expect(failure.description.ranges(of: #"<b>\u001b[2J\n&"#).count == 4)
-        #expect(failure.html.ranges(of: #"&lt;b&gt;\u001b[2J\n&amp;"#).count == 4)
+        // The error gets a second line, and the note a space.
+        #expect(failure.description.split(separator: "\n").count == 5)
+        #expect(failure.description.ranges(of: #"<b>\u001b[2J\n&"#).count == 2)
+        #expect(failure.description.ranges(of: #"<b>\u001b[2J"#).count == 4)
+        #expect(failure.html.ranges(of: #"&lt;b&gt;\u001b[2J"#).count == 4)
         #expect(!failure.html.contains("<b>") && !failure.html.contains("\u{1B}"))
     }
 

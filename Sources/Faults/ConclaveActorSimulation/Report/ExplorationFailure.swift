@@ -8,7 +8,11 @@ public struct ExplorationFailure: Error, CustomStringConvertible {
     public let cause: any Error
     /// The code to pass to ``Simulation/explore(replaying:_:)``. Nil if no single run shows the failure.
     public let replayCode: String?
+    private static let detailLimit = 12
+
     private let headline: String
+    /// The further lines of a cause that has line breaks.
+    private var details: [String] = []
     private let story: Story?
     private let advice: String
 
@@ -25,7 +29,11 @@ public struct ExplorationFailure: Error, CustomStringConvertible {
         self.seed = seed
         self.cause = cause
         self.story = story
-        let text = if case .violation(let complaint) = cause as? SimulationError { complaint } else { "\(cause)" }
+        let lines = Self.text(of: cause).split(whereSeparator: \.isNewline).map(String.init)
+        let text = lines.first ?? ""
+        // The mark keeps a line from passing for one of the story.
+        details = lines.dropFirst().prefix(Self.detailLimit).map { "  | " + $0.printable(limitBytes: 200) }
+        if lines.count > Self.detailLimit + 1 { details[Self.detailLimit - 1] = "  | ... `cause` has the rest" }
         let hint = suspect.map { " (\($0) may wait for real time, as in Task.sleep)" } ?? ""
         headline = "Run \(runs) failed: " + text.printable(limitBytes: 1_000) + hint.printable(limitBytes: 300)
         replayCode = isRepeatable ? replay?.description : nil
@@ -35,6 +43,13 @@ public struct ExplorationFailure: Error, CustomStringConvertible {
             ? "To repeat it, call Simulation.explore(\(call)) with the same body."
             : "Seed \(seed) does not repeat this run. Look for real clocks, random numbers, the order of a Set or a "
                 + "Dictionary, and state that outlives a run."
+    }
+
+    private static func text(of cause: any Error) -> String {
+        if case .violation(let complaint) = cause as? SimulationError { return complaint }
+        // A library cannot import this type, and its description lists its fields.
+        guard String(reflecting: type(of: cause)) == "Testing.ExpectationFailedError" else { return "\(cause)" }
+        return "a #require has failed. Swift Testing reports its condition and its line"
     }
 
     /// For conditions of `sometimes` that have held in no run.
@@ -64,8 +79,10 @@ public struct ExplorationFailure: Error, CustomStringConvertible {
     ///
     /// It is for people, and its form may change. Control characters in names and messages are escaped.
     public var description: String {
-        ([headline] + (story?.text(lineLimit: 28) ?? []) + [advice]).joined(separator: "\n")
+        ([headline] + details + (story?.text(lineLimit: 28 - details.count) ?? []) + [advice]).joined(separator: "\n")
     }
+
+    private var detailsHTML: String { details.map(\.htmlEscaped).joined(separator: "\n") }
 
     /// The report as a web page with a sequence diagram of at most 200 lines. It has no scripts and loads nothing.
     public var html: String {
@@ -87,7 +104,7 @@ public struct ExplorationFailure: Error, CustomStringConvertible {
         .life { stroke: #ccc }
         .arrow { fill: none; stroke: #111; marker-end: url(#tip) }
         </style>
-        <h1>\(headline.htmlEscaped)</h1>
+        <h1>\(headline.htmlEscaped)</h1>\(details.isEmpty ? "" : "<pre>\(detailsHTML)</pre>")
         <p>\(advice.htmlEscaped)</p>
         \(story?.sequenceDiagram ?? "")
         </html>

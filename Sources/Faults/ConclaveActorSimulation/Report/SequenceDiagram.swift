@@ -50,7 +50,7 @@ extension Story {
                 image += label(line.fullText, x: x(participant) + 10, y: y, "event")
             case .fault: image += label(sentence(line, names), x: Self.margin, y: y, "fault")
             case .work: image += label(sentence(line, names), x: Self.margin, y: y, "work")
-            case .delay, .note, .gap: image += label(sentence(line, names), x: Self.margin, y: y, "event")
+            case .delay, .election, .note, .gap: image += label(sentence(line, names), x: Self.margin, y: y, "event")
             }
         }
         return

@@ -10,6 +10,11 @@ extension SimulatedWorld {
         locked { $0.addToStory(.event(of: $0.explored?.running ?? Participants.test), text) }
     }
 
+    /// Adds the result of an election to the story of an explored run.
+    package func tellElection(of server: String, term: UInt64) {
+        locked { $0.addToStory(.election, "\(server) becomes the leader of term \(term)") }
+    }
+
     /// Called before the handler of a durable actor. Returns whether the story needs its turn.
     package func noteTurn() -> Bool {
         locked { state in

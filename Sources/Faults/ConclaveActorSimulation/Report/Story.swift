@@ -13,6 +13,7 @@ struct Story: Sendable {
             /// A turn of the durable actor with this name, or an attempt of the job.
             case work(of: String)
             case fault
+            case election
             case note
             /// Stands for lines that are left out.
             case gap
@@ -20,7 +21,7 @@ struct Story: Sendable {
             var subject: Int? {
                 switch self {
                 case .message(let participant, _), .event(let participant), .turn(let participant): participant
-                case .delay, .work, .fault, .note, .gap: nil
+                case .delay, .work, .fault, .election, .note, .gap: nil
                 }
             }
         }
@@ -48,7 +49,8 @@ struct Story: Sendable {
 
         var shortened: Line {
             var line = self
-            line.text = text.printable(limitBytes: turn == nil ? 160 : 240)
+            if kind == .note { line.text = text.split(whereSeparator: \.isNewline).joined(separator: " ") }
+            line.text = line.text.printable(limitBytes: turn == nil ? 160 : 240)
             return line
         }
     }
@@ -278,7 +280,7 @@ struct Story: Sendable {
         case .message(let sender, let receiver): [sender, receiver]
         case .event(let participant), .turn(let participant): [participant]
         case .delay(let ready): Array(ready.filter { participants[$0].role == .user }.prefix(3))
-        case .work, .fault, .note, .gap: []
+        case .work, .fault, .election, .note, .gap: []
         }
     }
 
@@ -291,6 +293,7 @@ struct Story: Sendable {
         case .delay:
             "the machine is busy: time passes before \(who.isEmpty ? "actors" : who.joined(separator: ", ")) can run"
         case .fault: "FAULT: \(line.text)"
+        case .election: line.text
         case .note: "note: \(line.text)"
         case .gap: "... \(line.text)"
         }

@@ -175,6 +175,19 @@ extension SimulatedCluster {
     /// The node since its last start, to read it locally or to watch a query; nil if it is down.
     public func node(_ id: NodeID) -> RaftNode<Machine>? { member(id).isUp ? programs?[id]?.node : nil }
 
+    /// Runs your program beside each node, now and after each restart, and lets the test reach it.
+    ///
+    /// - Parameter setUp: spawns your actors in the node's system, and returns what the test needs, such as a
+    ///   reference. A crash ends the actors.
+    /// - Throws: any error from `setUp`.
+    public func startProgram<Program: Sendable>(
+        _ setUp: @escaping @Sendable (RaftNode<Machine>, ActorSystem) throws -> Program
+    ) throws -> SimulatedPrograms<Program> {
+        guard let programs else { preconditionFailure("a scripted cluster runs no programs") }
+        let number = try programs.add { try setUp($0, $1) }
+        return SimulatedPrograms { programs[$0]?.results[number].flatMap { $0 as? Program } }
+    }
+
     /// Applies a command through the client of one of the nodes. Call this in the body of `Simulation.run`.
     ///
     /// The client tries for 10 s of virtual time plus the `requestTimeout`, and applies the command at most once.

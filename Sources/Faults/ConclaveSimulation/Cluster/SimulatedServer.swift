@@ -28,6 +28,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
 
     let id: NodeID
     let diskFaults = DiskFaults()
+    private let name: String
     private let site: ClusterSite
     private let founders: Configuration
     private let firstIncarnation: UInt64
@@ -57,6 +58,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         onRefusal: (@Sendable (any Error) -> Void)? = nil
     ) throws {
         self.id = id
+        self.name = name
         self.founders = founders
         firstIncarnation = incarnation
         self.site = site
@@ -145,7 +147,11 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
             self?.failed(start: start, reason)
         }
         let tell = configuration.onEvent
-        configuration.onEvent = { [weak simulation = site.simulation, story = site.story, id] event in
+        let hasPeers = founders.voters != [id]
+        configuration.onEvent = { [weak simulation = site.simulation, story = site.story, id, name] event in
+            if hasPeers, case .roleChanged(.leader, let term) = event {
+                simulation?.world.tellElection(of: name, term: term.rawValue)
+            }
             story.note(event, of: id)
             simulation?.world.noteDetail("\(id) \(event.traceText)")
             tell(event)
