@@ -173,9 +173,9 @@ let package = Package(
         .target(
             name: "ConclaveSimulation",
             dependencies: [
-                "Conclave", "ConclaveActorSimulation", "ConclaveBytes", "ConclaveCluster", "ConclaveFaultLanguage",
-                "ConclaveLinearizability", "ConclaveNet", "ConclavePlantedBugs", "ConclaveRaft", "ConclaveRaftLog",
-                "ConclaveRemote", "ConclaveText", "RaftCore",
+                "Conclave", "ConclaveActorSimulation", "ConclaveBytes", "ConclaveCluster", "ConclaveClusterState",
+                "ConclaveFaultLanguage", "ConclaveLinearizability", "ConclaveNet", "ConclavePlantedBugs",
+                "ConclaveRaft", "ConclaveRaftLog", "ConclaveRemote", "ConclaveText", "RaftCore",
             ],
             path: "Sources/Faults/ConclaveSimulation"
         ),

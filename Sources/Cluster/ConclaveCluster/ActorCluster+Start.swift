@@ -1,7 +1,7 @@
 public import Conclave
 import ConclaveClusterState
 import ConclaveNet
-import ConclaveRaft
+package import ConclaveRaft
 import ConclaveRaftLog
 import Dispatch
 import RaftCore
@@ -127,10 +127,7 @@ private struct OpenedServer: Sendable {
         handshake.timing.electionNanoseconds = options.remote.patience.nanoseconds / 2  // see `linkPatience`
         var links = TCPTransport.Configuration(handshake: handshake, peers: [:])
         links.acceptsStrangers = true
-        // A server with other data may run under a member's id, and must not answer the calls for that member.
-        links.admits = { [status = node.server.status] peer in
-            status.current.configuration.record(of: peer.node)?.incarnation ?? peer.incarnation == peer.incarnation
-        }
+        links.admits = { [status = node.server.status] in status.current.admitsActors(of: $0) }
         links.routes = actorRoutes
         // A server of release 0.2.0 states no timing, and expects an answer within 3 s.
         links.patience = options.remote.patience
@@ -142,6 +139,13 @@ private struct OpenedServer: Sendable {
         let failures = TLSFailureLog(options.id, links: "the actors' link", in: system)
         links.onEvent = { failures.note($0) }
         return (node, address.description, TCPTransport(listeningOn: actorPort.socket, links, events: events))
+    }
+}
+
+extension RaftStatus {
+    /// A server with other data may run under a member's id, and must not answer the calls for that member.
+    package func admitsActors(of peer: Handshake) -> Bool {
+        configuration.record(of: peer.node)?.incarnation ?? peer.incarnation == peer.incarnation
     }
 }
 

@@ -316,6 +316,6 @@ extension ClusterMachine {
             inboxLimit: durable.inboxLimit,
             feedLimits: durable.feedLimits
         )
-        self.init(settings, clock: clock, countedBytes: durable.countedBytes, onBrokenTable: durable.onBrokenTable)
+        self.init(settings, clock: clock, hooks: durable.hooks)
     }
 }

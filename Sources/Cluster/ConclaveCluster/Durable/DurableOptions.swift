@@ -5,14 +5,6 @@ package struct DurableOptions: Sendable {
     static let defaultRouterLimit = 10_000
     static let defaultKeyLimitBytes = 128 << 20
 
-    /// Called with the actor's name if a handler sends a message without its `Turn`. Works only in a simulation.
-    package var onDirectSend: (@Sendable (String) -> Void)?
-    /// If set, each turn of `receiveReadOnly` is checked. Called with the actor's name if the state has changed.
-    package var onChangingRead: (@Sendable (String) -> Void)?
-    /// If set, the replica recounts its table from time to time. Called with each `brokenInvariant`.
-    package var onBrokenTable: (@Sendable (String) -> Void)?
-    /// Whether a simulation sets `onBrokenTable`. A test that counts the costs of a server turns it off.
-    package var recountsTable = true
     package var feedLimits = FeedLimits()
     /// An actor stays decoded for one to two times this many ticks after its last turn.
     package var idleTicks = 300
@@ -30,17 +22,18 @@ package struct DurableOptions: Sendable {
     var gateLimit = 4096
     /// False in a simulation, which can start no second system.
     var hasThreads = false
-    /// Decides which surprises happen. Nil outside of simulations.
-    package var surprises: Surprise.Source?
-    /// Chooses the moments at which a running attempt offers surprises. Nil outside of an exploration.
-    package var surpriseSeed: UInt64?
-    /// Turns the size of the replica into the size that counts toward the memory limit. Nil outside of simulations.
-    package var countedBytes: (@Sendable (Int) -> Int)?
     var instrument: (any DurableInstrument)?
-    package var witness: (any DurableWitness)?
+    /// Nil outside of simulations.
+    package private(set) var hooks: DurableHooks?
     /// Of a caller's message, and of its answers.
     var messageLimitBytes = DurableLimit.messageBytes
 
     /// Of an encoded job, and of the message for its outcome. A server of release 0.3.0 needs the rest of a call.
     var jobLimitBytes: Int { min(JobLimit.bytes, messageLimitBytes - 4096) }
+
+    package mutating func changeHooks(_ change: (inout DurableHooks) -> Void) {
+        var changed = hooks ?? DurableHooks()
+        change(&changed)
+        hooks = changed
+    }
 }

@@ -17,7 +17,7 @@ extension JobRunner {
 
     /// How long the claim's worker waits before the work. The attempt may time out meanwhile.
     func lateness(of record: JobRecord) -> Duration? {
-        guard let surprises = registry.options.surprises, record.needsSlot, let backoff = backoff(of: record)
+        guard let surprises = registry.options.hooks?.surprises, record.needsSlot, let backoff = backoff(of: record)
         else { return nil }
         return surprises(Surprise(.lateAttempt, record.job, aftermath: backoff))
     }
@@ -30,7 +30,7 @@ extension JobRunner {
     }
 
     mutating func delayCancellations(in update: inout JobUpdate, _ context: borrowing Context<Message>) {
-        guard let surprises = registry.options.surprises else { return }
+        guard let surprises = registry.options.hooks?.surprises else { return }
         for index in update.claims.indices {
             guard let record = update.claims[index].record, record.isCancelled, record.end == nil,
                 let token = record.claim?.token, let worker = workers[token], core.works[token]?.cancellation == nil
@@ -50,7 +50,8 @@ extension JobRunner {
     {
         let claim = worker.claim
         if let kind = worker.endedBy { return replaces(exit, of: claim, after: kind) }
-        guard let surprises = registry.options.surprises, case .returned(let value) = exit, claim.record.needsSlot,
+        guard let surprises = registry.options.hooks?.surprises, case .returned(let value) = exit,
+            claim.record.needsSlot,
             core.works[claim.token]?.cancellation == nil
         else { return false }
         if let delay = surprises(Surprise(.lateResult, claim.record.job)) {
@@ -75,12 +76,12 @@ extension JobRunner {
         if let backoff = backoff(of: record) {
             var surprise = Surprise(.timedOutAttempt, record.job, aftermath: backoff)
             surprise.continuesSeries = record.failures > 0 && core.options.attempts ?? .max <= Self.fewAttempts
-            if registry.options.surprises?(surprise) != nil {
+            if registry.options.hooks?.surprises?(surprise) != nil {
                 core.cancel(claim.token, for: .timeout)
                 return end(claim, .stopped)
             }
         }
-        guard registry.options.surprises?(Surprise(.repeatedAttempt, record.job)) != nil else {
+        guard registry.options.hooks?.surprises?(Surprise(.repeatedAttempt, record.job)) != nil else {
             return end(claim, .returned(value))
         }
         // The attempt counts. A crash would also lose its last checkpoint.

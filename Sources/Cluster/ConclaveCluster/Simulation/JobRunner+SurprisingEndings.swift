@@ -10,11 +10,11 @@ extension JobRunner {
 
     /// Nil outside of an exploration.
     func observer(of claim: RunningClaim, _ context: borrowing Context<Message>) -> AttemptObserver? {
-        guard let seed = registry.options.surpriseSeed else { return nil }
+        guard let seed = registry.options.hooks?.surpriseSeed else { return nil }
         let job = claim.record.job
         let random = (seed.mixed &+ UInt64(job.starter.key.tag) &+ claim.record.attempts).mixed
         let gap = Duration.microseconds(2000 + random % 2000)
-        return AttemptObserver(job, registry.options.witness) {
+        return AttemptObserver(job, registry.options.hooks?.witness) {
             [myself = context.myself, token = claim.token] isFirst in
             myself.send(.surprise(token, .moment(next: isFirst ? gap : nil)))
         }
@@ -27,7 +27,7 @@ extension JobRunner {
         let record = worker.claim.record
         for kind in Surprise.Kind.endings {
             guard let aftermath = aftermath(of: kind, record),
-                let delay = registry.options.surprises?(Surprise(kind, record.job, aftermath: aftermath))
+                let delay = registry.options.hooks?.surprises?(Surprise(kind, record.job, aftermath: aftermath))
             else { continue }
             return cause(kind, of: worker, delay: delay, context)
         }

@@ -20,25 +20,22 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     private var heap = HeapGrowth()
     /// Whether this batch has a command with the leader's time.
     private var hasStamp = false
-    /// See `DurableOptions.countedBytes`.
+    /// See `DurableHooks.countedBytes`.
     private var countedBytes: (@Sendable (Int) -> Int)?
-    /// See `DurableOptions.onBrokenTable`.
+    /// See `DurableHooks.onBrokenTable`.
     private var onBrokenTable: (@Sendable (String) -> Void)?
     private var batchesUntilRecount = 0
     /// The table's time at the latest copy.
     private var copiedAt: Microseconds = 0
+    private var bug: TableBug?
 
     package init(clock: AgreedClock = AgreedClock()) { replicaView = ReplicaView(clock: clock) }
 
-    init(
-        _ settings: DurableTable.Settings,
-        clock: AgreedClock,
-        countedBytes: (@Sendable (Int) -> Int)?,
-        onBrokenTable: (@Sendable (String) -> Void)?
-    ) {
+    init(_ settings: DurableTable.Settings, clock: AgreedClock, hooks: DurableHooks?) {
         self.init(clock: clock)
-        self.countedBytes = countedBytes
-        self.onBrokenTable = onBrokenTable
+        countedBytes = hooks?.countedBytes
+        onBrokenTable = hooks?.onBrokenTable
+        bug = hooks?.tableBug
         durable.settings = settings
     }
 
@@ -64,6 +61,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
             let sizeBytes = durable.sizeBytes
             // The next command probably adds as much.
             defer { heap.expect(bytes: durable.sizeBytes - sizeBytes) }
+            if let bug { return try bug.apply(command, to: &durable, at: time, state.ownership, &output) }
             return try durable.apply(command, at: time, state.ownership, &output)
         }
         let command = try ClusterCommand(decoding: command)

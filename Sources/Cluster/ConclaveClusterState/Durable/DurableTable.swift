@@ -1,5 +1,3 @@
-import ConclaveFaultSites
-
 /// The durable actors of a cluster. A pure value that every server replicates.
 ///
 /// It stores results, and never runs a handler. Each shard has its own dictionaries, so after a copy for a snapshot a
@@ -114,7 +112,7 @@ package struct DurableTable: Sendable {
             endedHosts = (endedHosts + ended.sorted()).suffix(DurableLimit.endedHosts)
         }
         lanes = lanes.filter {
-            ownership.membership(epoch: $0.key) != nil || endedHosts.contains($0.key) || PlantedBug.noEpochCheck.fires
+            ownership.membership(epoch: $0.key) != nil || endedHosts.contains($0.key)
         }
         map.follow(ownership, counter: &counter)
         jobs.follow(ownership)
@@ -214,7 +212,7 @@ package struct DurableTable: Sendable {
         -> CommitResult
     {
         let actor = commit.actor
-        guard map[actor.shard].epoch == commit.epoch || PlantedBug.noEpochCheck.fires else { return .stale }
+        guard map[actor.shard].epoch == commit.epoch else { return .stale }
         if let handled = commit.afterSends, overtakesSends(of: actor, after: handled) { return .overtakesSend }
         // Most commits only save, and remember a request id. One pass without copies finds that.
         var result = CommitResult.applied
@@ -263,7 +261,7 @@ package struct DurableTable: Sendable {
     /// The owner's clock may be wrong, and its replica may lack the latest sends. So the log decides.
     private func isInOrder(_ commit: Commit, at now: Microseconds) -> Bool {
         guard map.version.ordersInboxes, let inbox = inbox(of: commit.actor), !inbox.timers.isEmpty else { return true }
-        return inbox.isInOrder(commit.steps, at: PlantedBug.ownClock.fires ? .max : now)
+        return inbox.isInOrder(commit.steps, at: now)
     }
 
     mutating func apply(
@@ -406,7 +404,7 @@ package struct DurableTable: Sendable {
 
     private mutating func makeSend(_ message: [UInt8], at now: Microseconds) -> InboxItem {
         var item = InboxItem(id: next(), message: message)
-        if map.version.ordersInboxes, !PlantedBug.timerFirst.fires { item.time = max(now, 1) }
+        if map.version.ordersInboxes { item.time = max(now, 1) }
         return item
     }
 

@@ -1,5 +1,4 @@
 import Conclave
-import ConclaveFaultSites
 import RaftCore
 
 /// Sends and receives the frames of one peer.
@@ -29,8 +28,6 @@ struct PeerBehavior: Behavior {
     private var heartbeat: ActorTimer?
     private var records: [UInt8] = []
     private var messagesReceived = 0
-    /// The last records that were sent, only for `PlantedBug.twiceAfterReconnect`.
-    private var resent: [[UInt8]] = []
 
     private var options: RemoteOptions { peer.directory.options }
 
@@ -89,7 +86,6 @@ struct PeerBehavior: Behavior {
         let session = Session(peer, process: process, messageLimitBytes: limit, actor: context.myself)
         self.session = session
         if !options.errors.isEmpty { session.post(.cancel(reply: FrameRecord.takesEncodedErrors), .none) }
-        for records in resent { _ = send(records) }
         peer.begin(session)
     }
 
@@ -124,7 +120,6 @@ struct PeerBehavior: Behavior {
             hasMore = session.takeRecords(into: &records)
             if records.isEmpty { break }
             sentBytes += send(records)
-            if PlantedBug.twiceAfterReconnect.fires, records.count < 4096 { resent = resent.suffix(15) + [records] }
         }
         if association.isFrameDue { _ = send([]) }
         let received = messagesReceived

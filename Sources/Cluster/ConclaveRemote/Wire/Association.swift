@@ -1,5 +1,4 @@
 import Conclave
-import ConclaveFaultSites
 
 /// Decides which frames of a peer count, and when this side may send. A pure value, with times in nanoseconds.
 ///
@@ -96,7 +95,7 @@ struct Association {
     }
 
     private mutating func count(_ header: FrameHeader, _ recordBytes: Int, _ now: UInt64) -> AssociationEnd? {
-        guard header.sequence == counts.framesReceived || PlantedBug.ignoredGap.fires else { return .gap }
+        guard header.sequence == counts.framesReceived else { return .gap }
         guard header.consumedBytes <= counts.bytesSent else {
             return .malformed("it confirms bytes that were not sent")
         }

@@ -1,6 +1,7 @@
 internal import Conclave
 internal import ConclaveActorSimulation
 internal import ConclaveCluster
+internal import ConclaveClusterState
 internal import ConclaveRaft
 internal import ConclaveRemote
 internal import RaftCore
@@ -35,18 +36,21 @@ struct ActorWorld<Program: Sendable>: Sendable {
         var options = options
         // Half of the seeds decode states often, which shows the faults of a type that loses something on the way.
         if !simulation.seed.isMultiple(of: 2) { options.durable.idleTicks = 1 }
-        options.durable.onDirectSend = { [weak simulation] actor in
-            simulation?.fail("the durable actor \(actor) sent a message directly. Send it through its turn")
-        }
-        options.durable.onChangingRead = { [weak simulation] actor in
-            simulation?.fail("\(actor) encodes differently after receiveReadOnly. Handle that message in receive")
-        }
-        if options.durable.recountsTable {
-            options.durable.onBrokenTable = { [weak simulation] in simulation?.fail("table: \($0)") }
+        options.durable.changeHooks { hooks in
+            hooks.onDirectSend = { [weak simulation] actor in
+                simulation?.fail("the durable actor \(actor) sent a message directly. Send it through its turn")
+            }
+            hooks.onChangingRead = { [weak simulation] actor in
+                simulation?.fail("\(actor) encodes differently after receiveReadOnly. Handle that message in receive")
+            }
+            if hooks.recountsTable {
+                hooks.onBrokenTable = { [weak simulation] in simulation?.fail("table: \($0)") }
+            }
+            if simulation.world.isExplored { hooks.witness = StoryWitness(world: simulation.world) }
+            hooks.tableBug = .planted
         }
         surprises = Surprises(simulation, lease: options.lease)
         surprises?.install(in: &options.durable)
-        if simulation.world.isExplored { options.durable.witness = StoryWitness(world: simulation.world) }
         self.options = options
         self.setUp = setUp
         self.onReplicaChange = onReplicaChange
@@ -148,7 +152,10 @@ final class ActorHost<Program: Sendable>: Sendable {
             address: runsAlone ? "" : Self.address(of: id),
             server: raft,
             replicaView: replicaView,
-            transport: world.network.transport(of: id, on: machine),
+            transport: world.network.transport(of: id, incarnation: raft.identity.incarnation, on: machine) {
+                [status = raft.status] in
+                ActorLinks(sink: $0, status: status)
+            },
             process: world.site.draw { $0.next() },
             in: machine.system
         )

@@ -26,7 +26,7 @@ final class Surprises: Sendable {
 
     func install(in options: inout DurableOptions) {
         options.addSurprises { self.decide($0) }
-        options.surpriseSeed = seed
+        options.changeHooks { $0.surpriseSeed = seed }
         guard !seed.isMultiple(of: 2) else { return }
         options.addSurprises { $0.kind == .lateTimer ? self.timerDelay() : nil }
     }

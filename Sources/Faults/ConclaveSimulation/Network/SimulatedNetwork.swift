@@ -207,7 +207,8 @@ package final class SimulatedNetwork: Sendable {
     package func transport(
         of peer: NodeID,
         incarnation: UInt64 = 0,
-        on machine: SimulatedMachine
+        on machine: SimulatedMachine,
+        wrapSink: @escaping @Sendable (any TransportSink) -> any TransportSink = { $0 }
     ) -> any Transport {
         let generation = state.withLock { state in
             let handshake = Handshake(cluster: 0, node: peer, incarnation: incarnation)
@@ -219,7 +220,7 @@ package final class SimulatedNetwork: Sendable {
             state.endpoints[peer] = endpoint
             return endpoint.generation
         }
-        return SimulatedTransport(self, peer, generation)
+        return SimulatedTransport(self, peer, generation, wrapSink)
     }
 
     /// Closes the connections of a server whose machine crashed. The others notice.
@@ -419,15 +420,22 @@ private final class SimulatedTransport: Transport {
     private let network: SimulatedNetwork
     private let peer: NodeID
     private let generation: Int
+    private let wrapSink: @Sendable (any TransportSink) -> any TransportSink
 
-    init(_ network: SimulatedNetwork, _ peer: NodeID, _ generation: Int) {
+    init(
+        _ network: SimulatedNetwork,
+        _ peer: NodeID,
+        _ generation: Int,
+        _ wrapSink: @escaping @Sendable (any TransportSink) -> any TransportSink
+    ) {
+        self.wrapSink = wrapSink
         self.network = network
         self.peer = peer
         self.generation = generation
     }
 
     func start<Message>(under context: borrowing Context<Message>, sink: any TransportSink) throws {
-        network.connect(peer, generation, sink)
+        network.connect(peer, generation, wrapSink(sink))
     }
 
     func setPeers(_ peers: [NodeID: HostAddress]) {}

@@ -33,7 +33,7 @@ private struct Sack: DurableBehavior {
         init(scale: Int = 1) throws {
             servers = try SimulatedActorCluster(simulation, servers: 1) { options in
                 options.memoryLimitBytes = 64 << 20
-                options.durable.countedBytes = { $0 * scale }
+                options.durable.changeHooks { $0.countedBytes = { $0 * scale } }
             } setUp: { [lines] cluster in
                 cluster.system.onLog(from: .warning) { line in lines.texts.withLock { $0.append(line.text) } }
                 return try cluster.host(Sack.self)

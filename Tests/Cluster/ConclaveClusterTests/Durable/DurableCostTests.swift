@@ -62,7 +62,7 @@ struct DurableCostTests {
     ) throws -> Double {
         let simulation = Simulation(seed: 1)
         let servers = try SimulatedActorCluster(simulation, servers: 1) {
-            $0.durable.recountsTable = false
+            $0.durable.changeHooks { $0.recountsTable = false }
         } setUp: { cluster in
             try cluster.run(Chore.self, options: JobOptions(limit: Self.callers)) { _, _ in 0 }
             return try cluster.host(Chores.self)

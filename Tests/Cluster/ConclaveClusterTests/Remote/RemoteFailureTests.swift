@@ -17,9 +17,11 @@ import Testing
         try RemoteWorld.run(seed: seed) { world in
             let random = Mutex(TestRandom(seed: seed))
             let original = try world.system(2).spawn { RemoteDesk(log: world.log) }
+            let bug = FrameBug()
             world.tamper { frame, _, _ in
                 let dice = random.withLock { $0.below(30) }
-                return dice == 0 ? [] : dice == 1 ? [frame, frame] : [frame]
+                let frames = dice == 0 ? [] : dice == 1 ? [frame, frame] : [frame]
+                return frames.map { frame in frame.withUnsafeBytes { bug?.change($0) } ?? frame }
             }
             // A new proxy starts at the next thousand, so a number must follow its predecessor or be such a start.
             var desk = world.view(original)

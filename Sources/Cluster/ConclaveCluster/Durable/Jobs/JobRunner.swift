@@ -1,6 +1,5 @@
 import Conclave
 import ConclaveClusterState
-import ConclaveFaultSites
 import ConclaveRaft
 
 /// Runs the jobs of one kind on this server: gives `JobRunnerCore` its events, and performs its effects.
@@ -66,7 +65,6 @@ struct JobRunner: Behavior {
         self.registry = registry
         self.jobs = jobs
         core = JobRunnerCore(kind, options, local.own, local.times)
-        core.losesCheckpoints = PlantedBug.lostCheckpoint.fires
         ticker = Ticker(local, standing, replica, sending: .tick)
         log = JobLog(kind, local, registry)
     }

@@ -63,8 +63,6 @@ struct JobRunnerCore {
     let options: JobOptions
     let process: ServerProcess
     let times: LeaseTimes
-    /// The planted bug `lostCheckpoint`.
-    var losesCheckpoints = false
     private var effects: [Effect] = []
     var outbox: JobOutbox
     /// By the claim's token.
@@ -202,7 +200,7 @@ struct JobRunnerCore {
             works[token] = work
         }
         let isCleared = now.microseconds >= work.clearedAt ?? .max
-        guard isCleared || !work.newCheckpoint.isEmpty && !losesCheckpoints else { return }
+        guard isCleared || !work.newCheckpoint.isEmpty else { return }
         report(.running, of: work)
         if isCleared { work.clearedAt = .max }
         work.newCheckpoint = []

@@ -59,7 +59,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
             }
             runnerState.begin(index, at: now)
             let turn =
-                if let surprises = cluster.registry.options.surprises {
+                if let surprises = cluster.registry.options.hooks?.surprises {
                     run(inputs[index], runnerState.replies, with: surprises)
                 } else {
                     run(inputs[index], runnerState.replies)
@@ -90,7 +90,9 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         if let tell = tellWitness.take() {
             tell(WitnessedTurn(turn, of: key, from: input, state: opened?.value))
         } else if case .failed(let error)? = turn.outcome, error.reason == .incompatible {
-            cluster.registry.options.witness?.turnCannotBegin(WitnessedTurn(turn, of: key, from: input, state: nil))
+            cluster.registry.options.hooks?.witness?.turnCannotBegin(
+                WitnessedTurn(turn, of: key, from: input, state: nil)
+            )
         }
         return turn
     }
@@ -136,15 +138,19 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         var state = try opened.take() ?? open()
         defer { replies.discard() }
         let message = try decode(bytes, replies, &isUnreadable)
-        if let witness = cluster.registry.options.witness {
+        if let witness = cluster.registry.options.hooks?.witness {
             tellWitness = witness.turnBegins(message, state: state.value)
         }
         var turn = Turn<Actor>(key: keyText, at: time, in: cluster)
         let sends = SimulatedThread.sendCount
-        defer { if SimulatedThread.sendCount != sends { cluster.registry.options.onDirectSend?(key.description) } }
+        defer {
+            if SimulatedThread.sendCount != sends { cluster.registry.options.hooks?.onDirectSend?(key.description) }
+        }
         let isRead = try state.value.receiveReadOnly(message)
         if isRead {
-            if let report = cluster.registry.options.onChangingRead, !state.isUnchanged { report(key.description) }
+            if let report = cluster.registry.options.hooks?.onChangingRead, !state.isUnchanged {
+                report(key.description)
+            }
         } else {
             if hasChangedInRead(state) { state = try open() }
             try state.value.receive(message, &turn)

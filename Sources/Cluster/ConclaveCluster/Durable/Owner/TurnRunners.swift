@@ -185,7 +185,7 @@ struct TurnRunners {
         let runnerState = RunnerState(isGuarded: isGuarded, in: local.root)
         let owner = context.myself
         let options = SpawnOptions(restart: .temporary)
-        let surprises = durable.surprises
+        let surprises = durable.hooks?.surprises
         let runner =
             if isGuarded {
                 try isolation.system(local, context).spawn(options: options) {

@@ -225,7 +225,7 @@ struct DurableRouter: Behavior {
 
     /// Fails an ask that has not left yet, if an exploration wants that.
     private mutating func isLost(_ pending: PendingCall) -> Bool {
-        guard let surprises = registry.options.surprises, pending.isAwaitedAsk,
+        guard let surprises = registry.options.hooks?.surprises, pending.isAwaitedAsk,
             surprises(Surprise(.lostCall, pending.call.actor)) != nil
         else { return false }
         core.reject(pending, with: .outcomeUnknown)
@@ -239,7 +239,8 @@ struct DurableRouter: Behavior {
         from sender: ServerProcess,
         _ context: borrowing Context<Message>
     ) -> Bool {
-        guard let surprises = registry.options.surprises, case .done = outcome, let pending = core.pendingCalls[number],
+        guard let surprises = registry.options.hooks?.surprises, case .done = outcome,
+            let pending = core.pendingCalls[number],
             pending.isAwaitedAsk
         else { return false }
         if surprises(Surprise(.lostAnswer, pending.call.actor)) != nil {

@@ -37,7 +37,7 @@ struct PendingCall: Sendable {
     }
 
     func finish(_ outcome: CallOutcome, _ local: LocalServer, _ registry: KindRegistry) {
-        if let witness = registry.options.witness {
+        if let witness = registry.options.hooks?.witness {
             let failure: ClusterError? = if case .failed(let failure) = outcome { failure } else { nil }
             witness.callEnds(key: call.actor.key.text, isAsk: !replies.isEmpty, failure: failure)
         }

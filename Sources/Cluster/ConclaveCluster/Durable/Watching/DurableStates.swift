@@ -108,7 +108,7 @@ public struct DurableStates<Actor: DurableBehavior & Sendable>: AsyncSequence, S
             defer { noteEndOfWait() }
             var next = try await iterator.next()
             let cluster = states.cluster
-            if let first = next, let delay = cluster.registry.options.surprises?(Surprise(.lateWatch, actor)) {
+            if let first = next, let delay = cluster.registry.options.hooks?.surprises?(Surprise(.lateWatch, actor)) {
                 try? await cluster.system.clock.sleep(for: delay)
                 if cluster.replica.view.watches.hasState(after: first, of: actor) { next = try await iterator.next() }
             }

@@ -75,7 +75,7 @@ extension DurableOptions {
         _ work: @escaping @Sendable (Input, JobAttempt) async throws -> Value,
         kind: String
     ) -> @Sendable (Input, JobAttempt) async throws -> Value {
-        guard let witness else { return work }
+        guard let witness = hooks?.witness else { return work }
         return { input, attempt in
             let end = witness.attemptBegins(
                 attempt,

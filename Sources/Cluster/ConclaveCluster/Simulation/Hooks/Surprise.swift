@@ -2,7 +2,7 @@ import ConclaveClusterState
 
 /// Something that the contract allows, but that a real fault causes only if it hits the right moment.
 ///
-/// The code offers one to `DurableOptions.surprises` at each such moment. Only simulations set that.
+/// The code offers one to `DurableHooks.surprises` at each such moment. Only simulations set that.
 package struct Surprise: Sendable {
     /// Returns nil unless the surprise happens, and otherwise its delay. That is zero for a kind without one.
     package typealias Source = @Sendable (Surprise) -> Duration?
@@ -85,7 +85,7 @@ package struct Surprise: Sendable {
 extension DurableOptions {
     /// Adds a source, which decides the surprises that the earlier sources do not cause.
     package mutating func addSurprises(_ source: @escaping Surprise.Source) {
-        surprises = { [earlier = surprises] in earlier?($0) ?? source($0) }
+        changeHooks { hooks in hooks.surprises = { [earlier = hooks.surprises] in earlier?($0) ?? source($0) } }
     }
 
     /// Lets the next turns of chosen actors hang for a time. A handler cannot do that in a simulation.

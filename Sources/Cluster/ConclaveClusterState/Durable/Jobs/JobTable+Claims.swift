@@ -194,7 +194,7 @@ extension JobRecord {
             let due = min(now + delay, DurableLimit.time)
             state = .delayed(until: due)
             let others = runners.map(\.server).filter { $0 != server }
-            guard !others.isEmpty, !PlantedBug.stickyRetry.fires else { return }
+            guard !others.isEmpty else { return }
             repeatedFailures = failedOn.contains(server) ? repeatedFailures + 1 : 0
             // Once it has failed everywhere, the fault is not a server's.
             let kept = others.allSatisfy(failedOn.contains) ? [] : others.filter(failedOn.contains)

@@ -1,5 +1,3 @@
-import ConclaveFaultSites
-
 /// The jobs of a cluster. A pure value that every server replicates, as a part of `DurableTable`.
 ///
 /// Each change takes a record out of all indexes, and adds it again. So the indexes follow from the records, and a
@@ -147,15 +145,9 @@ package struct JobTable: Sendable {
 
     /// Removes the starter's oldest job that has finished, and returns it with its message.
     mutating func takeOutcome(for starter: ActorKey) -> (job: StoredJob, message: [UInt8])? {
-        guard let job = finished.oldest(of: starter), var record = remove(job.id, thenRank: nil),
+        guard let job = finished.oldest(of: starter), let record = remove(job.id, thenRank: nil),
             case .finished(let message) = record.state
         else { return nil }
-        if PlantedBug.secondOutcome.fires, record.attempts == 1 {
-            record.state = .waiting
-            // A cancelled job makes no further attempt, and would otherwise repeat its outcome for ever.
-            record.attempts = 2
-            add(record)
-        }
         removeIfUnused(job.id.kind)
         records[job.id.shard]?.shrinkIfSparse()
         return (job.stored, message)

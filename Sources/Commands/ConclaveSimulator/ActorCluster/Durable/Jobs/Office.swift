@@ -24,10 +24,12 @@ final class Office: Sendable {
 
     func configure(_ options: inout ActorClusterOptions) {
         options.memoryLimitBytes = Self.memoryLimitBytes
-        options.durable.countedBytes = { [self] bytes in
-            state.withLock { state in
-                state.dataBytes = bytes
-                return bytes + state.ballastBytes
+        options.durable.changeHooks { hooks in
+            hooks.countedBytes = { [self] bytes in
+                state.withLock { state in
+                    state.dataBytes = bytes
+                    return bytes + state.ballastBytes
+                }
             }
         }
         options.durable.addSurprises { [timerDelay] in

@@ -1,0 +1,30 @@
+internal import Conclave
+internal import ConclaveCluster
+internal import ConclaveNet
+internal import ConclaveRaft
+internal import ConclaveRemote
+internal import RaftCore
+
+/// Receives for the actors of a simulated server. Refuses the peers that real links refuse, and plants bugs in frames.
+struct ActorLinks: TransportSink {
+    let sink: any TransportSink
+    let status: StatusBoard
+    let bug = FrameBug()
+
+    func refusal(of handshake: Handshake) -> Handshake.Refusal? {
+        status.current.admitsActors(of: handshake) ? sink.refusal(of: handshake) : .incarnation
+    }
+
+    func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID) throws {
+        guard let bug else { return try sink.received(frame, from: peer) }
+        try bug.change(frame).withUnsafeBytes { try sink.received($0, from: peer) }
+    }
+
+    func bytesArrived(from peer: NodeID) { sink.bytesArrived(from: peer) }
+
+    func bytesDelivered(to peer: NodeID) { sink.bytesDelivered(to: peer) }
+
+    func linkUp(_ peer: NodeID, incarnation: UInt64) { sink.linkUp(peer, incarnation: incarnation) }
+
+    func linkDown(_ peer: NodeID, _ reason: LinkFailure) { sink.linkDown(peer, reason) }
+}
