@@ -16,6 +16,7 @@ struct SimulationVerdict {
     /// The runs in which no call was answered.
     private var silentRuns = 0
     private var skippedCount = 0
+    private var faultCounts: [String: Int] = [:]
     /// Only for a plan.
     private var skipped: [SkippedFault: Int] = [:]
 
@@ -31,6 +32,7 @@ struct SimulationVerdict {
         answered += report.answered
         if report.answered == 0 { silentRuns += 1 }
         skippedCount += report.skipped.count
+        faultCounts.merge(report.faultCounts, uniquingKeysWith: +)
         if hasPlan { for fault in Set(report.skipped) { skipped[fault, default: 0] += 1 } }
     }
 
@@ -41,6 +43,10 @@ struct SimulationVerdict {
         text += "  ok    Raft's invariants and the workload's checks held, and the cluster worked after the repair\n"
         let answers = countsAnswers ? "; answered: \(grouped(answered))" : ""
         text += "  ok    seeds: \(grouped(runs)); operations: \(grouped(calls))\(answers)\n"
+        if !hasPlan, !faultCounts.isEmpty {
+            let counts = faultCounts.sorted { $0.key < $1.key }.map { "\($0.key) \(grouped($0.value))" }
+            text += "  ok    took place: \(counts.joined(separator: "; "))\n"
+        }
         if silentRuns > 0 { text += "  ?     seeds in which no operation was answered: \(grouped(silentRuns))\n" }
         return text + skips
     }

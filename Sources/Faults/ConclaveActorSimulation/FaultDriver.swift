@@ -97,27 +97,6 @@ package struct FaultDriver: Sendable {
         }
     }
 
-    /// Injects the faults from the calling task, and returns after the last. The task competes with the actors that are
-    /// ready, so the seed decides which of their steps a fault interrupts.
-    ///
-    /// - Precondition: no fault has a length.
-    package func run(_ faults: some FaultList) async {
-        await run(faults) { fault in
-            let time = time(of: fault)
-            if time > world.now { await world.sleep(SleepingTask(), until: time) }
-        }
-    }
-
-    /// Like `run`, but each fault begins when `wait` returns. For a load that has bursts and checks between the faults.
-    package func run(_ faults: some FaultList, wait: (PlannedFault) async throws -> Void) async rethrows {
-        var faults = faults
-        while let fault = faults.next(after: world.now) {
-            precondition(fault.length == nil, "only `start` repairs faults")
-            try await wait(fault)
-            begin(fault)
-        }
-    }
-
     /// Decides about a fault that the running step offers, and tells it if it happens. The caller then causes it.
     ///
     /// - Parameters:

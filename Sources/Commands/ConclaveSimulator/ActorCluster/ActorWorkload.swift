@@ -26,7 +26,7 @@ protocol ActorWorkload: SeededWorkload {
     /// - Parameter programs: of all members, which are up and connected.
     func verify(_ programs: [Program]) async throws
     /// Tests promises that hold only in a healthy cluster, and repairs its own faults. Called after `verify`.
-    func probe(_ person: Operator<Program>) async
+    func probe(_ deployment: Deployment<Program>) async
 }
 
 extension WorkloadKind {
@@ -40,15 +40,6 @@ extension WorkloadKind {
 struct Violation: Error {
     let checker: String
     let finding: String
-}
-
-/// Something does not work yet, or is left over. A failure only if it stays that way without faults.
-struct Unsettled: Error, CustomStringConvertible {
-    let description: String
-
-    static func unless(_ condition: Bool, _ text: @autoclosure () -> String) throws(Unsettled) {
-        if !condition { throw Unsettled(description: text()) }
-    }
 }
 
 extension SimulationRandom {

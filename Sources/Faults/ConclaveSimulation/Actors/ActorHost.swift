@@ -3,6 +3,7 @@ internal import ConclaveActorSimulation
 internal import ConclaveCluster
 internal import ConclaveClusterState
 internal import ConclaveRaft
+internal import ConclaveRaftLog
 internal import ConclaveRemote
 internal import RaftCore
 internal import Synchronization
@@ -69,22 +70,27 @@ final class ActorHost<Program: Sendable>: Sendable {
         var task: Task<Void, Never>?
         var runsAlone = false
         var program: Program?
-        var onCrash: (@Sendable () -> Void)?
     }
 
     let id: NodeID
     private let world: ActorWorld<Program>
     private let mayVote: Bool
+    private let onCrash: @Sendable () -> Void
     private let state = Mutex(State())
 
-    /// Only stored in the membership. The simulated networks find servers by id.
-    static func address(of id: NodeID) -> String { "127.0.0.1:\(10_000 + id.rawValue)" }
-
-    init(_ id: NodeID, founders: Configuration, mayVote: Bool, in world: ActorWorld<Program>) throws {
+    init(
+        _ id: NodeID,
+        founders: Configuration,
+        mayVote: Bool,
+        in world: ActorWorld<Program>,
+        onCrash: @escaping @Sendable () -> Void,
+        onRefusal: @escaping @Sendable (any Error) -> Void
+    ) throws {
+        self.onCrash = onCrash
         self.mayVote = mayVote
         self.id = id
         self.world = world
-        let address = Self.address(of: id)
+        let address = simulatedAddress(of: id)
         let server = try SimulatedServer<ClusterMachine>(
             id,
             incarnation: id.rawValue,
@@ -104,7 +110,8 @@ final class ActorHost<Program: Sendable>: Sendable {
                 return machine
             },
             onStart: { [weak self] _, _ in try self?.startProgram() },
-            onEnd: { [weak self] in self?.endProgram() }
+            onEnd: { [weak self] in self?.endProgram() },
+            onRefusal: onRefusal
         )
         // The first start ran before the server was known.
         state.withLock { $0.server = server }
@@ -131,11 +138,9 @@ final class ActorHost<Program: Sendable>: Sendable {
 
     var server: SimulatedServer<ClusterMachine>? { state.withLock { $0.server } }
 
-    func onCrash(_ handler: @escaping @Sendable () -> Void) { state.withLock { $0.onCrash = handler } }
-
     /// Returns what must live until the machine is down.
     private func endProgram() -> any Sendable {
-        state.withLock { $0.onCrash }?()
+        onCrash()
         let ended = state.withLock { ($0.cluster.take(), $0.task.take(), $0.program.take()) }
         world.network.closeConnections(of: id)
         ended.1?.cancel()
@@ -149,7 +154,7 @@ final class ActorHost<Program: Sendable>: Sendable {
         options.mayVote = mayVote
         let cluster = try ActorCluster(
             options,
-            address: runsAlone ? "" : Self.address(of: id),
+            address: runsAlone ? "" : simulatedAddress(of: id),
             server: raft,
             replicaView: replicaView,
             transport: world.network.transport(of: id, incarnation: raft.identity.incarnation, on: machine) {

@@ -20,7 +20,9 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     private let world: ActorWorld<Program>
     private let states = CommittedStates()
     private let hosts = Mutex<[ActorHost<Program>]>([])
-    private let retired = Mutex<Set<NodeID>>([])
+    private let crashHandler = Mutex<(@Sendable (NodeID) -> Void)?>(nil)
+    /// The servers that operators have asked to remove themselves.
+    let selfRemovals = Mutex<Set<NodeID>>([])
 
     /// Creates a cluster and starts its servers.
     ///
@@ -44,8 +46,8 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
         world = try ActorWorld(simulation, common, setUp) { [states] in
             states.noteChange()
         }
-        let ids = (1...count).map { NodeID(UInt64($0)) }
-        let records = ids.map { MemberRecord($0, peerAddress: ActorHost<Program>.address(of: $0)) }
+        let ids = world.site.withRecord { $0.found(servers: count) }
+        let records = ids.map { MemberRecord($0, peerAddress: simulatedAddress(of: $0)) }
         for id in ids { try start(id, founders: Configuration(voters: ids, records: records)) }
     }
 
@@ -99,14 +101,22 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     ///
     /// - Throws: any error from starting the server.
     public func startJoiningServer(mayVote: Bool) throws -> ActorCluster {
-        let id = NodeID(UInt64(servers.count + 1))
+        let id = site.withRecord { $0.nextID() }
         try start(id, founders: .unknown, mayVote: mayVote)
+        site.withRecord { $0.places.append(id) }
         guard let cluster = cluster(on: id) else { preconditionFailure("\(id) has not started") }
         return cluster
     }
 
     private func start(_ id: NodeID, founders: Configuration, mayVote: Bool = true) throws {
-        let host = try ActorHost(id, founders: founders, mayVote: mayVote, in: world)
+        let host = try ActorHost(
+            id,
+            founders: founders,
+            mayVote: mayVote,
+            in: world,
+            onCrash: { [weak self] in self?.crashHandler.withLock { $0 }?(id) },
+            onRefusal: { [weak self] in self?.refusesToStart(id, $0) }
+        )
         hosts.withLock { $0.append(host) }
     }
 
@@ -217,10 +227,12 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     }
 }
 
-extension SimulatedActorCluster: FaultTarget {
+extension SimulatedActorCluster: OperatedCluster {
     var site: ClusterSite { world.site }
     var networks: [SimulatedNetwork] { world.networks }
-    var places: [NodeID] { members }
+    var commitCount: Int { hosts.withLock { $0 }.map(\.commitCount).max() ?? 0 }
+
+    var choosesVoters: Bool { true }
     var ids: [NodeID] { servers }
 
     var leaseHolders: [NodeID] {
@@ -228,6 +240,14 @@ extension SimulatedActorCluster: FaultTarget {
     }
 
     func host(_ id: NodeID) -> SimulatedServer<ClusterMachine>? { actorHost(id).server }
+
+    func start(newcomer id: NodeID) throws { try start(id, founders: .unknown) }
+
+    func operate(_ fault: Fault) { passToOperators(fault) }
+
+    func operatorsAllowLoss(of id: NodeID) -> Bool {
+        !isChangingMembers && site.withRecord { $0.unawareOfLoss.isEmpty } && hasStableVoters
+    }
 
     func beginGracefulStop(of server: NodeID) -> Bool {
         guard let cluster = cluster(on: server) else { return false }
@@ -237,16 +257,18 @@ extension SimulatedActorCluster: FaultTarget {
 }
 
 extension SimulatedActorCluster {
-    /// The servers that a plan numbers: all that are not retired.
-    package var members: [NodeID] { servers.filter { id in !retired.withLock { $0.contains(id) } } }
+    /// The servers in the order of their places, and then those that are about to replace one.
+    package var members: [NodeID] { currentServers }
+
+    package var hasStableMembers: Bool { !isChangingMembers }
 
     /// Whether a change of the members is safe, because no server has a damaged log.
-    package var isWhole: Bool { site.withRecord { $0.losses.isEmpty } || hasAllData }
+    package var isWhole: Bool { site.withRecord { $0.losses.isEmpty } || hasAcknowledgedData }
 
     /// The member that a fault in this place would hit now.
     package func member(in place: NodeID) -> NodeID? { id(place) }
 
-    /// Applies a fault that needs no operators, and returns what happened.
+    /// Applies a fault, and returns what happened. Operators work only during `run`.
     package func suffer(_ fault: Fault) -> String? { inject(fault) }
 
     /// Like `suffer`, and says why a fault is skipped.
@@ -260,13 +282,8 @@ extension SimulatedActorCluster {
     /// Sets whether a server runs alone from its next start on. `Simulation.skip` may delay such a server's timers.
     package func setRunsAlone(_ server: NodeID, _ runsAlone: Bool) { actorHost(server).runsAlone = runsAlone }
 
-    /// Takes a removed server out of `members`. Repairs no longer restart it.
-    package func retire(_ server: NodeID) { retired.withLock { _ = $0.insert(server) } }
-
     /// Calls `handler` before each crash of a server, whatever its cause.
-    package func onCrash(of server: NodeID, _ handler: @escaping @Sendable () -> Void) {
-        actorHost(server).onCrash(handler)
-    }
+    package func onCrash(_ handler: @escaping @Sendable (NodeID) -> Void) { crashHandler.withLock { $0 = handler } }
 
     /// While a server's disk is full, its files can be neither created nor extended.
     package func setDisk(of server: NodeID, isFull: Bool) { actorHost(server).server?.diskFaults.isFull = isFull }
@@ -288,29 +305,8 @@ extension SimulatedActorCluster {
         }
     }
 
-    /// The result of a run that ends now.
-    package func report(operations: Int, faults: Int) -> RaftRunReport {
-        let simulation = world.site.simulation
-        let counts = world.site.watch.counts
-        return RaftRunReport(
-            seed: simulation.seed,
-            signature: simulation.signature,
-            virtualTime: simulation.time,
-            operations: operations,
-            answered: operations,
-            commits: hosts.withLock { $0 }.map(\.commitCount).max() ?? 0,
-            elections: counts.elections,
-            faults: faults,
-            refusals: world.site.network.refusalCount,
-            replacements: 0,
-            swaps: 0,
-            demotions: 0,
-            repairs: 0,
-            misdirections: 0,
-            rottenSnapshots: 0,
-            replacedSnapshots: 0,
-            skipped: story.skipped,
-            story: story.lines
-        )
+    /// Follows a plan under load.
+    package func run(_ plan: FaultPlan, _ load: some RunLoad, _ options: RaftRunOptions) throws -> RaftRunReport {
+        try ClusterRun(cluster: self, load: load, options: options).run(plan)
     }
 }

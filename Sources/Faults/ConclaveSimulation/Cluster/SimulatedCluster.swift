@@ -120,6 +120,7 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
             isScripted: isScripted,
             wrapTransport: wrapTransport
         )
+        site.withRecord { _ = $0.found(servers: count) }
         timeout = .seconds(10) + sample.options.requestTimeout
         let comparison = ReplicaComparison<Machine>(simulation)
         let aimedFaults = AimedFaults<Machine>(simulation)
@@ -233,7 +234,6 @@ extension SimulatedCluster where Machine: CodableStateMachine {
 
 extension SimulatedCluster: FaultTarget {
     var networks: [SimulatedNetwork] { [site.network] }
-    var places: [NodeID] { nodes }
     var ids: [NodeID] { nodes }
 
     func host(_ id: NodeID) -> SimulatedServer<Replica>? { servers[id] }

@@ -148,11 +148,13 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         }
         let tell = configuration.onEvent
         let hasPeers = founders.voters != [id]
-        configuration.onEvent = { [weak simulation = site.simulation, story = site.story, id, name] event in
+        configuration.onEvent = { [weak site, id, name] event in
+            let simulation = site?.simulation
+            site?.withRecord { $0.add(event) }
             if hasPeers, case .roleChanged(.leader, let term) = event {
                 simulation?.world.tellElection(of: name, term: term.rawValue)
             }
-            story.note(event, of: id)
+            site?.story.note(event, of: id)
             simulation?.world.noteDetail("\(id) \(event.traceText)")
             tell(event)
         }
@@ -268,6 +270,9 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         site.watch.wiped(id)
     }
 }
+
+/// A dummy address for a member's record. The simulated networks find servers by id.
+func simulatedAddress(of id: NodeID) -> String { "127.0.0.1:\(10_000 + id.rawValue % 50_000)" }
 
 extension RaftNodeOptions {
     /// The defaults, with a request timeout that fits into a short fault. A `SimulatedServer` replaces id and members.

@@ -1,8 +1,8 @@
 internal import Conclave
-package import ConclaveActorSimulation
+internal import ConclaveActorSimulation
 
 /// The steps of a plan, for a `FaultDriver`. Faults overlap, and later steps repair them.
-package struct ClusterFaults: FaultList {
+struct ClusterFaults: FaultList {
     private let plan: FaultPlan
     private let start: UInt64
     private let inject: @Sendable (FaultPlan.Step) throws -> InjectedFault?
@@ -11,7 +11,7 @@ package struct ClusterFaults: FaultList {
     /// - Parameters:
     ///   - start: the plan's time zero, in nanoseconds.
     ///   - inject: applies a fault, and returns what the story tells and an exploration counts, if anything.
-    package init(
+    init(
         _ plan: FaultPlan,
         from start: UInt64,
         inject: @escaping @Sendable (FaultPlan.Step) throws -> InjectedFault?
@@ -21,7 +21,7 @@ package struct ClusterFaults: FaultList {
         self.inject = inject
     }
 
-    package mutating func next(after now: UInt64) -> PlannedFault? {
+    mutating func next(after now: UInt64) -> PlannedFault? {
         guard number < plan.steps.count else { return nil }
         defer { number += 1 }
         let step = plan.steps[number]

@@ -52,7 +52,8 @@ extension FaultTarget {
                     "the time of day of \(server) changes",
                     unless: "it is right, or half of the clocks would be wrong"
                 )
-            case .replace, .transfer: counted("operators begin to work on it", unless: "there is no such server")
+            case .replace, .transfer, .join, .remove:
+                counted("operators begin to work on it", unless: "there is no such server")
             case .swap: counted("operators begin to work on it", unless: "both places mean \(server)")
             case .demote: counted("operators begin to work on it", unless: "a server lacks acknowledged data")
             case .restart: text.map(FaultOutcome.happened) ?? .skipped("\(server) is running")

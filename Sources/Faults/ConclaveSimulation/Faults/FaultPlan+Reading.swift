@@ -50,7 +50,7 @@ extension RaftRunOptions {
 }
 
 extension Fault {
-    /// An actor cluster has other operators, which replace no servers. Its clocks must keep the cluster's contract,
+    /// An actor cluster chooses its voters itself. Its clocks must keep the cluster's contract,
     /// and a stall must end well before a check gives up.
     func isPossible(in workload: WorkloadKind) -> Bool {
         switch self {
@@ -60,9 +60,7 @@ extension Fault {
         case .pause(_, let length), .busyWorkers(_, let length), .hangDisk(_, let length):
             !workload.isActorCluster || length <= .seconds(30)
         case .stop, .remove, .switchBuild, .rollback, .check: workload.isActorCluster
-        case .clockJump, .failSync, .failWrite, .failRead, .rotSnapshot, .misdirectWrite, .loseWrites, .oldCopy, .wipe,
-            .replace, .swap, .demote, .transfer, .suspend:
-            !workload.isActorCluster
+        case .clockJump, .swap, .demote, .suspend: !workload.isActorCluster
         default: true
         }
     }

@@ -50,8 +50,11 @@ extension FaultTarget {
 
     func noteLoss(of id: NodeID) { site.withRecord { _ = $0.losses.insert(id) } }
 
-    /// Unknown operators may be changing the members. So all servers must be whole, and know each other as voters.
-    func operatorsAllowLoss(of id: NodeID) -> Bool {
+    /// Unknown operators may be changing the members.
+    func operatorsAllowLoss(of id: NodeID) -> Bool { hasStableVoters }
+
+    /// Whether all servers are whole, and know each other as voters.
+    var hasStableVoters: Bool {
         let places = places
         return places.count >= 3 && hasAllData
             && places.allSatisfy { place in
@@ -60,12 +63,14 @@ extension FaultTarget {
             }
     }
 
-    var quarantined: [NodeID] { ids.filter { server($0)?.status.current.isQuarantined == true } }
+    var quarantined: [NodeID] { currentServers.filter { server($0)?.status.current.isQuarantined == true } }
 
     /// Whether no server knows or would find that it lacks entries.
     var hasAllData: Bool {
         quarantined.isEmpty && !places.contains(where: lacksData)
-            && ids.compactMap(host).allSatisfy { $0.recovery(of: $0.disk).map { $0.missing == nil } ?? false }
+            && currentServers.compactMap(host).allSatisfy {
+                $0.recovery(of: $0.disk).map { $0.missing == nil } ?? false
+            }
     }
 
     /// A server that lost power before its first sync has no data, as if its disk were wiped.

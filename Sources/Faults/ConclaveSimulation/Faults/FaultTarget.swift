@@ -10,8 +10,6 @@ protocol FaultTarget: Sendable {
 
     var site: ClusterSite { get }
     var networks: [SimulatedNetwork] { get }
-    /// The servers that a plan numbers from 1.
-    var places: [NodeID] { get }
     /// The servers of `places`, and those that join or have left.
     var ids: [NodeID] { get }
     /// The running servers that hold a role by a lease, such as a singleton.
@@ -20,8 +18,6 @@ protocol FaultTarget: Sendable {
     var timeLeftForFaults: Duration { get }
 
     func host(_ id: NodeID) -> SimulatedServer<Replica>?
-    /// Restarts a server that is down, as soon as its disk allows it.
-    func launch(_ id: NodeID)
     /// Returns false if the server has no graceful stop.
     func beginGracefulStop(of id: NodeID) -> Bool
     /// Whether the cluster's membership lets it survive if this server loses data now.
@@ -30,27 +26,19 @@ protocol FaultTarget: Sendable {
     func operate(_ fault: Fault)
 }
 
-/// What faults have done to a cluster.
-struct FaultRecord {
-    var count = 0
-    /// The faults that harm nothing at once, such as tasks for operators.
-    var orders = 0
-    /// Why the current fault is skipped. See `attempt`.
-    var obstacle: String?
-    /// The servers that have lost acknowledged data during the run, and their replacements.
-    var losses: Set<NodeID> = []
-    /// What `Fault.repair` applies, from last to first. These faults name servers by id.
-    var repairs: [Fault] = []
-    /// Servers that stop gracefully. A restart ends their processes first.
-    var stopping: Set<NodeID> = []
-}
-
 extension FaultTarget {
     var simulation: Simulation { site.simulation }
     var leaseHolders: [NodeID] { [] }
     var timeLeftForFaults: Duration { preconditionFailure("this cluster has no pause without a length") }
 
-    func launch(_ id: NodeID) { if places.contains(id) { host(id)?.launch() } }
+    /// The servers that a plan numbers from 1.
+    var places: [NodeID] { site.withRecord { $0.places } }
+
+    /// The servers of `places`, and those that are about to replace some of them.
+    var currentServers: [NodeID] { site.withRecord { $0.places + $0.newcomers } }
+
+    /// Restarts a server that is down, as soon as its disk allows it.
+    func launch(_ id: NodeID) { if !site.withRecord({ $0.retired.contains(id) }) { host(id)?.launch() } }
     func beginGracefulStop(of id: NodeID) -> Bool { false }
     func operate(_ fault: Fault) {}
 

@@ -28,6 +28,8 @@ package struct RaftRunOptions: Sendable {
     package var livenessBound = Duration.seconds(10)
     /// Time allowed for log repairs and operator tasks after the write of `livenessBound`; 60 s by default.
     package var settlingBound = Duration.seconds(60)
+    /// The time between two requests of the operators.
+    package var operatorDelay: ClosedRange<Duration> = .milliseconds(50) ... .milliseconds(500)
     /// The number of clients, each with one open call; 4 by default. Every second one uses a session.
     package var clients = 4
     package var keys = 3
@@ -80,6 +82,8 @@ package struct RaftRunReport: Sendable {
     package var rottenSnapshots: Int
     /// Damaged snapshots that a leader found and replaced when it was about to send them.
     package var replacedSnapshots: Int
+    /// How often each fault or repair of the plan took place, by its first word.
+    package var faultCounts: [String: Int] = [:]
     package var skipped: [SkippedFault] = []
     /// Empty without `RaftRunOptions.tellsStory`.
     package var story: [String] = []

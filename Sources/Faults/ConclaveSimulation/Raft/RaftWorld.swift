@@ -11,36 +11,13 @@ internal import Synchronization
 final class RaftWorld<Workload: ClusterWorkload>: Sendable {
     typealias Host = SimulatedServer<Workload.Machine>
 
-    struct State {
-        var hosts: [NodeID: Host] = [:]
-        /// Removed servers, which do not start again.
-        var retired: Set<NodeID> = []
-        /// The server in each place of a fault plan.
-        var places: [NodeID] = []
-        /// Servers that operators have started and that have no place yet.
-        var newcomers: [NodeID] = []
-        var hasStranger = false
-        var lastID: UInt64
-        var operatorTasks: [OperatorTask] = []
-        var unawareOfLoss: Set<NodeID> = []
-        var copies: [NodeID: MemoryDisk] = [:]
-        var mustRefuseToStart: Set<NodeID> = []
-        var replacements = 0
-        var swaps = 0
-        var demotions = 0
-        var repairs = 0
-        var misdirections = 0
-        var rottenSnapshots = 0
-        var replacedSnapshots = 0
-    }
-
     let site: ClusterSite
     /// Nil unless the plan has a wrong clock. Other runs compare no clocks.
     let clocks: WrongClocks?
     let faultPhase: Duration
     let workload: Workload
     let nodeOptions: RaftNodeOptions
-    private let state: Mutex<State>
+    private let hosts = Mutex<[NodeID: Host]>([:])
 
     convenience init(_ simulation: Simulation, _ options: RaftRunOptions) throws where Workload == RegisterWorkload {
         try self.init(simulation, options, plan: FaultPlan())
@@ -70,12 +47,11 @@ final class RaftWorld<Workload: ClusterWorkload>: Sendable {
         nodeOptions.scaleSnapshots(seed: simulation.seed, entries: 40, growingFrom: 10, entryBytes: 4)
         Workload.configure(&nodeOptions)
         self.nodeOptions = nodeOptions
-        let ids = (1...options.nodes).map { NodeID(UInt64($0)) }
+        let ids = site.withRecord { $0.found(servers: options.nodes) }
         let founders = Configuration(
             voters: ids,
-            records: ids.map { MemberRecord($0, peerAddress: Self.address(of: $0)) }
+            records: ids.map { MemberRecord($0, peerAddress: simulatedAddress(of: $0)) }
         )
-        state = Mutex(State(places: ids, lastID: UInt64(options.nodes)))
         for (place, id) in ids.enumerated() {
             let clock = place < options.clocksPartsPerMillion.count ? options.clocksPartsPerMillion[place] : 0
             try startServer(id, founders: founders, clockPartsPerMillion: clock)
@@ -84,12 +60,6 @@ final class RaftWorld<Workload: ClusterWorkload>: Sendable {
 
     var network: SimulatedNetwork { site.network }
     var watch: RaftWatch { site.watch }
-
-    /// `body` must be short and must not call a server.
-    func withState<Result: Sendable>(_ body: (inout State) -> sending Result) -> Result { state.withLock(body) }
-
-    /// A dummy address for the member's record. The simulated network finds servers by id.
-    static func address(of id: NodeID) -> String { "127.0.0.1:\(10_000 + id.rawValue % 50_000)" }
 
     // MARK: Servers
 
@@ -103,53 +73,46 @@ final class RaftWorld<Workload: ClusterWorkload>: Sendable {
             on: "server-\(id.rawValue)",
             clockPartsPerMillion: clockPartsPerMillion,
             options: nodeOptions,
-            configure: { [weak self] configuration in
-                configuration.own = MemberRecord(id, peerAddress: Self.address(of: id))
+            configure: { configuration in
+                configuration.own = MemberRecord(id, peerAddress: simulatedAddress(of: id))
                 // Commands are tiny here. Every third server treats a few of them as bulk.
                 if id.rawValue.isMultiple(of: 3) { configuration.options.limits.bulkBytes = 200 }
-                configuration.onEvent = { [weak self] in self?.count($0) }
             },
             makeMachine: { [workload] in workload.makeMachine(for: id) },
             onStart: { [workload] in try workload.started($0.server, id, in: $1) },
             onRefusal: { [weak self] in self?.refusesToStart(id, $0) }
         )
-        withState { $0.hosts[id] = host }
+        hosts.withLock { $0[id] = host }
     }
 
-    func host(_ id: NodeID) -> SimulatedServer<Workload.Machine>? { withState { $0.hosts[id] } }
+    func host(_ id: NodeID) -> SimulatedServer<Workload.Machine>? { hosts.withLock { $0[id] } }
+}
 
-    var ids: [NodeID] { withState { $0.places + $0.newcomers } }
+extension RaftWorld: OperatedCluster {
+    var networks: [SimulatedNetwork] { [network] }
 
-    // MARK: Crashes and restarts
+    var ids: [NodeID] { currentServers }
 
-    /// Restarts a server that is down, as soon as its disk allows it.
-    func launch(_ id: NodeID) {
-        guard let host = host(id), !withState({ $0.retired.contains(id) }) else { return }
-        host.launch()
-    }
+    var timeLeftForFaults: Duration { max(.zero, faultPhase - simulation.time) }
 
-    private func count(_ event: RaftEvent) {
-        withState { state in
-            switch event {
-            case .quarantineOver: state.repairs += 1
-            case .snapshotDamaged: state.replacedSnapshots += 1
-            default: break
-            }
+    var commitCount: Int { watch.counts.commits }
+
+    var choosesVoters: Bool { false }
+
+    func operate(_ fault: Fault) {
+        if case .wrongClock(let place, let seconds) = fault {
+            if let id = id(place), clocks?.shift(id, seconds: seconds) == true { countFault() }
+        } else {
+            passToOperators(fault)
+            if case .replace = fault { planStranger() }
         }
     }
 
-    // MARK: Observing
-
-    var replacements: Int { withState { $0.replacements } }
-    var swaps: Int { withState { $0.swaps } }
-    var demotions: Int { withState { $0.demotions } }
-    var repairs: Int { withState { $0.repairs } }
-    var rottenSnapshots: Int { withState { $0.rottenSnapshots } }
-    var replacedSnapshots: Int { withState { $0.replacedSnapshots } }
-    var misdirections: Int { withState { $0.misdirections } }
-
-    var counts: (commits: Int, elections: Int, faults: Int) {
-        let counts = watch.counts
-        return (counts.commits, counts.elections, site.withRecord { $0.count } + network.faultCount)
+    func operatorsAllowLoss(of id: NodeID) -> Bool {
+        site.withRecord { !$0.operatorTasks.contains { $0.isDemotion || $0.servers.contains(id) } }
     }
+
+    func start(newcomer id: NodeID) throws { try startServer(id, founders: .unknown) }
+
+    func request(_ command: AdminCommand, at id: NodeID) async -> OperatorReply? { await administrate(command, at: id) }
 }

@@ -19,6 +19,7 @@ package final class RunStory: Sendable {
         var isTold = false
         var lines: [String] = []
         var skipped: [SkippedFault] = []
+        var faultCounts: [String: Int] = [:]
     }
 
     private let state = Mutex(State())
@@ -29,7 +30,9 @@ package final class RunStory: Sendable {
     var lines: [String] { state.withLock { $0.lines } }
     var skipped: [SkippedFault] { state.withLock { $0.skipped } }
 
-    /// Until this call, only skipped faults are recorded.
+    var faultCounts: [String: Int] { state.withLock { $0.faultCounts } }
+
+    /// Until this call, only the outcomes of faults are recorded.
     package func begin() { state.withLock { $0.isTold = true } }
 
     package func tell(_ text: @autoclosure () -> String?) {
@@ -41,7 +44,9 @@ package final class RunStory: Sendable {
 
     package func note(_ outcome: FaultOutcome, of step: FaultPlan.Step) {
         switch outcome {
-        case .happened(let text): tell("> \(step.fault): \(text)")
+        case .happened(let text):
+            tell("> \(step.fault): \(text)")
+            state.withLock { $0.faultCounts[outcome.kind(of: step.fault), default: 0] += 1 }
         case .skipped(let reason):
             tell("> \(step.fault) is SKIPPED: \(reason)")
             state.withLock { $0.skipped.append(SkippedFault(step: step, reason: reason)) }

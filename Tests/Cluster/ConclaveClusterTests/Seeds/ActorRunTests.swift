@@ -24,6 +24,23 @@ private let workloads = WorkloadKind.allCases.filter(\.isActorCluster)
         }
     }
 
+    @Test(
+        "durable actors survive lost data, failed disks and transfers of leadership",
+        arguments: ["wipe 2", "fail-sync leader", "lose-writes 2", "rot-snapshot 2", "transfer 2", "replace leader"]
+    )
+    func operatedFaults(fault: String) throws {
+        var options = try options(.durable, seconds: 4)
+        options.plan = try FaultPlan(text: "3000 ms \(fault)")
+        let kind = String(fault.prefix { $0 != " " })
+        for seed in 0..<10 as Range<UInt64> {
+            let report = try RaftSimulation.run(seed: seed, options)
+            guard report.faultCounts[kind] == 1 else { continue }
+            if kind == "wipe" || kind == "replace" { #expect(report.replacements == 1) }
+            return
+        }
+        Issue.record("each seed has skipped the fault")
+    }
+
     @Test("the same seed gives the same steps of a workload", arguments: workloads)
     func sameSteps(workload: WorkloadKind) throws {
         var options = try options(workload, seconds: 5)
@@ -47,7 +64,8 @@ private let workloads = WorkloadKind.allCases.filter(\.isActorCluster)
     @Test(
         "a scenario is refused if its workload lacks a fault or a server",
         arguments: [
-            "> workload actors\n> at 1 wipe 1", "> at 1 wipe 1\n> workload durable", "> workload store\n> at 1 stop 1",
+            "> workload actors\n> at 1 demote 1", "> at 1 demote 1\n> workload durable",
+            "> workload store\n> at 1 stop 1",
             "> workload actors\n> at 1 kill 6", "> at 1 kill 4", "> at 1 kill 18446744073709551615",
             "> workload durable\n> at 1 wrong-clock 1 -60 s", "> workload actors\n> at 1 pause 1 31000 ms",
             "> workload actors\n> at 1 clock-rate 1 46000 ppm",

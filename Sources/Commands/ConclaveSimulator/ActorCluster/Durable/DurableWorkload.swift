@@ -110,10 +110,10 @@ final class DurableWorkload: ActorWorkload {
         bank.endRound()
     }
 
-    func probe(_ person: Operator<DurableProgram>) async {
+    func probe(_ deployment: Deployment<DurableProgram>) async {
         guard let probe = jobs.takeProbe() else { return }
         prepareNextProbe()
-        await jobs.run(probe, person)
+        await jobs.run(probe, deployment)
     }
 
     private func prepareNextProbe() { if jobs.nextProbe == .fullMemory { bank.expectFullMemory() } }

@@ -1,3 +1,5 @@
+import ConclaveSimulation
+
 /// The one history of each account, as far as replies have shown it. A pure value.
 ///
 /// Replies name the order of the turns, so no search is needed. The calls on a key are linearizable if all replies

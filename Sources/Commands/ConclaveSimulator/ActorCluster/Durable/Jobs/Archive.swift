@@ -94,7 +94,7 @@ extension CalmCluster {
 
     private func awaitSummaries(_ count: Int, within time: Duration) async throws {
         try await wait("not all of \(count) jobs are done after \(time)", for: time) {
-            try person.servers.state(of: Archive.self, key: Self.archive)?.doneCount == count
+            try deployment.servers.state(of: Archive.self, key: Self.archive)?.doneCount == count
         }
     }
 

@@ -55,8 +55,8 @@ extension CalmCluster {
         try await start(imports(1, steps: 1))
         for index in 0..<3 {
             try await wait("a lost job does not run again", for: .seconds(20)) { attempts.count > index }
-            try inject(on: attempts[index].process.server) { .kill($0) }
-            try person.inject(.repair)
+            inject(on: attempts[index].process.server) { .kill($0) }
+            deployment.inject(.repair)
         }
         try await repair()
         // A retry before the verdict does nothing.

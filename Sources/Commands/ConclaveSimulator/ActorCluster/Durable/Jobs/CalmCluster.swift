@@ -7,14 +7,14 @@ struct CalmCluster {
     /// Longer than any job of a probe takes.
     static let patience = Duration.seconds(20)
 
-    let person: Operator<DurableProgram>
+    let deployment: Deployment<DurableProgram>
     let runState: RunState
     let jobWork: JobWork
     /// The probe's attempts follow this many others in the ledger.
     private let earlierCount: Int
 
-    init(_ person: Operator<DurableProgram>, _ runState: RunState, _ jobWork: JobWork) {
-        self.person = person
+    init(_ deployment: Deployment<DurableProgram>, _ runState: RunState, _ jobWork: JobWork) {
+        self.deployment = deployment
         self.runState = runState
         self.jobWork = jobWork
         earlierCount = jobWork.ledger.attempts.count
@@ -23,7 +23,7 @@ struct CalmCluster {
     var now: Duration { runState.simulation.time }
 
     /// How many imports all servers run at once.
-    var slots: Int { JobWork.limit * person.members.count }
+    var slots: Int { JobWork.limit * deployment.members.count }
 
     /// The attempts of this probe, in the order in which they have begun.
     var attempts: [AttemptLedger.Attempt] { Array(jobWork.ledger.attempts.dropFirst(earlierCount)) }
@@ -32,7 +32,7 @@ struct CalmCluster {
 
     var program: DurableProgram {
         get throws(Unsettled) {
-            guard let program = person.members.lazy.compactMap(person.servers.program).first else {
+            guard let program = deployment.members.lazy.compactMap(deployment.servers.program).first else {
                 throw Unsettled(description: "no server runs")
             }
             return program
@@ -73,17 +73,16 @@ struct CalmCluster {
     // MARK: Faults and time
 
     /// - Parameter fault: gets the server's place in a plan.
-    func inject(on server: NodeID, _ fault: (NodeID) -> Fault) throws {
-        guard let index = person.members.firstIndex(of: server) else { preconditionFailure("\(server) is no member") }
-        try person.inject(fault(NodeID(UInt64(index + 1))))
+    func inject(on server: NodeID, _ fault: (NodeID) -> Fault) {
+        deployment.inject(fault(deployment.place(of: server)))
     }
 
     /// Repairs the faults of the probe, and waits until all servers have rejoined.
     func repair() async throws {
-        try person.inject(.repair)
+        deployment.inject(.repair)
         try await wait("a server does not rejoin", for: Self.patience) {
-            person.members.allSatisfy { server in
-                guard let status = person.servers.program(on: server)?.cluster.status else { return false }
+            deployment.members.allSatisfy { server in
+                guard let status = deployment.servers.program(on: server)?.cluster.status else { return false }
                 return status.hasMajority && status.members.allSatisfy { $0.isActive && $0.isConnected }
             }
         }
@@ -91,7 +90,7 @@ struct CalmCluster {
 
     func pass(_ time: Duration) async {
         await runState.simulation.sleep(for: time)
-        person.tend()
+        deployment.tend()
     }
 
     /// Throws `complaint` unless the condition holds within this time.

@@ -115,7 +115,9 @@ final class JobLoad: Sendable {
 
     var nextProbe: JobProbe { probe(number: (state.withLock { $0.checkCount } + 2) / 3) }
 
-    func run(_ probe: JobProbe, _ person: Operator<DurableProgram>) async { await probe.run(person, runState, jobWork) }
+    func run(_ probe: JobProbe, _ deployment: Deployment<DurableProgram>) async {
+        await probe.run(deployment, runState, jobWork)
+    }
 
     private func probe(number: Int) -> JobProbe {
         let probes = JobProbe.allCases

@@ -27,13 +27,13 @@ enum JobProbe: String, CaseIterable {
     private static let settlingTime = Duration.seconds(2)
 
     /// Does nothing if the probe needs a kind of fault that the run has not had. So a run keeps to its profile or plan.
-    func run(_ person: Operator<DurableProgram>, _ runState: RunState, _ jobWork: JobWork) async {
-        guard person.servers.isWhole, self != .brokenServer || person.members.count > 1,
-            isAllowed(after: person.history)
+    func run(_ deployment: Deployment<DurableProgram>, _ runState: RunState, _ jobWork: JobWork) async {
+        guard deployment.servers.isWhole, self != .brokenServer || deployment.members.count > 1,
+            isAllowed(after: deployment.history)
         else { return }
         let simulation = runState.simulation
-        await simulation.sleep(for: max(.zero, Self.end(of: person.history) - simulation.time) + Self.settlingTime)
-        let cluster = CalmCluster(person, runState, jobWork)
+        await simulation.sleep(for: max(.zero, Self.end(of: deployment.history) - simulation.time) + Self.settlingTime)
+        let cluster = CalmCluster(deployment, runState, jobWork)
         runState.note("the probe '\(rawValue)' begins")
         var random = simulation.makeRandom()
         do {
@@ -69,14 +69,14 @@ enum JobProbe: String, CaseIterable {
     private func play(_ cluster: CalmCluster, _ random: inout SimulationRandom) async throws {
         switch self {
         case .fairness: try await cluster.probeFairness()
-        case .brokenServer: try await cluster.probeBrokenServer(random.number(0...cluster.person.members.count - 1))
+        case .brokenServer: try await cluster.probeBrokenServer(random.number(0...cluster.deployment.members.count - 1))
         case .namedDelay: try await cluster.probeNamedDelay(random.milliseconds(1_000...3_000))
         case .pause: try await cluster.probePause()
         case .deletion: try await cluster.probeDeletion()
         case .stall: try await cluster.probeStall(for: random.milliseconds(1_000...4_500), Fault.pause)
         case .partition:
             try await cluster.probeStall(for: random.milliseconds(1_000...4_000)) { place, _ in .isolate(place) }
-        case .deployment: for server in cluster.person.members { try await cluster.probeStop(of: server) }
+        case .deployment: for server in cluster.deployment.members { try await cluster.probeStop(of: server) }
         case .crash: try await cluster.probeCrash()
         case .partialValue: try await cluster.probePartialValue()
         case .slowStarter: try await cluster.probeSlowStarter()
@@ -115,7 +115,7 @@ extension CalmCluster {
 
     /// The broken server is the only one with a free slot when the retries are due.
     fileprivate func probeBrokenServer(_ index: Int) async throws {
-        let server = person.members[index]
+        let server = deployment.members[index]
         jobWork.setService(isRepaired: true, brokenServers: [server])
         try await start(imports(slots, steps: 2))
         try await wait("a retry does not reach another server", for: .seconds(4)) {
@@ -140,7 +140,7 @@ extension CalmCluster {
     /// Two jobs use up their attempts. An operator retries one, and cancels the other.
     fileprivate func probePause() async throws {
         let directory = try program.cluster.durableActors
-        jobWork.setService(isRepaired: true, brokenServers: Set(person.members))
+        jobWork.setService(isRepaired: true, brokenServers: Set(deployment.members))
         try await start(imports(2, steps: 1))
         let count = 2 * JobWork.attemptLimit
         try await wait("a job does not get all its attempts", for: .seconds(4)) { attempts.count >= count }
@@ -169,7 +169,7 @@ extension CalmCluster {
     fileprivate func probeStall(for time: Duration, _ fault: (NodeID, Duration) -> Fault) async throws {
         try await start(imports(1, steps: 14))
         let server = try await firstAttempt(of: 0).process.server
-        try inject(on: server) { fault($0, time) }
+        inject(on: server) { fault($0, time) }
         await pass(time)
         try await repair()
         try await finish(1)
@@ -179,12 +179,12 @@ extension CalmCluster {
 
     /// One step of a rolling deployment. The imports take less than their `stopGrace`.
     fileprivate func probeStop(of server: NodeID) async throws {
-        let step = CalmCluster(person, runState, jobWork)
+        let step = CalmCluster(deployment, runState, jobWork)
         let process = runState.process(on: server)
         try await start(imports(slots, steps: 5))
         try await wait("a job waits beside an idle server", for: .seconds(2)) { step.attempts.count >= slots }
         let jobs = step.attempts.filter { $0.process == process }.map(\.job)
-        try inject(on: server) { .stop($0) }
+        inject(on: server) { .stop($0) }
         try await wait("\(server) does not stop", for: .seconds(15)) { !runState.isRunning(process) }
         try await repair()
         try await step.finish(slots)
@@ -200,7 +200,7 @@ extension CalmCluster {
         let server = try await firstAttempt(of: 0).process.server
         await pass(Import.stepTime * 6)
         let safeUntil = now - .milliseconds(1_500)
-        try inject(on: server) { .kill($0) }
+        inject(on: server) { .kill($0) }
         try await repair()
         try await finish(1)
         let saved = attempts[0].saves.last { $0.time <= safeUntil }?.step ?? 0

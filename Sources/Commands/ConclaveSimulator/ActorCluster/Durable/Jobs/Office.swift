@@ -70,7 +70,9 @@ final class Office: Sendable {
 extension CalmCluster {
     /// Returns a server's cluster, after all servers have registered the kinds of the office.
     func openOffice() async throws -> ActorCluster {
-        for program in person.members.compactMap(person.servers.program) { try jobWork.office.register(on: program) }
+        for program in deployment.members.compactMap(deployment.servers.program) {
+            try jobWork.office.register(on: program)
+        }
         await pass(.milliseconds(500))
         return try program.cluster
     }

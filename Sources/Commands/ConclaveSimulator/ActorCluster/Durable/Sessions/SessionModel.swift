@@ -1,3 +1,5 @@
+import ConclaveSimulation
+
 /// Replays the committed turns of all sessions, and checks each against the turns before it. A pure value.
 struct SessionModel {
     struct State {

@@ -6,20 +6,20 @@ internal import ConclaveRaft
 internal import ConclaveRaftLog
 internal import RaftCore
 
-extension RaftWorld {
+extension OperatedCluster {
     /// In a quarter of the seeds, the mistake follows the first replacement.
     func planStranger() {
         guard simulation.seed % 4 == 3 else { return }
-        withState { state in
-            if exchange(&state.hasStranger, with: true) { return }
-            state.operatorTasks.append(OperatorTask(places: [], kind: .addStranger(nil, removeAt: nil)))
+        site.withRecord { record in
+            if exchange(&record.hasStranger, with: true) { return }
+            record.operatorTasks.append(OperatorTask(servers: [], kind: .addStranger(nil, removeAt: nil)))
         }
     }
 
     func addStranger(_ id: NodeID?, removeAt: Duration?, _ random: inout SimulationRandom) async {
         guard let id else { return update(.addStranger(startStranger(), removeAt: nil)) }
         guard let removeAt else {
-            let record = MemberRecord(id, peerAddress: Self.address(of: id), isToBePromoted: true)
+            let record = MemberRecord(id, peerAddress: simulatedAddress(of: id), isToBePromoted: true)
             guard await ask(.add(record), &random) else { return }
             return update(.addStranger(id, removeAt: simulation.time + Self.longestRequest))
         }
@@ -27,24 +27,21 @@ extension RaftWorld {
             simulation.fail("cluster identity: server \(member) has recorded server \(id) of another cluster")
         }
         guard simulation.time >= removeAt, await ask(.remove(id), &random) else { return }
-        withState { _ = $0.operatorTasks.removeFirst() }
+        site.withRecord { _ = $0.operatorTasks.removeFirst() }
     }
 
     /// Starts a cluster of one server with the same cluster id. The checkers of this cluster do not watch it.
     private func startStranger() -> NodeID {
-        let id = withState { state in
-            state.lastID += 1
-            return NodeID(state.lastID)
-        }
+        let id = site.withRecord { $0.nextID() }
         var configuration = RaftServerConfiguration(
             id: id,
-            cluster: Host.cluster,
+            cluster: SimulatedServer<Replica>.cluster,
             founders: Configuration(voters: [id])
         )
         configuration.isNewCluster = true
         configuration.newIncarnation = site.draw { $0.next() }
-        configuration.own = MemberRecord(id, peerAddress: Self.address(of: id))
-        configuration.logOptions = Host.logOptions
+        configuration.own = MemberRecord(id, peerAddress: simulatedAddress(of: id))
+        configuration.logOptions = SimulatedServer<Replica>.logOptions
         configuration.hooks = ServerHooks()
         configuration.hooks?.writesSnapshotsInline = true
         configuration.onEvent = { [weak simulation = site.simulation] event in

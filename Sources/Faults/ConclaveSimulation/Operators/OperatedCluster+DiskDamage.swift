@@ -4,7 +4,7 @@ internal import Conclave
 internal import ConclaveRaftLog
 internal import RaftCore
 
-extension RaftWorld {
+extension OperatedCluster {
     /// Moves one of a server's batches to the wrong place, and restarts the server. Never moves the last batch, because
     /// its loss looks like an interrupted write (see `TornTail`).
     func misdirectWrite(_ place: NodeID) {
@@ -25,7 +25,7 @@ extension RaftWorld {
             }
             countFault()
             noteLoss(of: id)
-            withState {
+            site.withRecord {
                 $0.misdirections += 1
                 if after == nil { $0.mustRefuseToStart.insert(id) }
             }
@@ -85,7 +85,7 @@ extension RaftWorld {
             return simulation.fail("recovery: server \(id) \(difference); its snapshot is damaged at byte \(byte)")
         }
         noteLoss(of: id)
-        withState {
+        site.withRecord {
             $0.rottenSnapshots += 1
             if after == nil { $0.mustRefuseToStart.insert(id) }
         }
@@ -94,12 +94,12 @@ extension RaftWorld {
 
     /// A server must refuse to start if its disk is damaged beyond repair. Then operators replace it.
     func refusesToStart(_ id: NodeID, _ error: any Error) {
-        guard withState({ $0.mustRefuseToStart.contains(id) }), error is LogError else {
+        guard site.withRecord({ $0.mustRefuseToStart.contains(id) }), error is LogError else {
             return simulation.fail("server \(id) cannot restart: \(error)")
         }
         simulation.note("\(id) refuses to start: \(error)")
         crash(id, losesPower: false, isFault: false)
-        withState { _ = $0.retired.insert(id) }
+        site.withRecord { _ = $0.retired.insert(id) }
         addReplacement(ofLost: id)
     }
 }

@@ -5,46 +5,59 @@ internal import ConclaveActorSimulation
 internal import ConclaveRaft
 internal import RaftCore
 
-extension RaftWorld {
+extension OperatedCluster {
     /// Maximum queued tasks. Further tasks are ignored.
     private static var mostTasks: Int { 4 }
 
     func addTask(_ task: OperatorTask) {
         guard hasRoomForTask else { return }
-        guard task.places.allSatisfy(places.indices.contains) else { return }
-        withState { $0.operatorTasks.append(task) }
+        site.withRecord { $0.operatorTasks.append(task) }
         site.withRecord { $0.orders += 1 }
     }
 
     func addReplacement(ofLost id: NodeID) {
-        withState { state in
-            guard let place = state.places.firstIndex(of: id) else { return }
+        site.withRecord { record in
+            guard record.places.contains(id) else { return }
             // A task to replace this server may already be queued.
-            if !state.operatorTasks.contains(where: { $0.replaces(place) }) {
-                state.operatorTasks.append(.replace(place, isLost: true))
+            if !record.operatorTasks.contains(where: { $0.replaces(id) }) {
+                record.operatorTasks.append(.replace(id, isLost: true))
             }
         }
     }
 
     var hasRoomForTask: Bool {
-        allows(withState { $0.operatorTasks.count < Self.mostTasks }, else: "the operators have too many open tasks")
+        allows(
+            site.withRecord { $0.operatorTasks.count < Self.mostTasks },
+            else: "the operators have too many open tasks"
+        )
     }
 
-    var areOperatorsDone: Bool { withState { $0.operatorTasks.isEmpty } }
+    var areOperatorsDone: Bool { site.withRecord { $0.operatorTasks.isEmpty } }
 
     /// Continues with the first task. Sends at most one request.
     func continueOperatorTask(_ random: inout SimulationRandom) async {
-        guard let task = withState({ $0.operatorTasks.first }) else { return }
+        guard let task = site.withRecord({ $0.operatorTasks.first }) else { return }
         switch task.kind {
         case .transfer:
-            _ = await ask(.transferLeadership(to: server(in: task.places[0])), &random)
-            withState { _ = $0.operatorTasks.removeFirst() }
+            _ = await ask(.transferLeadership(to: task.servers[0]), &random)
+            site.withRecord { _ = $0.operatorTasks.removeFirst() }
+        case .join:
+            guard await ask(.add(record(of: task.servers[0], isToBePromoted: true)), &random) else { return }
+            site.withRecord { _ = $0.operatorTasks.removeFirst() }
+        case .remove:
+            guard await ask(.remove(task.servers[0]), &random) else { return }
+            // The server runs until the next repair, and must do no harm.
+            site.withRecord { record in
+                record.retired.formUnion(task.servers)
+                record.places.removeAll(where: task.servers.contains)
+                record.operatorTasks.removeAll { $0.servers == task.servers }
+            }
         case .swap(let newcomers, let areMembers):
-            await swap(task.places.map(server(in:)), newcomers, areMembers: areMembers, &random)
-        case .demote(let demotion): await demote(server(in: task.places[0]), demotion, &random)
+            await swap(task.servers, newcomers, areMembers: areMembers, &random)
+        case .demote(let demotion): await demote(task.servers[0], demotion, &random)
         case .addStranger(let id, let removeAt): await addStranger(id, removeAt: removeAt, &random)
         case .replace(let isLost, let newcomer, let oldIsRemoved, let newIsAdded):
-            let old = server(in: task.places[0])
+            let old = task.servers[0]
             if isLost, !oldIsRemoved {
                 guard await ask(.remove(old), &random) else { return }
                 retire(old)
@@ -58,15 +71,17 @@ extension RaftWorld {
         }
     }
 
-    private func server(in place: Int) -> NodeID { withState { $0.places[place] } }
+    /// Starts a server that gets a new place at once.
+    func addJoiningServer() {
+        let id = startNewcomer()
+        site.withRecord { $0.places.append($0.newcomers.removeLast()) }
+        addTask(OperatorTask(servers: [id], kind: .join))
+    }
 
     private func startNewcomer() -> NodeID {
-        let newcomer = withState { state in
-            state.lastID += 1
-            state.newcomers.append(NodeID(state.lastID))
-            return NodeID(state.lastID)
-        }
-        do { try startServer(newcomer, founders: .unknown) } catch {
+        let newcomer = site.withRecord { $0.nextID() }
+        site.withRecord { $0.newcomers.append(newcomer) }
+        do { try start(newcomer: newcomer) } catch {
             simulation.fail("server \(newcomer) cannot start: \(error)")
         }
         return newcomer
@@ -75,7 +90,7 @@ extension RaftWorld {
     private func record(of newcomer: NodeID, isToBePromoted: Bool) -> MemberRecord {
         MemberRecord(
             newcomer,
-            peerAddress: Self.address(of: newcomer),
+            peerAddress: simulatedAddress(of: newcomer),
             incarnation: host(newcomer)?.incarnation,
             isToBePromoted: isToBePromoted
         )
@@ -94,7 +109,10 @@ extension RaftWorld {
             guard await ask(.add(record(of: newcomer, isToBePromoted: true)), &random) else { return }
             return update(.replace(isLost: isLost, newcomer: newcomer, oldIsRemoved: isLost, newIsAdded: true))
         }
-        guard server(newcomer)?.status.current.standing == .voter else {
+        let status = server(newcomer)?.status.current
+        // Such a cluster may have enough voters.
+        let hasJoined = status?.standing == .voter || choosesVoters && status?.standing == .learner && places.count >= 3
+        guard hasJoined else {
             // A leader change may have discarded the entry that added the newcomer. If so, add the newcomer again.
             if let members = leadersMembers, !members.contains(newcomer) {
                 update(.replace(isLost: isLost, newcomer: newcomer, oldIsRemoved: isLost, newIsAdded: false))
@@ -108,9 +126,9 @@ extension RaftWorld {
             return
         }
         takePlaces([newcomer], [old])
-        withState { state in
-            state.replacements += 1
-            state.operatorTasks.removeFirst()
+        site.withRecord { record in
+            record.replacements += 1
+            record.operatorTasks.removeFirst()
         }
     }
 
@@ -118,9 +136,12 @@ extension RaftWorld {
         for (newcomer, old) in zip(newcomers, old) {
             retire(old)
             if site.withRecord({ $0.losses.contains(old) }) { noteLoss(of: newcomer) }
-            withState { state in
-                state.places = state.places.map { $0 == old ? newcomer : $0 }
-                state.newcomers.removeAll { $0 == newcomer }
+            site.withRecord { record in
+                record.places = record.places.map { $0 == old ? newcomer : $0 }
+                record.newcomers.removeAll { $0 == newcomer }
+                for index in record.operatorTasks.indices {
+                    record.operatorTasks[index].servers.replace([old], with: [newcomer])
+                }
             }
         }
     }
@@ -144,9 +165,9 @@ extension RaftWorld {
         let steps = newcomers.map(ConfigurationStep.promote) + old.map(ConfigurationStep.remove)
         guard await ask(.change(steps), &random) else { return }
         takePlaces(newcomers, old)
-        withState { state in
-            state.swaps += 1
-            state.operatorTasks.removeFirst()
+        site.withRecord { record in
+            record.swaps += 1
+            record.operatorTasks.removeFirst()
         }
     }
 
@@ -158,7 +179,9 @@ extension RaftWorld {
     private func demote(_ id: NodeID, _ demotion: OperatorTask.Demotion, _ random: inout SimulationRandom) async {
         var demotion = demotion
         guard let ends = demotion.ends else {
-            if withState({ $0.places.count }) < 2 { return withState { _ = $0.operatorTasks.removeFirst() } }
+            if site.withRecord({ $0.places.count }) < 2 {
+                return site.withRecord { _ = $0.operatorTasks.removeFirst() }
+            }
             if await ask(.demote(id), &random) {
                 let duration = Duration.milliseconds(Int64.random(in: 0...3_000, using: &random))
                 demotion.ends = max(simulation.time + duration, demotion.isUnsureUntil)
@@ -168,9 +191,9 @@ extension RaftWorld {
             return update(.demote(demotion))
         }
         guard simulation.time >= ends, await ask(.promote(id), &random) else { return }
-        withState { state in
-            state.demotions += 1
-            state.operatorTasks.removeFirst()
+        site.withRecord { record in
+            record.demotions += 1
+            record.operatorTasks.removeFirst()
         }
     }
 
@@ -180,23 +203,33 @@ extension RaftWorld {
         return leaders.max { $0.term < $1.term }.map(\.configuration.members)
     }
 
-    func update(_ kind: OperatorTask.Kind) { withState { $0.operatorTasks[0].kind = kind } }
+    func update(_ kind: OperatorTask.Kind) { site.withRecord { $0.operatorTasks[0].kind = kind } }
 
     private func retire(_ id: NodeID) {
         crash(id, losesPower: true, isFault: false)
-        withState { _ = $0.retired.insert(id) }
+        site.withRecord { _ = $0.retired.insert(id) }
     }
 
     /// Sends a request to a random server. Returns whether this attempt or an earlier one succeeded.
     func ask(_ command: AdminCommand, _ random: inout SimulationRandom) async -> Bool {
-        guard let id = ids.randomElement(using: &random), let server = server(id) else { return false }
+        guard let id = currentServers.randomElement(using: &random), let reply = await request(command, at: id) else {
+            return false
+        }
+        simulation.note("\(OperatorText.text(command)) at \(id): \(reply.text)")
+        site.story.tell("operators ask \(name(id)) to \(OperatorText.text(command)): \(reply.text)")
+        return reply.isDone
+    }
+
+    /// Passes a request to Raft itself. Returns nil if the server is down.
+    func administrate(_ command: AdminCommand, at id: NodeID) async -> OperatorReply? {
+        guard let server = server(id) else { return nil }
         let result: AdminResult = await withCheckedContinuation { continuation in
             server.administrate(command, AdminCompletion { continuation.resume(returning: $0) })
         }
-        simulation.note("\(OperatorText.text(command)) at \(id): \(OperatorText.text(result))")
-        site.story.tell(
-            "operators ask server-\(id.rawValue) to \(OperatorText.text(command)): \(OperatorText.text(result))"
-        )
+        return OperatorReply(isDone: Self.isDone(command, result), text: OperatorText.text(result))
+    }
+
+    private static func isDone(_ command: AdminCommand, _ result: AdminResult) -> Bool {
         guard case .failure(let error) = result else { return true }
         guard case .refused(let refusal) = error, case .change(let steps) = command else { return false }
         // A change is atomic, so checking its first step is enough.

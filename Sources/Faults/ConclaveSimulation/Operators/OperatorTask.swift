@@ -4,6 +4,8 @@ internal import RaftCore
 struct OperatorTask: Sendable {
     enum Kind: Sendable {
         case transfer
+        case join
+        case remove
         case replace(isLost: Bool, newcomer: NodeID?, oldIsRemoved: Bool, newIsAdded: Bool)
         /// Replaces two servers. `areMembers`: the newcomers were added, without votes.
         case swap(newcomers: [NodeID], areMembers: Bool)
@@ -19,30 +21,32 @@ struct OperatorTask: Sendable {
         var isUnsureUntil = Duration.zero
     }
 
-    var places: [Int]
+    var servers: [NodeID]
     var kind: Kind
 
-    static func transfer(_ place: Int) -> OperatorTask { OperatorTask(places: [place], kind: .transfer) }
+    static func transfer(_ server: NodeID) -> OperatorTask { OperatorTask(servers: [server], kind: .transfer) }
 
-    static func replace(_ place: Int, isLost: Bool) -> OperatorTask {
+    static func replace(_ server: NodeID, isLost: Bool) -> OperatorTask {
         OperatorTask(
-            places: [place],
+            servers: [server],
             kind: .replace(isLost: isLost, newcomer: nil, oldIsRemoved: false, newIsAdded: false)
         )
     }
 
-    static func swap(_ one: Int, _ other: Int) -> OperatorTask {
-        OperatorTask(places: [one, other], kind: .swap(newcomers: [], areMembers: false))
+    static func swap(_ one: NodeID, _ other: NodeID) -> OperatorTask {
+        OperatorTask(servers: [one, other], kind: .swap(newcomers: [], areMembers: false))
     }
 
-    static func demote(_ place: Int) -> OperatorTask { OperatorTask(places: [place], kind: .demote(Demotion())) }
+    static func demote(_ server: NodeID) -> OperatorTask { OperatorTask(servers: [server], kind: .demote(Demotion())) }
 
-    func replaces(_ place: Int) -> Bool {
+    func replaces(_ server: NodeID) -> Bool {
         switch kind {
-        case .replace, .swap: places.contains(place)
-        case .transfer, .demote, .addStranger: false
+        case .replace, .swap: servers.contains(server)
+        case .transfer, .join, .remove, .demote, .addStranger: false
         }
     }
+
+    var changesMembers: Bool { if case .transfer = kind { false } else { true } }
 
     var isAboutLoss: Bool { if case .replace(isLost: true, _, _, _) = kind { true } else { false } }
 

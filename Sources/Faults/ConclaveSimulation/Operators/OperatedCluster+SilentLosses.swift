@@ -5,7 +5,7 @@ internal import ConclaveRaft
 internal import ConclaveRaftLog
 internal import RaftCore
 
-extension RaftWorld {
+extension OperatedCluster {
     func loseWrites(_ place: NodeID) {
         lose(place) { [site] disk in
             let segments = ((try? disk.list()) ?? []).filter { $0.hasPrefix("segment-") && $0.hasSuffix(".wal") }
@@ -24,12 +24,12 @@ extension RaftWorld {
     /// Restarts a server from the previous copy of its disk, if there is one, and makes a new copy.
     func restoreCopy(_ place: NodeID) {
         guard let id = id(place), let disk = host(id)?.disk else { return }
-        if let copy = withState({ $0.copies[id] }) {
+        if let copy = site.withRecord({ $0.copies[id] }) {
             lose(place) { _ in copy.copy() }
         } else {
             site.withRecord { $0.orders += 1 }
         }
-        withState { $0.copies[id] = disk.copy() }
+        site.withRecord { $0.copies[id] = disk.copy() }
     }
 
     /// Restarts a follower on a disk that lacks entries it acknowledged. Its recovery detects no damage.
@@ -38,7 +38,7 @@ extension RaftWorld {
     /// it exchanges messages with the leader only. If that leader fails too early, operators replace the server.
     private func lose(_ place: NodeID, _ change: (MemoryDisk) -> MemoryDisk) {
         guard let id = id(place), mayLose(id), hasRoomForTask, let host = host(id), quarantined.isEmpty,
-            withState({ $0.unawareOfLoss.isEmpty })
+            site.withRecord({ $0.unawareOfLoss.isEmpty })
         else { return }
         crash(id, losesPower: false, isFault: false)
         defer { launch(id) }
@@ -49,9 +49,9 @@ extension RaftWorld {
         else { return }
         countFault()
         noteLoss(of: id)
-        withState { _ = $0.unawareOfLoss.insert(id) }
+        site.withRecord { _ = $0.unawareOfLoss.insert(id) }
         host.restore(disk)
-        watch.forgot(id, talkingOnlyTo: leader.id)
+        site.watch.forgot(id, talkingOnlyTo: leader.id)
         simulation.note("\(id) has entries up to \(after.last) only, and not up to \(before.last)")
         awaitNews(of: id, from: leader, upTo: before.last)
     }
@@ -65,7 +65,9 @@ extension RaftWorld {
     private func awaitNews(of id: NodeID, from leader: RaftStatus, upTo last: LogIndex) {
         simulation.world.at(simulation.world.now + 20_000_000) { [weak self] in
             guard let self, let host = host(id) else { return }
-            if withState({ $0.retired.contains(id) }) { return withState { _ = $0.unawareOfLoss.remove(id) } }
+            if site.withRecord({ $0.retired.contains(id) }) {
+                return site.withRecord { _ = $0.unawareOfLoss.remove(id) }
+            }
             let durable = host.disk.copy()
             durable.crash { _ in false }
             let found = host.recovery(of: durable)
@@ -73,8 +75,8 @@ extension RaftWorld {
             // The server may have lost its vote, too. That is harmless once it stores the leader's term and a vote.
             let knowsTerm = found.map { $0.hardState.term >= leader.term && $0.hardState.vote != nil } ?? false
             if knowsTerm, found?.hardState.lost != nil || hasAll {
-                withState { _ = $0.unawareOfLoss.remove(id) }
-                return watch.reachesAll(id)
+                site.withRecord { _ = $0.unawareOfLoss.remove(id) }
+                return site.watch.reachesAll(id)
             }
             let status = server(leader.id)?.status.current
             if status?.role == .leader, status?.term == leader.term {
@@ -82,9 +84,9 @@ extension RaftWorld {
             }
             simulation.note("no leader knows what \(id) has lost")
             crash(id, losesPower: false, isFault: false)
-            withState { state in
-                state.retired.insert(id)
-                state.unawareOfLoss.remove(id)
+            site.withRecord { record in
+                record.retired.insert(id)
+                record.unawareOfLoss.remove(id)
             }
             addReplacement(ofLost: id)
         }

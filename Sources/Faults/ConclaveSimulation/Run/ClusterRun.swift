@@ -1,0 +1,167 @@
+internal import Conclave
+internal import ConclaveActorSimulation
+internal import ConclaveRaft
+internal import RaftCore
+
+/// Follows a plan under load, on any kind of cluster. After each `check`, and at the end, everything must work again.
+struct ClusterRun<Cluster: OperatedCluster, Load: RunLoad>: Sendable {
+    let cluster: Cluster
+    let load: Load
+    let options: RaftRunOptions
+
+    private var simulation: Simulation { cluster.simulation }
+    private var story: RunStory { cluster.site.story }
+
+    func run(_ plan: FaultPlan) throws(RaftRunFailure) -> RaftRunReport {
+        if options.tellsStory { story.begin() }
+        // Each check adds to the plan's time.
+        let deadline = options.faultPhase + RaftRunOptions.overtime * (2 + plan.steps.count { $0.fault == .check })
+        let random = simulation.makeRandom()
+        do {
+            try simulation.run(deadline: deadline) {
+                try await withThrowingTaskGroup(of: Void.self) { operators in
+                    operators.addTask { await operate(random) }
+                    defer { operators.cancelAll() }
+                    try await follow(plan)
+                }
+            }
+            try load.finish()
+        } catch {
+            var failure = RaftRunFailure(error, in: simulation, trace: load.trace)
+            // With a trace, the clients' history up to the failure is useful, too.
+            if failure.kind == .correctness, options.traceCapacity > 0 {
+                failure.timeline = failure.timeline ?? load.timeline
+            }
+            throw failure
+        }
+        return report
+    }
+
+    private func follow(_ plan: FaultPlan) async throws {
+        async let clients: Void = load.runClients()
+        var time = Duration.zero
+        for step in plan.steps {
+            await load.work(before: step, gap: step.time - time)
+            time = step.time
+            // The trace names each fault as a scenario file does.
+            simulation.note("fault: \(step.fault)")
+            tellLogs()
+            story.note(load.inject(step.fault), of: step)
+            if step.fault == .check { try await recover() }
+        }
+        let end = max(options.faultPhase, time)
+        await load.work(before: FaultPlan.Step(time: end, fault: .check), gap: end - time)
+        await clients
+        tellLogs()
+        story.tell("> the clients stop, and all faults are repaired")
+        try await recover()
+        tellLogs()
+    }
+
+    private func operate(_ random: SimulationRandom) async {
+        var random = random
+        while !Task.isCancelled {
+            await cluster.continueOperatorTask(&random)
+            await simulation.sleep(for: options.operatorDelay.draw(&random))
+        }
+    }
+
+    private func tellLogs() {
+        func log(of id: NodeID) -> String {
+            let status = cluster.server(id)?.status.current
+            let state = status.map { "\($0.commitIndex.rawValue) of \($0.lastIndex.rawValue)" }
+            return "server-\(id.rawValue) \(state ?? "is down")"
+        }
+        story.tell("committed entries: " + cluster.currentServers.map(log).joined(separator: ", "))
+    }
+
+    // MARK: Recovery
+
+    /// Repairs all faults. Then a write, operator tasks, log repairs and the load's checks must succeed in time.
+    private func recover() async throws {
+        cluster.heal()
+        let soon = options.livenessBound
+        let later = options.settlingBound
+        try await require(within: soon) {
+            await load.isWritable() ? nil : "no write was acknowledged within \(soon) after the faults healed"
+        }
+        try await require(within: later) {
+            guard cluster.areOperatorsDone else {
+                return "operators were not done within \(later) after the faults healed"
+            }
+            let damaged = cluster.quarantined.first ?? cluster.site.withRecord { $0.unawareOfLoss.min() }
+            return damaged.map { "server \($0) was not repaired within \(later)" }
+        }
+        let goal = cluster.places.compactMap { cluster.server($0)?.status.current.commitIndex }.max() ?? .zero
+        try await require(within: soon) { lag(behind: goal) }
+        try await require(within: later) {
+            do { try await load.verify() } catch { return "after the repair: \(error)" }
+            return nil
+        }
+        try await load.probe()
+    }
+
+    /// Repeats a check until it returns no finding.
+    private func require(within bound: Duration, _ check: () async -> String?) async throws(Unsettled) {
+        let end = simulation.time + bound
+        while let finding = await check() {
+            try Unsettled.unless(simulation.time < end, finding)
+            await load.waitForRecovery()
+        }
+    }
+
+    /// Every server must catch up, not only a majority (rule P17).
+    private func lag(behind goal: LogIndex) -> String? {
+        for id in cluster.places {
+            let status = cluster.server(id)?.status.current
+            if let status, status.appliedIndex >= goal { continue }
+            let progress = status.map { "applied up to \($0.appliedIndex), log up to \($0.lastIndex)" } ?? "not running"
+            return "server \(id) did not catch up with \(goal) within \(options.livenessBound): \(progress)"
+        }
+        return nil
+    }
+
+    private var report: RaftRunReport {
+        let site = cluster.site
+        let record = site.withRecord { $0 }
+        let calls = load.calls
+        return RaftRunReport(
+            seed: simulation.seed,
+            signature: simulation.signature,
+            virtualTime: simulation.time,
+            operations: calls.made,
+            answered: calls.answered,
+            commits: cluster.commitCount,
+            elections: site.watch.counts.elections,
+            faults: record.count + site.network.faultCount,
+            refusals: site.network.refusalCount,
+            replacements: record.replacements,
+            swaps: record.swaps,
+            demotions: record.demotions,
+            repairs: record.repairedLogs,
+            misdirections: record.misdirections,
+            rottenSnapshots: record.rottenSnapshots,
+            replacedSnapshots: record.replacedSnapshots,
+            faultCounts: story.faultCounts,
+            skipped: story.skipped,
+            story: story.lines
+        )
+    }
+}
+
+extension RaftRunFailure {
+    init(_ error: any Error, in simulation: Simulation, trace: String) {
+        self.init(kind: .broken, seed: simulation.seed, complaint: "\(error)", time: simulation.time, trace: trace)
+        switch error {
+        case SimulationError.violation(let violation):
+            kind = .correctness
+            complaint = violation
+        case let failure as WorkloadFailure:
+            kind = failure.kind
+            complaint = failure.complaint
+            timeline = failure.timeline
+        case is Unsettled: kind = .liveness
+        default: break
+        }
+    }
+}
