@@ -148,11 +148,11 @@ let package = Package(
             ],
             path: "Sources/Faults/ConclaveActorSimulation"
         ),
-        // It does not import ConclaveNet. Without the dependency it would start first and delay the longest chain of
+        // It does not import ConclaveNet. Without the dependency it would start early and delay the longest chain of
         // the build: Conclave, ConclaveNet, ConclaveRaft, ConclaveCluster.
         .target(
             name: "ConclaveLinearizability",
-            dependencies: ["ConclaveNet", "ConclaveText"],
+            dependencies: ["Conclave", "ConclaveNet", "ConclaveText"],
             path: "Sources/Faults/ConclaveLinearizability"
         ),
         // The faults and their words, for simulations and for real processes.

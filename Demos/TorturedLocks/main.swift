@@ -44,13 +44,9 @@ func work(as client: Int, on cluster: ProcessCluster, _ history: HistoryRecorder
     let lines = client % 2 == 0 ? ["show"] : ["acquire ada", "release ada", "acquire bob", "release bob"]
     while cluster.isInjectingFaults, (try? await Task.sleep(for: .milliseconds(10))) != nil {
         let line = lines[Int.random(in: lines.indices)]
-        let call = history.invoke(client: client, key: "lock", line, at: cluster.microseconds)
-        do {
-            let answer = try await cluster.ask(cluster.servers[client / 2], line)
-            if !answer.hasPrefix("error") { history.answered(call, answer, at: cluster.microseconds) }
-        } catch let error as ProcessClusterError where error.reason == .notSent {
-            history.failed(call, at: cluster.microseconds)
-        } catch {}  // The outcome stays unknown.
+        _ = try? await history.record(client: client, key: "lock", line, clock: { cluster.microseconds }) {
+            try await cluster.request(cluster.servers[client / 2], line)
+        }
     }
 }
 

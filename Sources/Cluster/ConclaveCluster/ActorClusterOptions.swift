@@ -188,7 +188,7 @@ public struct ActorClusterOptions: Sendable {
 
     /// Settings for a server that a `ProcessCluster` has started: its id, directory, ports and routes.
     ///
-    /// The server also reports its role to the harness, on standard error.
+    /// The server also reports its role to the harness, on standard error, and takes snapshots often.
     public init(_ harness: HarnessEnvironment) {
         self.init(id: harness.id, peers: harness.peers.mapValues(\.description), directory: harness.directory)
         isNewCluster = harness.isFirstStart
@@ -255,7 +255,6 @@ public struct ActorClusterOptions: Sendable {
         var raft = RaftNodeOptions(joining: name, id: id)
         raft.encryption = encryption
         raft.routes = try checked(routes)
-        raft.internals.reportsToHarness = reportsToHarness
         raft.memoryLimitBytes = memoryLimitBytes
         if isFounder { raft.members = Set(peers.keys).union([id]) }
         raft.isNewCluster = (isNewCluster && isFounder) || runsAlone
@@ -275,6 +274,7 @@ public struct ActorClusterOptions: Sendable {
         // Only followers need entries that a snapshot covers.
         raft.logTailEntries = runsAlone ? 0 : 10_000
         raft.logTailBytes = 8 << 20
+        if reportsToHarness { raft.adaptToHarness() }
         // This server's actors have callers on all servers.
         raft.internals.consensus.forwardsWithFullDisk = true
         // Each command of the cluster is repeated until it has a result.

@@ -4,20 +4,31 @@ import Foundation
 import RaftCore
 
 extension TortureRun {
-    /// Shifts a server's time of day and makes it the leader. It must report its clock, and the store's time must stay.
-    func setWrongClock(of server: TortureServer, seconds: Int, hold: () throws -> Void) throws {
-        let direction = seconds > 0 ? "ahead" : "back"
-        note("set the clock of \(server.name) \(direction) by \(abs(seconds)) s, and let it lead", kind: .clock)
-        try server.shiftClock(seconds: seconds)
-        server.ask(["RAFT.TRANSFER_LEADER", "\(server.id.rawValue)"])
-        try hold()
-        try checkStoreTime(through: server)
-        try require("\(server.name) to report its clock") {
-            let errors = server.ask(["RAFT.INFO"])?.field("errors")?.elements ?? []
-            return errors.contains { $0.plainText?.hasPrefix("the clock is") == true }
+    /// A server must report a clock that is at least this far off.
+    private static let reportedSeconds = 10
+
+    static func isAboutClock(_ error: String) -> Bool { error.hasPrefix("the clock is") }
+
+    /// Shifts a server's time of day. Before a wrong clock changes, its server must have reported it, and the store's
+    /// time must have stayed. That is checked only if no other fault can keep the server from answering.
+    func setClock(of server: TortureServer, seconds: Int) throws {
+        if let wrong = wrongClock {
+            guard wrong.server === server else {
+                if seconds == 0 { return }
+                throw Finding(
+                    .undecided,
+                    "only one clock may be wrong; let the plan correct that of \(wrong.server.name)"
+                )
+            }
+            if isIntact, replacements.isEmpty, abs(wrong.seconds) >= Self.reportedSeconds {
+                try checkStoreTime(through: server)
+                try require("\(server.name) to report its clock") {
+                    server.errors?.contains(where: Self.isAboutClock) == true
+                }
+            }
         }
-        try server.shiftClock(seconds: 0)
-        note("correct the clock of \(server.name)")
+        try server.shiftClock(seconds: seconds)
+        wrongClock = seconds == 0 ? nil : (server, seconds)
     }
 
     private func checkStoreTime(through server: TortureServer) throws {

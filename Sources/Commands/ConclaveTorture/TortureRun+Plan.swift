@@ -4,88 +4,78 @@ import ConclaveProgram
 import RaftCore
 
 extension TortureRun {
+    func follow(_ plan: TorturePlan, _ clients: TortureClients) throws {
+        for episode in plan.episodes {
+            try wait(until: episode.start, clients)
+            if interrupts.first.isUp { break }
+            let victims = try inject(episode.faults, as: episode.kind, clients)
+            if case .thinLinks(_, let rate) = episode.faults[0] {
+                // The value fills a link for 0.8 s, which is longer than an election timeout.
+                member(victims[0]).ask(["SET", "bulk", String(repeating: "x", count: rate * 100)])
+            }
+            try wait(until: clients.now + episode.duration, clients)
+            // The next fault must not hide an outage.
+            try recover(clients)
+        }
+    }
+
     /// Follows a written plan, whose faults may overlap. What it leaves broken is repaired at the end of the run.
     func follow(_ plan: [PlanLine], _ clients: TortureClients) throws {
-        var isDisturbed = false
-        func noteRepair() {
-            guard isDisturbed, proxy.isHealthy, members.allSatisfy(\.process.isServing) else { return }
-            isDisturbed = false
-            clients.faultEnded()
-        }
-        func wait(until time: Duration) throws {
-            while clients.now < time, !interrupts.first.isUp {
-                try poll()
-                noteRepair()
-            }
-        }
         for line in plan {
-            try wait(until: line.time)
+            try wait(until: line.time, clients)
             if interrupts.first.isUp { break }
-            let servers = line.fault.servers(
-                among: members.ids,
-                leader: line.fault.aimsAtLeader ? try awaitLeader() : nil
-            )
-            let kind = TortureKind(line.fault)
-            if let kind {
-                isDisturbed = true
-                clients.faultBegan(kind)
-            }
-            note(line.fault.text(on: servers), kind: kind)
-            try apply(line.fault.effects(on: servers, among: members.ids))
-            noteRepair()
+            try inject([line.fault], as: TortureKind(line.fault), clients)
         }
-        try wait(until: end)
-        if isDisturbed {
-            note("repair")
-            try apply(Fault.repair.effects(on: [], among: members.ids))
-            noteRepair()
-        }
-        try awaitRecovery(clients)
+        try wait(until: end, clients)
+        try recover(clients)
     }
 
-    /// A plan can take the majority away before it names the leader. That is no failure of the cluster.
-    private func awaitLeader() throws -> NodeID? {
+    func wait(until time: Duration, _ clients: TortureClients) throws {
+        while true {
+            if isIntact, wrongClock == nil, replacements.isEmpty { clients.faultEnded() }
+            guard clients.now < time, !interrupts.first.isUp else { return }
+            try poll()
+            try continueReplacement()
+        }
+    }
+
+    /// Whether no fault of a link or of a process is active.
+    var isIntact: Bool { proxy.isHealthy && members.allSatisfy(\.process.isServing) }
+
+    /// Like `require`, for a condition that a plan's earlier faults can prevent. That is no failure of the cluster.
+    func requireForPlan(_ what: String, _ condition: () -> Bool) throws {
+        do { try require(what, condition) } catch let finding as Finding where finding.verdict == .unavailable {
+            throw isIntact
+                ? finding : Finding(.undecided, "the plan needs \(what), but its earlier faults prevent that")
+        }
+    }
+
+    /// Returns the servers of the first fault.
+    @discardableResult
+    private func inject(_ faults: [Fault], as kind: TortureKind?, _ clients: TortureClients) throws -> [NodeID] {
         var leader: NodeID?
-        do {
-            try require("a leader") {
-                leader = members.map(\.process).leader(behind: proxy)
+        if faults.contains(where: \.aimsAtLeader) {
+            try requireForPlan("a leader") {
+                leader = currentLeader
                 return leader != nil
             }
-        } catch let finding as Finding where finding.verdict == .unavailable {
-            guard !proxy.isHealthy || !members.allSatisfy(\.process.isServing) else { throw finding }
-            throw Finding(.undecided, "the plan names the leader, but its earlier faults prevent an election")
         }
-        return leader
+        if let kind { clients.faultBegan(kind) }
+        try apply(faults, leader: leader)
+        return faults[0].servers(among: members.ids, leader: leader)
     }
 
-    private func apply(_ effects: [FaultEffect]) throws {
-        let processes = Dictionary(uniqueKeysWithValues: members.map { ($0.id, $0.process) })
-        func process(_ id: NodeID) -> HarnessServer {
-            guard let process = processes[id] else { preconditionFailure("the plan names the unknown \(id)") }
-            return process
+    /// Ends all faults, and waits until the cluster works.
+    private func recover(_ clients: TortureClients) throws {
+        if !isIntact { try apply([.repair], leader: nil) }
+        try finishReplacements()
+        if let index = members.firstIndex(where: { $0 === wrongClock?.server }) {
+            try apply([.wrongClock(NodeID(UInt64(index + 1)), seconds: 0)], leader: nil)
         }
-        for effect in effects {
-            effect.begin(behind: proxy, process)
-            guard let awaited = effect.awaited(behind: proxy, process) else { continue }
-            try require(awaited) { effect.awaited(behind: proxy, process) == nil }
-        }
-        let wanted = effects.compactMap(\.serverToStart)
-        let starting = members.filter { wanted.contains($0.id) && !$0.process.hasProcess }
-        if !starting.isEmpty { try restart(starting) }
-    }
-}
-
-extension TortureKind {
-    /// Nil for a repair.
-    init?(_ fault: Fault) {
-        switch fault {
-        case .kill, .stop, .killAndStart: self = .kill
-        case .pause, .suspend: self = .pause
-        case .cutBothWays, .split, .isolate, .shape, .disconnect: self = .partition
-        case .cut, .deafen: self = .oneWay
-        case .slowLink, .slowBothWays: self = .slow
-        case .thinLinks: self = .thin
-        default: return nil
-        }
+        clients.faultEnded()
+        try awaitHealth()
+        let healthy = clients.now
+        try require("a client's write to succeed") { availability.lastWrite > healthy }
+        clients.recovered()
     }
 }

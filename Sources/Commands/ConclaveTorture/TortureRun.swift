@@ -23,7 +23,15 @@ final class TortureRun {
     let proxy: FaultProxy
     let archive: HistoryArchive
     private(set) var cluster: ClusterPlan
+    /// In the order of their places. A joining server comes last.
     var members: [TortureServer]
+    /// The indices of the members that are yet to be replaced.
+    var replacements: [Int] = []
+    /// The new server of the first of `replacements`.
+    var joining: (server: TortureServer, isVoter: Bool)?
+    var wrongClock: (server: TortureServer, seconds: Int)?
+    /// The last server that got a flipped bit in its log, unless the cluster has recovered since.
+    var damaged: TortureServer?
     /// The lines that were printed while the run lasted.
     private(set) var timeline = ""
     private(set) var findings: [Finding] = []
@@ -31,9 +39,10 @@ final class TortureRun {
     private let options: TortureOptions
     let interrupts: Interrupts
     /// Nil until the cluster works.
-    private var clients: TortureClients?
+    private(set) var clients: TortureClients?
     private var leader: (id: NodeID, term: Term)?
-    private var exits = 0
+    /// The server of each unexpected exit.
+    private var exits: [NodeID] = []
 
     struct Interrupts {
         /// The first interrupt skips the remaining faults.
@@ -82,7 +91,7 @@ final class TortureRun {
     /// Fills `findings`. No server is running afterwards.
     /// - Parameter written: replaces the seed's plan.
     func run(seed: UInt64, written: [PlanLine]?) {
-        defer { crash(members) }
+        defer { shutDown(members) }
         guard attempt({ try awaitHealth() }) else { return }
         let clients = TortureClients(
             count: options.clients,
@@ -91,7 +100,7 @@ final class TortureRun {
             archive: archive
         )
         self.clients = clients
-        note("\(members.names) are running; \(ranking[0].name) leads")
+        note("\(members.names) are running" + (currentLeader.map { "; \(member($0).name) leads" } ?? ""))
         let isHealthy = attempt {
             if let written {
                 try follow(written, clients)
@@ -132,39 +141,16 @@ final class TortureRun {
     /// Just before a new second begins, which would be nearly empty in the plot.
     var end: Duration { .seconds(options.seconds) - .milliseconds(100) }
 
-    func wait(until time: Duration, _ clients: TortureClients) throws {
-        while clients.now < time, !interrupts.first.isUp { try poll() }
-    }
-
-    private func follow(_ plan: TorturePlan, _ clients: TortureClients) throws {
-        for fault in plan.faults {
-            try wait(until: fault.start, clients)
-            if interrupts.first.isUp { break }
-            clients.faultBegan(fault.kind)
-            try inject(fault) { try wait(until: clients.now + fault.duration, clients) }
-            clients.use(members.map(\.address))
-            clients.faultEnded()
-            // The next fault must not hide an outage, or damage a second copy of an entry.
-            try awaitRecovery(clients)
-        }
-    }
-
-    func awaitRecovery(_ clients: TortureClients) throws {
-        try awaitHealth()
-        let healthy = clients.now
-        try require("a client's write to succeed") { availability.lastWrite > healthy }
-        clients.recovered()
-    }
-
     /// Starts the servers that are down. Waits until each answers a write and a read, and reports no error.
-    private func awaitHealth() throws {
+    func awaitHealth() throws {
         for server in members { try server.start(in: cluster) }
         for server in members {
             try require("\(server.name) to be healthy (see \(server.logFile))") {
-                server.ask(["RAFT.INFO"])?.field("errors") == .array([]) && server.ask(["INCR", "probes"]) != nil
+                server.errors == [] && server.ask(["INCR", "probes"]) != nil
                     && server.ask(["GET", "probes"]) != nil
             }
         }
+        damaged = nil
     }
 
     // MARK: Watching the servers
@@ -186,6 +172,14 @@ final class TortureRun {
         for server in servers {
             server.process.kill()
             if let exit = server.process.takeExit() { report(exit, of: server) }
+        }
+    }
+
+    /// Kills servers that will not start again, and reports the crashes that any kill has hidden.
+    func shutDown(_ servers: [TortureServer]) {
+        crash(servers)
+        for server in servers where !exits.contains(server.id) {
+            if let crash = server.loggedCrash { report(crash, of: server) }
         }
     }
 
@@ -211,7 +205,7 @@ final class TortureRun {
             for event in server.takeEvents() { handle(event, of: server) }
             guard let exit = server.process.takeExit() else { continue }
             report(exit, of: server)
-            guard exits <= Self.maximumExits, !exit.isPermanent else {
+            guard exits.count <= Self.maximumExits, !exit.isPermanent else {
                 throw Finding(.undecided, "the run ended early because \(server.name) keeps exiting")
             }
             try server.start(in: cluster)
@@ -219,7 +213,7 @@ final class TortureRun {
     }
 
     private func report(_ exit: ChildExit, of server: TortureServer) {
-        exits += 1
+        exits.append(server.id)
         note("unexpected: \(server.name) \(exit.description)")
         findings.append(Finding(.serverFailed, "\(server.name) \(exit.description); see \(server.logFile)"))
     }

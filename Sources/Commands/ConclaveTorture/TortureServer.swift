@@ -64,6 +64,12 @@ final class TortureServer {
     @discardableResult
     func ask(_ words: [String]) -> RESPReply? { Inquiry.ask(HostAddress(address), words, patienceSeconds: 3).reply }
 
+    /// What the server says is wrong with it. Nil if it does not answer.
+    var errors: [String]? { ask(["RAFT.INFO"])?.field("errors")?.elements.compactMap(\.plainText) }
+
+    /// The first crash in the server's log. See `Backtrace`.
+    var loggedCrash: ChildExit? { FileManager.default.contents(atPath: logFile).flatMap { Backtrace.crash(in: $0) } }
+
     func deleteData() { try? FileManager.default.removeItem(atPath: plan.directory) }
 }
 

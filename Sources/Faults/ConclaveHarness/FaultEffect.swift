@@ -23,51 +23,21 @@ package enum FaultEffect: Equatable, Sendable {
     case timedPause(NodeID, Duration)
 }
 
-extension FaultEffect {
-    /// The server that the caller must start once the effect is complete, unless it has a process.
-    package var serverToStart: NodeID? {
-        guard case .process(let fault, let id) = self, [.restart, .resume, .start].contains(fault) else { return nil }
-        return id
-    }
-
-    /// Changes links and sends signals. Blocks until a killed process has ended.
-    package func begin(behind proxy: FaultProxy, _ server: (NodeID) -> HarnessServer) {
-        switch self {
-        case .links(let links, let condition): for link in links { proxy.set(condition, on: link) }
-        case .disconnect(let links): proxy.disconnect(links)
-        case .timedPause(let id, let duration): server(id).pause(for: duration)
-        case .process(.kill, let id), .process(.restart, let id): server(id).kill()
-        case .process(.pause, let id): server(id).pause()
-        case .process(.resume, let id): server(id).resume()
-        case .process(.stop, let id): server(id).stop()
-        case .process(.start, _): break
-        }
-    }
-
-    /// What is still missing after `begin`, such as "server 1 to pause". Nil if the effect is complete.
-    package func awaited(behind proxy: FaultProxy, _ server: (NodeID) -> HarnessServer) -> String? {
-        switch self {
-        case .links: nil
-        case .disconnect: proxy.isDisconnecting ? "the connections to close" : nil
-        case .timedPause(let id, _), .process(.pause, let id): server(id).isPausing ? "server \(id.word) to pause" : nil
-        case .process(_, let id): server(id).isStopping ? "server \(id.word) to end after SIGTERM" : nil
-        }
-    }
-}
-
 extension Fault {
     /// Whether the fault needs to know the leader.
     package var aimsAtLeader: Bool { places.contains(.leader) }
 
     /// The servers in the fault's places.
-    /// - Parameter leader: not nil if `aimsAtLeader`.
+    /// - Parameters:
+    ///   - all: in the order of their places.
+    ///   - leader: not nil if `aimsAtLeader`.
     package func servers(among all: [NodeID], leader: NodeID?) -> [NodeID] {
-        separating(places.map { $0 == .leader ? leader ?? $0 : $0 }, among: all)
+        separating(places.map { $0 == .leader ? leader ?? $0 : all[Int($0.rawValue) - 1] }, among: all)
     }
 
-    /// The fault in words, with the servers that `leader` has found: `kill leader (server 2)`.
+    /// The fault in words, with its servers if they differ from its places: `kill leader (server 2)`.
     package func text(on servers: [NodeID]) -> String {
-        guard aimsAtLeader else { return unambiguousText }
+        guard servers != places else { return unambiguousText }
         return
             "\(unambiguousText) (server\(servers.count == 1 ? "" : "s") \(servers.map(\.word).joined(separator: ", ")))"
     }

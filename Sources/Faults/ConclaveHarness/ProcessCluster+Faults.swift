@@ -1,7 +1,7 @@
 import ConclaveFaultLanguage
 import ConclaveText
+import Dispatch
 public import RaftCore
-import Synchronization
 
 extension ProcessCluster {
     // MARK: Processes
@@ -31,7 +31,7 @@ extension ProcessCluster {
 
     // MARK: The network
 
-    /// Lets nothing pass on the connections from one server to another until ``heal()``. Neither gets an error.
+    /// Holds back all that one server sends to another until ``heal()``. Neither gets an error.
     public func cut(from: NodeID, to: NodeID) async throws { try await inject(.cut(from: from, to: to)) }
 
     /// Cuts all links to and from a server until ``heal()``.
@@ -62,91 +62,26 @@ extension ProcessCluster {
         try await inject(fault)
     }
 
-    /// Injects random faults from now on, and returns at once. A repair follows each one.
-    ///
-    /// Servers are killed, stopped and paused. Links are cut, slowed and closed. Most faults hit the leader, and the
-    /// first one cuts it off. A fault lasts up to a third of `duration`, and at most 4.5 s. A repair also ends your
-    /// own pauses and repairs your links, but does not restart a server that you have ended.
-    ///
-    /// The seed repeats the faults, but not the timing of the processes. The time for starts and stops is added to
-    /// `duration`, so wait for ``isInjectingFaults``. Faults that are left when the test ends are skipped.
-    ///
-    /// - Parameter duration: at most a day.
-    public func injectFaults(for duration: Duration) {
-        let duration = Self.checked(duration)
-        state.withLock { state in
-            let plan = RandomFaults(for: duration, servers: servers, using: &state.random)
-            state.runningInjections += 1
-            state.injections.append(Task { await self.follow(plan) })
-        }
-    }
-
-    /// Whether ``injectFaults(for:)`` has faults or repairs left.
-    public var isInjectingFaults: Bool { state.withLock { $0.runningInjections > 0 } }
-
-    func endInjections() async {
-        let tasks = state.withLock { exchange(&$0.injections, with: []) }
-        for task in tasks { task.cancel() }
-        for task in tasks { await task.value }
-    }
-
-    private static func checked(_ duration: Duration) -> Duration {
+    static func checked(_ duration: Duration) -> Duration {
         precondition((.zero ... .seconds(86_400)).contains(duration), "a fault lasts at most a day, not \(duration)")
         return duration
     }
 
-    private func follow(_ plan: RandomFaults) async {
-        defer { state.withLock { $0.runningInjections -= 1 } }
-        do {
-            for (number, episode) in plan.episodes.enumerated() {
-                try await Task.sleep(for: episode.calm)
-                // The test may have taken the majority away, and the program may report no roles.
-                let leader = members.leader(behind: proxy) ?? servers[number % servers.count]
-                try await apply(episode.fault, leader: leader, isRandom: true)
-                try await Task.sleep(for: episode.length)
-                try await apply(.repair, leader: nil, isRandom: true)
-            }
-        } catch let error as ProcessClusterError {
-            state.withLock { if $0.failure == nil { $0.failure = error } }
-        } catch {
-            assert(error is CancellationError, "a fault has failed with \(error)")
-        }
-    }
-
     private func inject(_ fault: Fault) async throws {
         if let mistake = fault.mistake(amongProcesses: servers.count) { throw ProcessClusterError(.invalid, mistake) }
-        try await apply(fault, leader: fault.aimsAtLeader ? try await leader() : nil, isRandom: false)
+        try await apply([fault], leader: fault.aimsAtLeader ? try await leader() : nil, origin: .test)
     }
 
-    private func apply(_ fault: Fault, leader: NodeID?, isRandom: Bool) async throws {
+    func apply(_ faults: [Fault], leader: NodeID?, origin: ClusterDriver.Origin) async throws {
         try check()
         try await checkRoutesBeforeFirstFault()
-        let victims = fault.servers(among: servers, leader: leader)
-        log.add(fault.text(on: victims))
-        var started: [HarnessServer] = []
-        for effect in fault.effects(on: victims, among: servers) {
-            if case .process(let change, let id) = effect {
-                guard !isRandom || !state.withLock({ $0.keptDown.contains(id) }) else { continue }
-                if !isRandom { noteTestsChange(change, of: id) }
-            }
-            await runBlocking { effect.begin(behind: self.proxy, self.member) }
-            if let awaited = effect.awaited(behind: proxy, member) {
-                _ = try await wait(for: awaited) { effect.awaited(behind: proxy, member) == nil ? true : nil }
-            }
-            guard let id = effect.serverToStart else { continue }
-            try spawn(member(id))
-            started.append(member(id))
+        let driver = ClusterDriver(cluster: self, origin: origin)
+        let started = await withTaskCancellationHandler {
+            await runBlocking { Result { try driver.apply(faults, leader: leader) } }
+        } onCancel: {
+            driver.cancellation.signal()
         }
-        // A server may listen only when it has reached the others, so all start before any is awaited.
-        for server in started { try await awaitStart(of: server) }
+        for id in try started.get() { try await awaitStart(of: member(id)) }
         try check()
-    }
-
-    private func noteTestsChange(_ change: ProcessFault, of id: NodeID) {
-        switch change {
-        case .kill, .stop: state.withLock { _ = $0.keptDown.insert(id) }
-        case .resume, .restart, .start: state.withLock { _ = $0.keptDown.remove(id) }
-        case .pause: break
-        }
     }
 }

@@ -20,7 +20,6 @@ extension ProcessCluster {
 
     /// A server may have left its route since the start, for an address that its peer has announced.
     func checkRoutesAtEnd() async throws {
-        log.add("the test ends")
         proxy.healAll()
         for server in members { server.resume() }
         guard !options.keepsAllLinks else { return try await requireAllRoutes { proxy.connectedRoutes } }

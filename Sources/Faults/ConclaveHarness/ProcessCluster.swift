@@ -39,8 +39,14 @@ public final class ProcessCluster: Sendable {
         public var keepsAllLinks = true
         /// Whether a server may exit by itself; false by default, so that a crash fails the run.
         public var allowsExits = false
+        /// Whether random faults may overlap, and may kill all servers at once; true by default.
+        ///
+        /// Clear it for a program that promises to survive only one fault at a time.
+        public var overlapsFaults = true
         /// Replaces `patience` in the check of the routes, for tests.
         var routePatience: Duration?
+        /// Replaces `patience` in the wait for a leader after random faults, for tests.
+        var recoveryTimeout: Duration?
     }
 
     /// The ids of all servers, from 1, including those that are down.
@@ -65,11 +71,15 @@ public final class ProcessCluster: Sendable {
         var injections: [Task<Void, Never>] = []
         var runningInjections = 0
         var hasHadFault = false
+        /// How often each fault has happened, by its first word.
+        var faultCounts: [String: Int] = [:]
+        /// Whether the cluster has yet to show a leader after random faults.
+        var needsRecovery = false
         /// The servers that the test has ended. Random faults do not restart them.
         var keptDown: Set<NodeID> = []
     }
 
-    /// Starts a cluster, runs `body`, and kills all servers.
+    /// Starts a cluster, runs `body`, and kills all servers. A run that passes prints one line with its faults.
     ///
     /// `body` begins when all servers have started, and all their links run through the harness. Conclave's nodes have
     /// then had their first election. The links are checked again before the first fault, and after `body`.
@@ -107,6 +117,8 @@ public final class ProcessCluster: Sendable {
             try await cluster.begin()
             let value = try await body(cluster)
             await cluster.endInjections()
+            cluster.log.add("the test ends")
+            try await cluster.checkRecoveryAtEnd()
             try await cluster.checkRoutesAtEnd()
             result = .success(value)
         } catch {
@@ -161,6 +173,7 @@ public final class ProcessCluster: Sendable {
         switch result {
         case .success(let value) where failure == nil:
             try? FileManager.default.removeItem(atPath: directory)
+            print(summary)
             return value
         case .success: break
         case .failure(let error as ProcessClusterError): failure = failure ?? error
@@ -171,6 +184,12 @@ public final class ProcessCluster: Sendable {
         var error = failure ?? ended
         error.timeline = timeline
         throw error
+    }
+
+    var summary: String {
+        let counts = state.withLock { $0.faultCounts }.sorted { $0.key < $1.key }.map { "\($0) (\($1))" }
+        let faults = counts.isEmpty ? "no fault happened" : "the faults were " + counts.joined(separator: ", ")
+        return "ProcessCluster, seed \(options.seed): \(faults)"
     }
 
     // MARK: Looking at the cluster
@@ -207,10 +226,27 @@ public final class ProcessCluster: Sendable {
     /// Sends one line to the server's client port, and returns the line that it answers, without the line end.
     ///
     /// Faults of links do not affect it. Calls may overlap, and later calls use the same connections.
-    /// `HarnessEnvironment.serve` is the server's side.
+    /// `HarnessEnvironment.serve` is the server's side. Its errors arrive as text, unlike with
+    /// ``request(_:_:timeout:)``.
     ///
     /// - Throws: ``ProcessClusterError``, with `notSent` or `unanswered` if there is no answer.
     public func ask(_ server: NodeID, _ line: String, timeout: Duration = .seconds(10)) async throws -> String {
+        ErrorLine.unmarked(try await send(line, to: server, timeout: timeout))
+    }
+
+    /// Like ``ask(_:_:timeout:)``, but throws if the answer begins with `error: `, as it does if the server has thrown.
+    ///
+    /// The error has the `mayHaveTakenEffect` of the server's error, so `HistoryRecorder.record` can use it.
+    ///
+    /// - Throws: ``ProcessClusterError``, with `notSent` if the request has had no effect, or with `unanswered` if its
+    ///   outcome is unknown.
+    public func request(_ server: NodeID, _ line: String, timeout: Duration = .seconds(10)) async throws -> String {
+        let answer = try await send(line, to: server, timeout: timeout)
+        guard let reason = ErrorLine.reason(of: answer) else { return answer }
+        throw ProcessClusterError(reason, "server \(server.rawValue) has answered: \(answer)")
+    }
+
+    private func send(_ line: String, to server: NodeID, timeout: Duration) async throws -> String {
         try check()
         guard servers.contains(server), !line.utf8.contains(UInt8(ascii: "\n")),
             line.utf8.count <= LineClient.longestLineBytes
@@ -255,7 +291,7 @@ public final class ProcessCluster: Sendable {
         // The user's closure may call the cluster, so it must not run under the server's lock.
         let environment = environment(of: server, isFirstStart: !server.hasStarted)
         let arguments = [program] + options.arguments(environment)
-        let variables = options.variables.merging(environment.variables) { _, own in own }
+        let variables = Backtrace.disabled(in: options.variables).merging(environment.variables) { _, own in own }
         do {
             try server.start {
                 try ChildProcess.start(
@@ -289,15 +325,19 @@ public final class ProcessCluster: Sendable {
     @discardableResult
     func wait<Value>(for what: String, _ look: () async -> Value?) async throws -> Value {
         if let value = try await poll(within: options.patience, look) { return value }
-        throw ProcessClusterError(.timedOut, "waited \(options.patience) for \(what)")
+        throw timeout(of: what)
+    }
+
+    func timeout(of what: String) -> ProcessClusterError {
+        ProcessClusterError(.timedOut, "waited \(options.patience) for \(what)")
     }
 
     /// The operating system and other processes announce no changes, so this looks again and again.
-    func poll<Value>(within patience: Duration, _ look: () async -> Value?) async throws -> Value? {
+    func poll<Value>(within patience: Duration, _ look: () async throws -> Value?) async throws -> Value? {
         let start = ContinuousClock.now
         while true {
             let isLate = ContinuousClock.now - start > patience
-            let value = await look()
+            let value = try await look()
             try check()
             if value != nil || isLate { return value }
             try await Task.sleep(for: .milliseconds(5))
@@ -330,11 +370,8 @@ public final class ProcessCluster: Sendable {
 }
 
 /// Runs code that blocks.
-func runBlocking(_ body: @escaping @Sendable () -> Void) async {
+func runBlocking<Value: Sendable>(_ body: @escaping @Sendable () -> Value) async -> Value {
     await withCheckedContinuation { continuation in
-        DispatchQueue(label: "conclave.harness").async {
-            body()
-            continuation.resume()
-        }
+        DispatchQueue(label: "conclave.harness").async { continuation.resume(returning: body()) }
     }
 }

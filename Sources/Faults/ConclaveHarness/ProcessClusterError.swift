@@ -1,3 +1,5 @@
+import Conclave
+
 /// Why a ``ProcessCluster`` or one of its calls has failed.
 public struct ProcessClusterError: Error, Sendable, CustomStringConvertible {
     /// What has happened.
@@ -12,9 +14,9 @@ public struct ProcessClusterError: Error, Sendable, CustomStringConvertible {
         case timedOut
         /// The call names a fault or a server that does not exist, or the run has ended.
         case invalid
-        /// The server did not get the request.
+        /// The server did not get the request, or has refused it. It has had no effect.
         case notSent
-        /// The server may have got the request, and did not answer it in time.
+        /// The server may have got the request, and has failed or did not answer in time. The outcome is unknown.
         case unanswered
         /// The test has thrown ``ProcessClusterError/cause``.
         case test
@@ -35,4 +37,8 @@ public struct ProcessClusterError: Error, Sendable, CustomStringConvertible {
 
     /// The timeline, and then what has happened.
     public var description: String { timeline.isEmpty ? message : "\n\(timeline)\n\(message)" }
+}
+
+extension ProcessClusterError: EffectEvidence {
+    package var provesNoEffect: Bool { reason == .notSent }
 }

@@ -1,3 +1,4 @@
+internal import Conclave
 internal import Synchronization
 
 /// Records a history from any number of clients and threads.
@@ -16,6 +17,40 @@ public final class HistoryRecorder<Model: SequentialModel>: Sendable {
 
     /// Creates an empty history.
     public init(capacity: Int = 10_000_000) { self.capacity = capacity }
+
+    /// Runs an operation, and records its call and its outcome.
+    ///
+    /// If the operation throws, the error's `mayHaveTakenEffect` decides whether the outcome is unknown or the call has
+    /// failed. Each unknown outcome makes the check slower and weaker.
+    ///
+    /// - Parameters:
+    ///   - client: makes one call at a time.
+    ///   - key: the object that is called.
+    ///   - call: the operation, as the model knows it.
+    ///   - clock: returns the time, in any unit. Use one clock for the whole history.
+    ///   - isolation: where `operation` runs.
+    ///   - operation: makes one request. An error of a second one would say nothing about the first.
+    /// - Returns: the operation's answer.
+    /// - Throws: the operation's error, after recording it.
+    @discardableResult
+    public func record(
+        client: Int,
+        key: String,
+        _ call: Model.Call,
+        clock: () -> UInt64,
+        isolation: isolated (any Actor)? = #isolation,
+        operation: () async throws -> Model.Answer
+    ) async rethrows -> Model.Answer {
+        let open = invoke(client: client, key: key, call, at: clock())
+        do {
+            let answer = try await operation()
+            answered(open, answer, at: clock())
+            return answer
+        } catch {
+            if !error.mayHaveTakenEffect { failed(open, at: clock()) }
+            throw error
+        }
+    }
 
     /// Records a call. Its outcome is unknown until `answered` or `failed`.
     public func invoke(client: Int, key: String, _ call: Model.Call, at time: UInt64) -> OpenCall {

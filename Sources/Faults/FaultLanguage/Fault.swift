@@ -139,6 +139,14 @@ extension Fault {
         }
     }
 
+    /// Whether torture can cause the fault. It also knows the files, the clocks and the commands of the store.
+    package var isPossibleInTorture: Bool {
+        switch self {
+        case .powerCut, .rot, .wrongClock, .replace, .transfer: !places.contains(.holder)
+        default: isPossibleOnProcesses
+        }
+    }
+
     /// Why the fault names the wrong places for a cluster with `count` of them. Nil if they are right.
     package func mistake(amongPlaces count: Int, mayRepeat: Bool = false) -> String? {
         if let place = places.first(where: { !$0.isAim && ($0.rawValue == 0 || $0.rawValue > count) }) {
@@ -154,8 +162,9 @@ extension Fault {
     }
 
     /// Why real processes refuse the fault, in a cluster of `count` servers. Nil if they accept it.
-    package func mistake(amongProcesses count: Int) -> String? {
-        isPossibleOnProcesses ? mistake(amongPlaces: count) : "only a simulation has the fault '\(unambiguousText)'"
+    package func mistake(amongProcesses count: Int, inTorture: Bool = false) -> String? {
+        if inTorture ? isPossibleInTorture : isPossibleOnProcesses { return mistake(amongPlaces: count) }
+        return "only a simulation \(isPossibleInTorture ? "or torture " : "")has the fault '\(unambiguousText)'"
     }
 
     /// Separates the two ends of a link, if both places have found the same server. An aim then keeps that server,

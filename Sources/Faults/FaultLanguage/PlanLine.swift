@@ -26,7 +26,7 @@ package struct PlanLine: Equatable, Sendable {
         self.fault = fault
     }
 
-    /// Parses a plan for `count` real processes. Ignores empty lines and everything after a `#`.
+    /// Parses a plan for the torture of `count` real processes. Ignores empty lines and everything after a `#`.
     package static func plan(_ lines: [TextLine], forProcesses count: Int, lasting length: Duration) throws(TextError)
         -> [PlanLine]
     {
@@ -35,7 +35,7 @@ package struct PlanLine: Equatable, Sendable {
             let words = line.text.commandWords
             guard !words.isEmpty else { continue }
             let next = try PlanLine(words, line: line.number, after: plan.last?.time ?? .zero)
-            if let mistake = next.fault.mistake(amongProcesses: count) { throw line.error(mistake) }
+            if let mistake = next.fault.mistake(amongProcesses: count, inTorture: true) { throw line.error(mistake) }
             guard next.time <= length else { throw line.error("the run ends before \(next.timeText); make it longer") }
             plan.append(next)
         }

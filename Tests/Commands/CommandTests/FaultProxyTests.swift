@@ -46,6 +46,57 @@ struct FaultProxyTests {
         await system.shutdown()
     }
 
+    /// Gives the proxy's only worker many turns.
+    private static func useOtherLink(_ connect: (Link) throws -> RawClient) throws {
+        let other = try connect(Link(from: NodeID(3), to: NodeID(2)))
+        for _ in 0..<20 { #expect(try other.ask("c") == "c\r\n") }
+    }
+
+    @Test("a fault holds replies, even after a half-close", arguments: [LinkCondition.cut, .slow(.seconds(3600))])
+    func replies(condition: LinkCondition) async throws {
+        try await Self.withProxy { proxy, connect in
+            proxy.set(condition, on: Self.link.reversed)
+            let client = try connect(Self.link)
+            try client.send("a\r\n")
+            client.endInput()
+            while proxy.links[Self.link]?.bytes != 3 { try Self.useOtherLink(connect) }
+            try Self.useOtherLink(connect)
+            #expect(proxy.links[Self.link.reversed]?.bytes == 0)
+            proxy.healAll()
+            #expect(client.readText() == "a\r\n")
+            #expect(proxy.links[Self.link.reversed]?.bytes == 3)
+        }
+    }
+
+    @Test("a cut holds a limited number of connections whose dialers have ended")
+    func heldConnections() async throws {
+        try await Self.withProxy { proxy, connect in
+            proxy.set(.cut, on: Self.link)
+            let clients = try (0...FaultProxy.maximumHeld).map { _ in
+                let client = try connect(Self.link)
+                try client.send("a")
+                client.endInput()
+                try Self.useOtherLink(connect)
+                return client
+            }
+            #expect(clients[0].read().isEmpty)
+            proxy.healAll()
+            for client in clients.dropFirst() { #expect(client.readText() == "a") }
+        }
+    }
+
+    @Test("the end of a stream is delayed and cut like its bytes")
+    func delayedEnd() {
+        var schedule = LinkSchedule()
+        schedule.add(bytes: 5, at: .seconds(1))
+        schedule.end(at: .seconds(2))
+        #expect(schedule.release(under: .slow(.seconds(3)), at: .seconds(4)) == (5, .seconds(1)))
+        #expect(schedule.release(under: .cut, at: .seconds(9)) == (0, nil))
+        #expect(!schedule.hasReleasedEnd)
+        #expect(schedule.release(under: .healthy, at: .seconds(9)) == (0, nil))
+        #expect(schedule.hasReleasedEnd)
+    }
+
     @Test("a cut holds one direction's bytes until it is healed")
     func cut() async throws {
         try await Self.withProxy { proxy, connect in
@@ -54,8 +105,7 @@ struct FaultProxyTests {
             proxy.set(.cut, on: Self.link)
             let new = try connect(Self.link)
             for client in [old, new] { try client.send("b\r\n") }
-            let back = try connect(Link(from: NodeID(2), to: NodeID(1)))
-            for _ in 0..<20 { #expect(try back.ask("c") == "c\r\n") }
+            try Self.useOtherLink(connect)
             #expect(proxy.links[Self.link] == LinkStatus(condition: .cut, bytes: 3))
             proxy.healAll()
             for client in [old, new] { #expect(client.readLine() == "b\r\n") }
@@ -86,8 +136,7 @@ struct FaultProxyTests {
             proxy.set(.slow(.seconds(3600)), on: Self.link)
             let client = try connect(Self.link)
             try client.send("a\r\n")
-            let back = try connect(Link(from: NodeID(2), to: NodeID(1)))
-            for _ in 0..<20 { #expect(try back.ask("c") == "c\r\n") }
+            try Self.useOtherLink(connect)
             proxy.healAll()
             #expect(client.readLine() == "a\r\n")
             proxy.set(.slow(.milliseconds(20)), on: Self.link)

@@ -1,8 +1,11 @@
+import ConclaveFaultLanguage
+import ConclaveHarness
 import ConclaveKeyValue
 import ConclaveRaft
 import ConclaveRaftLog
 import ConclaveSimulation
 import ConclaveTestSupport
+import ConclaveText
 import Foundation
 import RaftCore
 import Testing
@@ -21,16 +24,37 @@ struct TortureTests {
         for seed: UInt64 in 0..<70 {
             let kinds = TortureKind.allCases.count
             let options = TortureOptions(seconds: kinds + Int(seed), nodes: 3 + Int(seed % 7))
-            let faults = TorturePlan(options, seed: seed).faults
-            #expect(faults == TorturePlan(options, seed: seed).faults)
-            #expect(faults != TorturePlan(options, seed: seed + 1).faults)
+            let faults = TorturePlan(options, seed: seed).episodes
+            #expect(faults == TorturePlan(options, seed: seed).episodes)
+            #expect(faults != TorturePlan(options, seed: seed + 1).episodes)
             #expect(Set(faults.prefix(kinds).map(\.kind)).count == kinds)
             for (fault, next) in zip(faults, faults.dropFirst().map(\.start) + [.seconds(options.seconds)]) {
-                let isMinority = 2 * fault.victims.count < options.nodes
+                let isMinority = 2 * fault.faults.count < options.nodes
                 #expect(fault.start + fault.duration < next)
-                #expect(isMinority || fault.kind == .kill)
+                #expect(isMinority || ![.pause, .thin, .disk].contains(fault.kind))
+                #expect(TortureKind(fault.faults[0]) == fault.kind)
             }
         }
+    }
+
+    @Test("a written plan can name each fault that a seed chooses", arguments: 3...9)
+    func writtenPlans(nodes: Int) throws {
+        let faults = TorturePlan(TortureOptions(seconds: 1000, nodes: nodes), seed: 1).episodes.flatMap(\.faults)
+        let text = faults.map { "1 s \($0.unambiguousText)\n" }.joined()
+        let plan = try PlanLine.plan(try TextLines.split(text.utf8, .faults), forProcesses: nodes, lasting: .seconds(1))
+        #expect(plan.map(\.fault) == faults)
+    }
+
+    @Test("a crash counts even if a kill has ended its backtrace")
+    func hiddenCrash() throws {
+        let directory = FileManager.default.temporaryDirectory.appending(path: "conclave-\(UUID())").path
+        try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: false)
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        let server = try TortureServer(number: 1, in: directory)
+        try Data("started\n".utf8).write(to: URL(filePath: server.logFile))
+        #expect(server.loggedCrash == nil)
+        try Data("started\n\n*** Signal 11: Backtracing from 0x55d0...".utf8).write(to: URL(filePath: server.logFile))
+        #expect(server.loggedCrash == .signal(11))
     }
 
     @Test("the printed command has the same options", arguments: [[], [.kill, .oneWay], TortureKind.allCases])

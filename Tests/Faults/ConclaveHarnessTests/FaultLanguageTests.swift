@@ -44,12 +44,14 @@ struct FaultLanguageTests {
             $0.split(separator: "|")
         }
         var count = 0
-        for cells in rows where cells.count == 3 && [" yes ", " no ", " page "].contains(cells[1]) {
+        for cells in rows
+        where cells.count == 3 && [" yes ", " no ", " torture ", " torture, page "].contains(cells[1]) {
             for match in cells[0].matches(of: /`(.+?)`/) {
                 let text = String(match.1).replacing(/\b[ABDRST]\b/, with: "5")
                 let parsed = try fault(text)
                 #expect(try parsed == fault(text, .page) && parsed == fault("\(parsed)"), "\(text)")
                 #expect(parsed.isPossibleOnProcesses == (cells[1] == " yes "), "\(text)")
+                #expect(parsed.isPossibleInTorture == (cells[1] != " no "), "\(text)")
                 if parsed.isPossibleOnProcesses {
                     #expect(!parsed.effects(on: parsed.places, among: [n1, n2, n3]).isEmpty)
                 }
@@ -99,7 +101,7 @@ struct FaultLanguageTests {
         }
         #expect(try plan("# a\n1s Split 1\n\n1500 ms cut 1 2") == [.split([n1]), .cut(from: n1, to: n2)])
         for (text, message) in [
-            ("\n1 s rot 1", "line 2: only a simulation"), ("1 s kill 4", "line 1: there is no server 4"),
+            ("\n1 s wipe 1", "line 2: only a simulation"), ("1 s kill 4", "line 1: there is no server 4"),
             ("2 s heal\n3 s kill 1", "line 2: the run ends before 3 s"),
         ] {
             #expect(#expect(throws: TextError.self) { try plan(text) }?.description.hasPrefix(message) == true)
@@ -114,17 +116,29 @@ struct FaultLanguageTests {
     @Test("a seed repeats its faults, which fit the cluster and the time", arguments: [1, 2, 5])
     func randomFaults(count: Int) {
         let servers = (1...count).map { NodeID(UInt64($0)) }
-        func plan(seed: UInt64) -> RandomFaults {
+        func plan(seed: UInt64, overlaps: Bool = true) -> RandomFaults {
             var random = SplitMix64(seed: seed)
-            return RandomFaults(for: .seconds(60), servers: servers, using: &random)
+            return RandomFaults(for: .seconds(60), servers: servers, overlaps: overlaps, using: &random)
         }
         #expect(plan(seed: 1) == plan(seed: 1) && plan(seed: 1) != plan(seed: 2))
-        for episodes in (1...20).map({ plan(seed: $0).episodes }) {
-            #expect(episodes.allSatisfy { $0.fault.mistake(amongProcesses: count) == nil })
-            #expect(
-                (Duration.seconds(58) ... .seconds(60)).contains(episodes.reduce(.zero) { $0 + $1.calm + $1.length })
-            )
+        for seed: UInt64 in 1...20 {
+            for overlaps in [true, false] {
+                let steps = plan(seed: seed, overlaps: overlaps).steps
+                let length = steps.reduce(Duration.zero) { $0 + $1.delay }
+                let episodes = steps.map(\.faults).split { $0 == [.repair] }
+                #expect(steps.flatMap(\.faults).allSatisfy { $0.mistake(amongProcesses: count) == nil })
+                #expect(length >= .seconds(58) && length <= .seconds(60) && steps.last?.faults == [.repair])
+                guard count > 1 else { continue }
+                #expect(episodes.contains { $0.count > 1 } == overlaps)
+                #expect(steps.contains { $0.faults == servers.map(Fault.kill) } == overlaps)
+            }
         }
+    }
+
+    @Test("a number names the server that has taken over its place")
+    func replacedServer() {
+        let servers = Fault.kill(n2).servers(among: [n1, NodeID(4), n3], leader: nil)
+        #expect(Fault.kill(n2).text(on: servers) == "kill 2 (server 4)")
     }
 
     @Test("a leader counts only with a majority in its term, over links that are not cut")

@@ -1,5 +1,6 @@
 import Conclave
 import ConclaveNet
+import ConclaveSimulation
 import ConclaveSystem
 import ConclaveTestSupport
 import Foundation
@@ -322,6 +323,99 @@ struct ProcessClusterTests {
             #expect(cluster.members.map(\.isServing) == [true, true, false])
             #expect(try await cluster.ask(n2, "bob", timeout: long) == "ada")
         }
+    }
+
+    @Test(
+        "a cluster without a leader after random faults fails the run",
+        .proves("harness-5"),
+        arguments: [true, false]
+    )
+    func deadCluster(awaitsFaults: Bool) async throws {
+        let error = try await failure {
+            try await run("leads-once", servers: 1, options: { $0.recoveryTimeout = .milliseconds(100) }) { cluster in
+                try await cluster.inject("kill-and-start leader")
+                cluster.injectFaults(for: awaitsFaults ? .milliseconds(50) : .seconds(3600))
+                try await cluster.wait(until: "the faults have happened") {
+                    awaitsFaults ? !cluster.isInjectingFaults : cluster.timeline.contains(/(kill|pause) 1/)
+                }
+            }
+        }
+        #expect(error.reason == .timedOut && "\(error)".contains("a leader after the last repair"))
+    }
+
+    @Test("no leader is required if the test keeps the majority down", .proves("harness-5"))
+    func majorityKeptDown() async throws {
+        try await run("leads-once", servers: 1) { cluster in
+            #expect(cluster.summary.hasSuffix("no fault happened"))
+            try await cluster.inject("kill leader")
+            cluster.injectFaults(for: .milliseconds(50))
+            try await cluster.wait(until: "the faults end") { !cluster.isInjectingFaults }
+            #expect(cluster.summary.hasSuffix("the faults were kill (1)"))
+        }
+    }
+
+    @Test("a program that reports no roles needs no leader, and its timeline names none", .proves("harness-5"))
+    func noRoles() async throws {
+        try await run("alone", servers: 1) { cluster in
+            cluster.injectFaults(for: .milliseconds(50))
+            try await cluster.wait(until: "the faults end") { !cluster.isInjectingFaults }
+            #expect(cluster.timeline.contains(/(kill|pause) 1/) && !cluster.timeline.contains("leader"))
+        }
+    }
+
+    @Test("a server that has missed 100 commands gets a snapshot")
+    func snapshots() async throws {
+        try await run("tally") { cluster in
+            try await cluster.kill(n3)
+            for _ in 0..<100 { _ = try await cluster.request(n1, "add", timeout: long) }
+            try await cluster.restart(n3)
+            #expect(try await cluster.request(n3, "restored", timeout: long) != "0")
+        }
+    }
+
+    @Test("a kill does not hide a trap", .proves("harness-4"))
+    func trap() async throws {
+        let error = try await failure {
+            try await run("alone", servers: 1, options: { $0.variables["SWIFT_BACKTRACE"] = "enable=yes" }) { cluster in
+                let pid = try await cluster.ask(n1, "pid", timeout: long)
+                async let answer = try? cluster.ask(n1, "trap", timeout: long)
+                // The runtime starts a process for the backtrace. Without backtraces, the exit ends the wait.
+                try await cluster.wait(until: "the backtrace begins") { (try? hasChild(pid)) == true }
+                try await cluster.kill(n1)
+                _ = await answer
+            }
+        }
+        #expect(error.reason == .exited)
+    }
+
+    private func hasChild(_ pid: String) throws -> Bool {
+        let arguments = ["sh", "-c", "pgrep -P \(pid)"]
+        let search = try ChildProcess.start("/bin/sh", arguments: arguments, errors: nil, ending: .byGuardian)
+        search.readLines(longestLineBytes: 100) { _ in }
+        return search.reap(waits: true) == .code(0)
+    }
+
+    private struct EchoModel: SequentialModel {
+        let initialState = 0
+
+        func apply(_ line: String, to state: inout Int) -> String { line }
+    }
+
+    @Test("a refused request is recorded as failed, and one with another error as unknown")
+    func recording() async throws {
+        let history = HistoryRecorder<EchoModel>()
+        try await run("alone", servers: 1) { cluster in
+            #expect(try await cluster.ask(n1, "refuse", timeout: long) == "error: \(NotDone(.noLeader))")
+            for line in ["pid", "refuse", "throw", "down"] {
+                if line == "down" { try await cluster.kill(n1) }
+                let answer = try? await history.record(client: 1, key: "", line, clock: { cluster.microseconds }) {
+                    try await cluster.request(n1, line, timeout: long)
+                }
+                #expect((answer != nil) == (line == "pid"))
+            }
+        }
+        let outcomes = history.history.operations.map { "\($0.outcome)".prefix { $0 != "(" } }
+        #expect(outcomes == ["answered", "failed", "unknown", "failed"])
     }
 
     @Test("no server outlives a test that gets SIGKILL, not even a paused one", .proves("harness-3"))

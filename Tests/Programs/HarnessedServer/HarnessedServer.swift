@@ -32,13 +32,44 @@ func serveActors(_ server: HarnessEnvironment, hasActorRoutes: Bool) async throw
     try await system.run()
 }
 
-/// A server without peers, which answers with its pid, or exits.
+/// A server without peers, which answers with its pid, or fails as the line says.
 func serveAlone(_ server: HarnessEnvironment) async throws {
     let system = ActorSystem("alone")
     try server.serve(in: system) { line in
+        if line == "trap" { fatalError("the test has asked for it") }
+        if line == "throw" { throw CancellationError() }
+        if line == "refuse" { throw NotDone(.noLeader) }
         guard line == "exit" else { return "\(ProcessInfo.processInfo.processIdentifier)" }
         server.log("the last words")
         exit(3)
+    }
+    try await system.run()
+}
+
+/// Counts its commands. It answers a query with the number that it has got from a snapshot.
+struct Tally: CodableStateMachine {
+    private enum CodingKeys: CodingKey { case total }
+    var total = 0
+    var appliedHere = 0
+
+    mutating func apply(_ amount: Int) -> Int {
+        total += amount
+        appliedHere += amount
+        return total
+    }
+
+    func answer(_ query: Int) -> Int { total - appliedHere }
+}
+
+func serveTally(_ server: HarnessEnvironment) async throws {
+    let system = ActorSystem("tally")
+    let options = server.raftOptions(cluster: "tally")
+    let storage = RaftStorage.directory(server.directory)
+    let node = try RaftNode(options, machine: Tally(), storage: storage, transport: server.transport(), in: system)
+    let client = try RaftClient([node], in: system)
+    try server.serve(in: system) { line in
+        if line == "add" { return "\(try await client.submit(1, timeout: .seconds(100)))" }
+        return "\(try await client.query(0, timeout: .seconds(100)))"
     }
     try await system.run()
 }
@@ -71,6 +102,10 @@ func awaitKill() async throws {
             switch CommandLine.arguments.dropFirst().first {
             case nil: try await serveLocks(server)
             case "alone": try await serveAlone(server)
+            case "tally": try await serveTally(server)
+            case "leads-once":
+                server.log(#"{"event":"role","role":"\#(server.isFirstStart ? "leader" : "candidate")","term":1}"#)
+                try await serveAlone(server)
             case "wrapper": wrap()
             case "actors": try await serveActors(server, hasActorRoutes: true)
             case "no-actor-routes": try await serveActors(server, hasActorRoutes: false)

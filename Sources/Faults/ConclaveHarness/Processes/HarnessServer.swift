@@ -39,6 +39,8 @@ package final class HarnessServer: Sendable {
     private struct State {
         var process: Process?
         var hasStarted = false
+        /// Whether a process that has ended had reported a role.
+        var hadRole = false
         /// Whether the process was asked to stop.
         var isStopping = false
         /// The number of the current pause. Nil if the process may run.
@@ -67,15 +69,20 @@ package final class HarnessServer: Sendable {
     /// Whether the server has a process that is neither paused nor stopping.
     package var isServing: Bool { look { $0.process != nil && $0.pause == nil && !$0.isStopping } }
 
-    package var isStopping: Bool { look { $0.isStopping } }
+    var isPaused: Bool { look { $0.pause != nil } }
+
+    var isStopping: Bool { look { $0.isStopping } }
 
     /// Whether the process was asked to pause, and some of its threads still run.
-    package var isPausing: Bool {
+    var isPausing: Bool {
         look { $0.pause != nil && $0.process?.end == nil && $0.process?.child.isPaused == false }
     }
 
     /// Whether the server has reported its removal from the cluster.
     var isRemoved: Bool { reports.isRemoved }
+
+    /// Whether any process of this server has reported a role.
+    var hasReportedRole: Bool { reports.hasReportedRole || look { $0.hadRole } }
 
     var role: RoleReport? { reports.role }
 
@@ -183,7 +190,9 @@ package final class HarnessServer: Sendable {
     }
 
     private func forgetProcess(_ state: inout State) {
-        if let failure = state.process?.end?.failure { state.exit = failure }
+        let reports = state.process?.reports.latest.withLock { $0 }
+        if reports?.hasReportedRole == true { state.hadRole = true }
+        if let failure = state.process?.end?.failure ?? reports?.crash { state.exit = failure }
         state.process = nil
         state.isStopping = false
         state.pause = nil

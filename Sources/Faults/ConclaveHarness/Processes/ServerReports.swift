@@ -38,7 +38,12 @@ package struct RoleReport: Equatable, Sendable {
 struct ServerReports {
     /// Nil for a candidate, and before the first report.
     private(set) var role: RoleReport?
+    private(set) var hasReportedRole = false
+    /// See `Backtrace`.
+    private(set) var crash: ChildExit?
     private var standing: String?
+
+    var mayVote: Bool { standing == nil || standing == "voter" }
 
     var isRemoved: Bool { standing == "removed" }
 
@@ -56,11 +61,13 @@ struct ServerReports {
     /// end in the middle of a line.
     /// - Returns: the line for people, with the report as a sentence.
     mutating func read(_ line: String) -> String {
+        crash = crash ?? Backtrace.crash(in: line.utf8)
         guard let start = line.utf8.lastIndex(of: UInt8(ascii: "{")),
             let event = try? JSONDecoder().decode(Event.self, from: Data(line.utf8[start...]))
         else { return line }
         let text = String(decoding: line.utf8[..<start], as: UTF8.self)
         if event.event == "role", let name = event.role, let term = event.term {
+            hasReportedRole = true
             role = ["leader", "follower"].contains(name) ? RoleReport(leads: name == "leader", term: Term(term)) : nil
             return "\(text)[\(name) in term \(term)]"
         }

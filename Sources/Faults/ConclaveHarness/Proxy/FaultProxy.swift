@@ -7,7 +7,7 @@ import Synchronization
 /// A server that runs with `--peer-proxy` connects to `address` instead of to its peers, and names the peer in a
 /// `ProxyRoute`. The proxy then needs no list of servers. Other programs get a port for each peer: see `open`.
 package final class FaultProxy: Sendable {
-    /// A link to one port of its receiver.
+    /// The connections that `link.from` opens to one port of `link.to`.
     struct Route: Hashable {
         let link: Link
         let address: SocketAddress
@@ -17,6 +17,8 @@ package final class FaultProxy: Sendable {
     private static let maximumLinks = 65_536
     /// For each port of the proxy. Nine servers have 72 links.
     private static let maximumConnections = 400
+    /// See `hold`.
+    static let maximumHeld = 32
 
     package let address: SocketAddress
     private let system: ActorSystem
@@ -27,6 +29,8 @@ package final class FaultProxy: Sendable {
         var relays: [ActorRef<LinkRelay.Message>: Route] = [:]
         /// The relays that `disconnect` has stopped, until they have closed their sockets.
         var closing: Set<ActorRef<LinkRelay.Message>> = []
+        /// See `hold`. The oldest comes first.
+        var held: [ActorRef<LinkRelay.Message>] = []
         /// For each route of `open`, whether it has had a connection.
         var isUsed: [Route: Bool] = [:]
     }
@@ -78,7 +82,7 @@ package final class FaultProxy: Sendable {
     package func set(_ condition: LinkCondition, on link: Link) {
         let relays = state.withLock { state in
             state.links[link, default: LinkStatus()].condition = condition
-            return state.relays.filter { $0.value.link == link }
+            return state.relays.filter { $0.value.link == link || $0.value.link == link.reversed }
         }
         for relay in relays.keys { relay.send(.conditionChanged) }
     }
@@ -120,7 +124,18 @@ package final class FaultProxy: Sendable {
         state.withLock { state in
             state.relays[relay] = nil
             state.closing.remove(relay)
+            state.held.removeAll { $0 == relay }
         }
+    }
+
+    /// Records whether a cut holds up a connection whose dialer has ended its output. Closes the oldest if there are
+    /// too many: a server that keeps redialling leaves one for each attempt, and a close looks like a half-close.
+    func hold(_ relay: ActorRef<LinkRelay.Message>, _ isHeld: Bool) {
+        let oldest = state.withLock { state in
+            if isHeld { state.held.append(relay) } else { state.held.removeAll { $0 == relay } }
+            return state.held.count > Self.maximumHeld ? state.held.removeFirst() : nil
+        }
+        oldest?.stop()
     }
 
     func count(bytes: Int, on link: Link) { state.withLock { $0.links[link]?.bytes += bytes } }

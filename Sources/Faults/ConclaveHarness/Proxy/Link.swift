@@ -1,6 +1,6 @@
 package import RaftCore
 
-/// The connections that one server opens to another. Conclave's servers send their messages only on their own.
+/// The bytes that one server sends to another, whichever of the two has opened the connection.
 package struct Link: Hashable, Sendable {
     package var from: NodeID
     package var to: NodeID
@@ -9,6 +9,8 @@ package struct Link: Hashable, Sendable {
         self.from = from
         self.to = to
     }
+
+    var reversed: Link { Link(from: to, to: from) }
 
     /// The links from each sender to each receiver.
     package static func all(from senders: [NodeID], to receivers: [NodeID]) -> [Link] {
@@ -27,8 +29,7 @@ package enum LinkCondition: Hashable, Sendable {
     case slow(Duration)
     /// The bandwidth is limited, to at least 1,000 bits per second. Bytes queue as in a router with a large buffer.
     case thin(bitsPerSecond: Int)
-    /// Nothing arrives, and the sender gets no error. As with lost packets, bytes arrive late if the link is healed
-    /// before the sender closes its connection.
+    /// Nothing arrives, and the sender gets no error. As with lost packets, bytes arrive late when the link is healed.
     case cut
 }
 

@@ -10,6 +10,8 @@ extension HarnessEnvironment {
     /// - Parameters:
     ///   - system: runs an actor for each connection.
     ///   - answer: gets one line, and returns one. Calls overlap. If it throws, the answer is `error: ` and the error.
+    ///     ``ProcessCluster/request(_:_:timeout:)`` applies the error's `mayHaveTakenEffect` to the whole line. So
+    ///     once a step has taken effect, throw an error of your own in place of a `NotDone`.
     /// - Throws: `SocketError` if the port is in use.
     public func serve(in system: ActorSystem, _ answer: @escaping @Sendable (String) async throws -> String) throws {
         let socket = try Socket.listen(on: .loopback(port: clientPort))
@@ -57,7 +59,7 @@ private struct LineService: ConnectionBehavior {
         context.run { [answer] in
             try await answer(line)
         } then: { result in
-            do { return try result.get() } catch { return "error: \(error)" }
+            do { return try result.get() } catch { return ErrorLine.text(of: error) }
         }
     }
 }

@@ -1,4 +1,5 @@
 public import ConclaveNet
+import ConclaveRaftLog
 import ConclaveSystem
 public import RaftCore
 
@@ -50,11 +51,13 @@ public struct HarnessEnvironment: Hashable, Sendable {
     public static func current() throws -> HarnessEnvironment? { try read(CurrentProcess.environmentVariable) }
 
     /// The options of a founder, with its routes. The node also reports its role to the harness, on standard error.
+    ///
+    /// The node keeps a short log, so that it takes and sends snapshots within a short test.
     public func raftOptions(cluster: String) -> RaftNodeOptions {
         var options = RaftNodeOptions(cluster: cluster, id: id, members: Set(peers.keys))
         options.isNewCluster = isFirstStart
         options.routes = routes
-        options.internals.reportsToHarness = true
+        options.adaptToHarness()
         return options
     }
 
@@ -70,6 +73,15 @@ public struct HarnessEnvironment: Hashable, Sendable {
 
     /// Where the server listens for the others: the port of its own entry in ``peers``.
     public var peerPort: UInt16 { peers[id]?.port ?? 0 }
+}
+
+extension RaftNodeOptions {
+    package mutating func adaptToHarness() {
+        internals.reportsToHarness = true
+        // This limit grows with the state, so a test with much data does not spend its time on snapshots.
+        snapshotPolicy.leastEntries = 25
+        logTailEntries = 5
+    }
 }
 
 // MARK: - Variables
