@@ -301,6 +301,12 @@ extension SimulatedServer {
     /// Whether the server would recover entries or a snapshot from its disk. Nil if it would refuse to start.
     var hasEntries: Bool? { recovery(of: disk).map { $0.start.index > .zero || !$0.entries.isEmpty } }
 
+    /// Whether damage may hide from a sole founder that its cluster has grown. It would then refuse to start.
+    func mayForgetPeers(_ after: Recovered, since before: Recovered) -> Bool {
+        let counts = [after, before].map { $0.intactEntries.count { $0.kind == .configuration } }
+        return founders.voters == [id] && counts[0] < counts[1]
+    }
+
     /// What the server would recover from `disk`, without changing it; nil if it would refuse to start.
     /// Unlike the server, this keeps the entries that the snapshot covers, so that checkers compare them too.
     func recovery(of disk: MemoryDisk) -> Recovered? {

@@ -98,7 +98,8 @@ extension FaultTarget {
             let copy = host.disk.copy()
             copy.flipBit(of: file, byte: byte, bit: bit)
             guard let after = host.recovery(of: copy), after.lost != nil,
-                after.entries.count == before.entries.count, after.tornTail == before.tornTail
+                after.entries.count == before.entries.count, after.tornTail == before.tornTail,
+                !host.mayForgetPeers(after, since: before)
             else { continue }
             countFault()
             noteLoss(of: id)

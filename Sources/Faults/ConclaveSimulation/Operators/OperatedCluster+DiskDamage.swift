@@ -21,7 +21,7 @@ extension OperatedCluster {
                 if let difference = after.unreportedDifference(from: before) {
                     return simulation.fail("recovery: server \(id) \(difference); \(write)")
                 }
-                if after.lost == nil { continue }
+                if after.lost == nil || host.mayForgetPeers(after, since: before) { continue }
             }
             countFault()
             noteLoss(of: id)
