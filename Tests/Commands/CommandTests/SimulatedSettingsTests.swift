@@ -36,7 +36,8 @@ import Testing
                 paths.formUnion(ValueDifference.paths(between: real.server, and: simulated, except: names))
             }
         }
-        return paths
+        // Leaves out the private parts of a `Duration`.
+        return Set(paths.map { String($0.split(separator: "._")[0]) })
     }
 
     @Test("a simulated store differs from a real one only in the listed settings")

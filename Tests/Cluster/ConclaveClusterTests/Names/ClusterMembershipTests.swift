@@ -57,7 +57,8 @@ import Testing
         }
         #expect(hasReported)
         #expect(new.status.nameCount == 130)
-        try world.wait(.seconds(5)) { world.isSettled && new.status.catchUp == nil }
+        // The thin link may stay busy for as long again as the entries took.
+        try world.wait(.seconds(20)) { world.isSettled && new.status.catchUp == nil }
     }
 
     @Test("of two servers that are added to eight at once, one is refused")
