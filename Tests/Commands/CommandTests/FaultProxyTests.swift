@@ -167,7 +167,9 @@ struct FaultProxyTests {
         #endif
         try await Self.withProxy { proxy, _ in
             var random = TestRandom.seeded("badRoutes")
-            let lines = ["LINK 1 2 10.0.0.1:80\n", "LINK 1 2 127.0.0.1:\(unused.port)\n", "GET / HTTP/1.1\r\n"]
+            let lines = [
+                "LINK 1 2 127.0.0.2:\(unused.port)\n", "LINK 1 2 127.0.0.1:\(unused.port)\n", "GET / HTTP/1.1\r\n",
+            ]
             let garbage = (0..<100).map { Array("LINK 1 2 [::1".utf8.prefix($0 % 14)) + random.bytes(128) }
             for bytes in lines.map({ Array($0.utf8) }) + garbage {
                 let client = try RawClient("\(proxy.address)")

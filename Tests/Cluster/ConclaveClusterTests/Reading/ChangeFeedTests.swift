@@ -273,7 +273,7 @@ private func reason(_ call: () async throws -> Any?) async -> ClusterError.Reaso
         let world = try DurableWorld(servers: 1) { options in
             options.memoryLimitBytes = 64 << 20
             options.durable.feedLimits.deletionBytes = 64 << 10
-            options.durable.countedBytes = { $0 + counted.value }
+            options.durable.changeHooks { $0.countedBytes = { $0 + counted.value } }
         }
         let cluster = try world.cluster(NodeID(1))
         let position = try world.pages().end
