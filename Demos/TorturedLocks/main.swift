@@ -58,6 +58,7 @@ if let server = try HarnessEnvironment.current() {
     let history = HistoryRecorder<LockModel>()
     let timeline = try await ProcessCluster.run(CommandLine.arguments[0], servers: 3) { [arguments] options in
         options.arguments = { _ in arguments }
+        options.overlapsFaults = true
     } body: { cluster in
         _ = try await cluster.leader()
         cluster.injectFaults(for: .seconds(4))

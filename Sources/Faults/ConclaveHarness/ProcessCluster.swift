@@ -39,10 +39,10 @@ public final class ProcessCluster: Sendable {
         public var keepsAllLinks = true
         /// Whether a server may exit by itself; false by default, so that a crash fails the run.
         public var allowsExits = false
-        /// Whether random faults may overlap, and may kill all servers at once; true by default.
+        /// Whether random faults may overlap, and may kill all servers at once; false by default.
         ///
-        /// Clear it for a program that promises to survive only one fault at a time.
-        public var overlapsFaults = true
+        /// Set it unless the program promises to survive only one fault at a time.
+        public var overlapsFaults = false
         /// Replaces `patience` in the check of the routes, for tests.
         var routePatience: Duration?
         /// Replaces `patience` in the wait for a leader after random faults, for tests.
