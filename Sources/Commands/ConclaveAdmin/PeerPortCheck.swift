@@ -20,15 +20,15 @@ func requirePeerPorts(in words: [String], _ options: AdminOptions) throws(Comman
     }
 }
 
-/// Sends no password. A peer port closes the connection without an answer.
+/// Sends no password. A peer port takes the request for the start of a greeting, and closes without an answer.
 private func servesClients(_ address: HostAddress, patienceSeconds: Int) -> Bool {
     guard let socket = try? RESPClient.connect(host: address.host, port: address.port, patienceSeconds: patienceSeconds)
     else { return false }
     defer { socket.close() }
     try? socket.set(.blockingTimeout(seconds: patienceSeconds))
-    try? socket.writeAll(Array("PING\r\n".utf8))
+    try? socket.writeAll(Array("CONCLAVE\r\n".utf8))
     socket.shutDownOutput()
     var reply = [UInt8](repeating: 0, count: 64)
     _ = try? socket.read(into: &reply)
-    return ["+PONG", "-NOAUTH", "HTTP/1."].contains { reply.starts(with: $0.utf8) }
+    return ["-ERR", "-NOAUTH", "HTTP/1."].contains { reply.starts(with: $0.utf8) }
 }

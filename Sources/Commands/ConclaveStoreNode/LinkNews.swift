@@ -140,7 +140,8 @@ struct LinkNews {
         case .incarnation:
             """
             \(own) is refused by \(name(of: peer)): this id belonged to another data directory. If that one is lost, remove the \
-            server and add it again: 'conclave remove \(id.rawValue)', start it with --join, 'conclave add \(id.rawValue) …'
+            server and add it again: 'conclave remove \(id.rawValue)', start it with --join and an empty directory, \
+            'conclave add \(id.rawValue) …'
             """
         default: "\(name(of: peer)) refuses \(own): \(reason(refusal))"
         }
@@ -149,6 +150,8 @@ struct LinkNews {
     private func reason(_ refusal: LinkRefusal) -> String {
         switch refusal {
         case .wrongSecret, .secretMissing: "\(refusal) with --cluster-secret-file"
+        case .incarnation:
+            "\(refusal). But if that server is healthy, this one has another cluster's data: move its directory away"
         case .encryptionMissing: "\(refusal) with --encryption"
         default: "\(refusal)"
         }

@@ -83,7 +83,9 @@ struct LinkNewsTests {
     func incarnation() {
         let told = lines(failed(.refusedByPeer(.incarnation), times: 50))
         #expect(told.count == 1 && told[0].hasPrefix("server 1 is refused by server 2"))
-        #expect(told[0].contains("'conclave remove 1', start it with --join, 'conclave add 1 …'"))
+        #expect(
+            told[0].contains("'conclave remove 1', start it with --join and an empty directory, 'conclave add 1 …'")
+        )
     }
 
     @Test("times that contradict each other are logged once a minute")

@@ -36,7 +36,7 @@ struct ClusterIdentityTests {
         }
 
         mutating func hear(_ other: Server, leading term: UInt64? = nil) -> ClusterIdentity.Verdict {
-            state.receive(other.state.stamp(for: id), from: other.id, leaderTerm: term.map { Term($0) })
+            state.receive(other.state.stamp(for: id), from: other.id, term.map { .leads(Term($0)) } ?? .none)
         }
     }
 
@@ -90,7 +90,7 @@ struct ClusterIdentityTests {
         var follower = Server(3)
         #expect(follower.hear(Server(2, identity: 7), leading: 3) == .accept)
         #expect(follower.hear(Server(1, identity: 8), leading: 2) == .accept)
-        #expect(follower.state.receive(nil, from: NodeID(1), leaderTerm: Term(4)) == .accept)
+        #expect(follower.state.receive(nil, from: NodeID(1), .leads(Term(4))) == .accept)
         #expect(follower.state.identity == 7)
     }
 
@@ -119,6 +119,24 @@ struct ClusterIdentityTests {
             founder.isAtFault(refusedBy: NodeID(2), incarnation: 102),
         ]
         #expect(verdicts == [false, true])
+    }
+
+    @Test("an added server of an older release counts only if its log shares no entry")
+    func olderRelease() {
+        var leader = Server(1, identity: 7, learners: [4]).state
+        #expect(leader.receive(nil, from: NodeID(4), .mayShareEntries) == .drop)
+        #expect(!leader.mayRecord(NodeID(4), incarnation: 204))
+        #expect(leader.receive(nil, from: NodeID(4), .sharesNoEntry) == .accept)
+        #expect(leader.receive(nil, from: NodeID(4), .mayShareEntries) == .accept)
+        #expect(leader.mayRecord(NodeID(4), incarnation: 304))
+    }
+
+    @Test("a founder that was tried alone is told once that the others wait for it")
+    func triedFounder() {
+        var tried = Server(3, voters: [3]).state
+        let stamp = Server(1, voters: []).state.stamp(for: NodeID(3))
+        #expect(tried.receive(stamp, from: NodeID(1), .awaitsFounders) == .reportWaitingFounder)
+        #expect(tried.receive(stamp, from: NodeID(1), .awaitsFounders) == .drop)
     }
 
     @Test("a stamp keeps its value on the wire, and a damaged one changes no message")

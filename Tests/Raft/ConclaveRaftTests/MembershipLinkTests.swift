@@ -33,7 +33,7 @@ struct MembershipLinkTests {
     /// The membership of server 1, which tries an address for 10 ticks.
     private func membership(at port: UInt16, operatorRecords: [MemberRecord] = []) -> Membership {
         var state = ClusterIdentity(stored: nil, incarnation: 1, leader())
-        _ = state.receive(nil, from: n2, leaderTerm: nil)
+        _ = state.receive(nil, from: n2, .sharesNoEntry)
         let identity = SharedIdentity(state)
         return Membership(
             own: record(n1, port, incarnation: 1),

@@ -17,6 +17,19 @@ struct ClusterIdentity: Sendable {
         case reportForeignLeader
         /// The first frame of a member that has another cluster's data. Only a leader reports it.
         case reportForeignMember
+        /// An empty server waits for this one to found a cluster with it, but this one has founded its own.
+        case reportWaitingFounder
+    }
+
+    /// What a frame shows apart from its stamp.
+    enum Evidence: Hashable {
+        case none
+        case leads(Term)
+        /// The sender rejects entries, and no entry of its log can match the leader's.
+        case sharesNoEntry
+        /// Any other answer to entries.
+        case mayShareEntries
+        case awaitsFounders
     }
 
     /// The size of `reported` and `refusing`, because a peer can connect under any id.
@@ -34,6 +47,10 @@ struct ClusterIdentity: Sendable {
     private var isLeading = false
     /// The stamp of each member's last frame; nil if that came from an older release.
     private var lastStamps: [NodeID: IdentityStamp?] = [:]
+    /// A release up to 0.6.0 sends no stamps. These members have shown that they have no entries of another cluster.
+    private var cleared: Set<NodeID> = []
+    /// The data directories of the members that were removed last.
+    private var formerIncarnations: [UInt64] = []
     private var reported: Set<NodeID> = []
     /// The servers outside this cluster that refuse this server's data directory.
     private var refusing: Set<NodeID> = []
@@ -50,7 +67,10 @@ struct ClusterIdentity: Sendable {
     /// Call this after each change of the role or the configuration, before the core's messages are sent.
     mutating func follow(_ core: RaftCore) {
         if configuration != core.configuration {
+            let removed = configuration.records.filter { core.configuration.record(of: $0.id) == nil }
+            formerIncarnations = (formerIncarnations + removed.compactMap(\.incarnation)).suffix(Self.strangerLimit)
             configuration = core.configuration
+            cleared.formIntersection(configuration.members)
             lastStamps = lastStamps.filter { isMember($0.key) }
             reported = []
             refusing = []
@@ -67,12 +87,16 @@ struct ClusterIdentity: Sendable {
         return IdentityStamp(stage: stage, identity: identity, incarnation: incarnation, receiver: listing(of: peer))
     }
 
-    /// - Parameters:
-    ///   - other: nil if the peer runs a release up to 0.6.0.
-    ///   - leaderTerm: the frame's term, if only a leader sends such a frame.
-    mutating func receive(_ other: IdentityStamp?, from peer: NodeID, leaderTerm: Term?) -> Verdict {
+    /// - Parameter other: nil if the peer runs a release up to 0.6.0.
+    mutating func receive(_ other: IdentityStamp?, from peer: NodeID, _ evidence: Evidence) -> Verdict {
+        let leaderTerm: Term? = if case .leads(let term) = evidence { term } else { nil }
         if isMember(peer) { lastStamps.updateValue(other, forKey: peer) }
         if let other, !accepts(other, from: peer) { return reject(peer, isLeader: leaderTerm != nil) }
+        if other == nil, needsClearance(peer) {
+            if evidence == .sharesNoEntry { cleared.insert(peer) }
+            if evidence == .mayShareEntries { return reject(peer, isLeader: false) }
+        }
+        if evidence == .awaitsFounders, configuration.members == [id] { return once(.reportWaitingFounder, for: peer) }
         refusing.remove(peer)
         if let leaderTerm, leaderTerm >= term {
             term = leaderTerm
@@ -84,14 +108,15 @@ struct ClusterIdentity: Sendable {
     /// Whether a leader may write the data directory of this member into the configuration.
     func mayRecord(_ member: NodeID, incarnation: UInt64) -> Bool {
         if listing(of: member) == .recorded(incarnation: incarnation) { return true }
+        if formerIncarnations.contains(incarnation) { return true }
         guard let last = lastStamps[member] else { return false }
-        return last.map { $0.identity == identity && $0.incarnation == incarnation } ?? true
+        return last.map { $0.identity == identity && $0.incarnation == incarnation } ?? !needsClearance(member)
     }
 
     /// Whether this member may have voted or acknowledged entries here. If not, it may return with an empty directory.
     func mayHaveTakenPart(_ member: NodeID) -> Bool {
         guard let last = lastStamps[member] else { return configuration.isVoter(member) }
-        return last.map { accepts($0, from: member) } ?? true
+        return last.map { accepts($0, from: member) } ?? !needsClearance(member)
     }
 
     /// A peer knows this server's id with another data directory. Returns whether this server is the one to replace.
@@ -116,8 +141,15 @@ struct ClusterIdentity: Sendable {
 
     private mutating func reject(_ peer: NodeID, isLeader: Bool) -> Verdict {
         guard isLeader || isLeading && isMember(peer) else { return .drop }
-        guard reported.count < Self.strangerLimit, reported.insert(peer).inserted else { return .drop }
-        return isLeader ? .reportForeignLeader : .reportForeignMember
+        return once(isLeader ? .reportForeignLeader : .reportForeignMember, for: peer)
+    }
+
+    private mutating func once(_ verdict: Verdict, for peer: NodeID) -> Verdict {
+        reported.count < Self.strangerLimit && reported.insert(peer).inserted ? verdict : .drop
+    }
+
+    private func needsClearance(_ peer: NodeID) -> Bool {
+        configuration.learners.contains(peer) && listing(of: peer) == .none && !cleared.contains(peer)
     }
 
     private func isMember(_ peer: NodeID) -> Bool {
@@ -137,22 +169,4 @@ final class SharedIdentity: Sendable {
     let state: Mutex<ClusterIdentity>
 
     init(_ identity: ClusterIdentity) { state = Mutex(identity) }
-}
-
-extension ClusterIdentity.Verdict {
-    func event(about peer: NodeID) -> RaftEvent? {
-        switch self {
-        case .accept, .drop: nil
-        case .reportForeignLeader:
-            .error(
-                "server \(peer.rawValue) leads another cluster, and lists this server as a member. This server keeps "
-                    + "its own data, and does not take part. To join that cluster, stop this server, move its data "
-                    + "directory away, and start it as a joining server. Otherwise remove it from that cluster"
-            )
-        case .reportForeignMember:
-            .warning(
-                "server \(peer.rawValue) has the data of another cluster, and is refused. Its own log says what to do"
-            )
-        }
-    }
 }

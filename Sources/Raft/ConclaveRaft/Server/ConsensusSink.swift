@@ -86,9 +86,9 @@ struct ConsensusSink: TransportSink {
 
     /// A stranger's introduction passes, because the link back to it lets both servers report the mistake.
     private func admits(_ message: WireMessage, _ stamp: IdentityStamp?, from peer: NodeID) throws -> Bool {
-        let leaderTerm = message.leaderTerm
-        if let leaderTerm { try check(leaderTerm) }
-        let verdict = identity.state.withLock { $0.receive(stamp, from: peer, leaderTerm: leaderTerm) }
+        let evidence = ClusterIdentity.Evidence(message)
+        if case .leads(let term) = evidence { try check(term) }
+        let verdict = identity.state.withLock { $0.receive(stamp, from: peer, evidence) }
         if verdict == .accept { return true }
         if let event = verdict.event(about: peer) { consensus.send(.report(event)) }
         if case .introduction = message { return true }
@@ -134,16 +134,5 @@ struct ConsensusSink: TransportSink {
         var hasMoved = false
         if case .moved = reason { hasMoved = true }
         consensus.send(.linkDown(peer, hasMoved: hasMoved))
-    }
-}
-
-extension WireMessage {
-    /// The sender's term, if the message may carry a leader's data.
-    fileprivate var leaderTerm: Term? {
-        guard case .raft(let message) = self else { return nil }
-        switch message.kind {
-        case .appendEntries, .installSnapshot: return message.term
-        default: return nil
-        }
     }
 }
