@@ -20,7 +20,7 @@ struct GreetingTests {
 
     @Test("a greeting is read as it was written, with and without a refusal")
     func roundTrip() throws {
-        #expect(Self.hello.encode() == Array("CONCLAVE".utf8) + [3, 0, 0, 0, 8, 0, 0, 0, 1, 2, 3])
+        #expect(Self.hello.encode() == Array("CONCLAVE".utf8) + [3, 0, 0, 0, 9, 0, 0, 0, 1, 2, 3])
         for refusal in [nil, .badMagic, .version, .other, Self.tooBusy] as [LinkRefusal?] {
             let received = try #require(try Self.decode(Self.hello.encode(refusal: refusal)))
             #expect(received.introduction == [1, 2, 3] && received.versions == ProtocolVersion.spoken)
