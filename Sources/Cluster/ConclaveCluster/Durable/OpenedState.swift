@@ -131,17 +131,17 @@ final class OpenedState<Actor: DurableBehavior> {
         var cause = error
         switch error as? StoredForm<Actor>.Problem {
         case .renamed(let fields):
-            let advice = "Keep a renamed field's stored name with CodingKeys, or raise `version` to remove the fields"
+            let advice = "Keep a renamed field's stored name with CodingKeys. To remove a field, \(FieldTexts.removal)"
             return unusable(
                 actor,
                 "lacks fields of this build, and has others that it does not know: \(fields)",
                 advice
             )
         case .wouldLose(let fields):
-            let advice = "Upgrade this server, or raise `version` if the fields were removed on purpose"
+            let advice = "Upgrade this server. To remove a field, \(FieldTexts.removal)"
             return unusable(actor, "has fields that this build does not know and cannot keep: \(fields)", advice)
         case .unlisted(let fields):
-            return unusable(actor, FieldTexts.loss(ofUnlisted: fields), FieldTexts.remedyForUnlisted)
+            return unusable(actor, FieldTexts.loss(ofUnlisted: fields), FieldTexts.remedy(forUnlisted: fields))
         case .undecodable(let error): cause = error
         case nil: break
         }

@@ -125,16 +125,19 @@ enum TypedJSON {
 
     /// Refuses JSON with a field that the value lacks. Returns the value's own JSON.
     @discardableResult
-    static func requireAll(of tree: JSONTree, in value: some Encodable, replies: JSONReplies? = nil)
-        throws(ClusterError) -> JSONTree
-    {
+    static func requireAll(
+        of tree: JSONTree,
+        in value: some Encodable,
+        replies: JSONReplies? = nil,
+        advice: String = "Check the spelling, or remove it"
+    ) throws(ClusterError) -> JSONTree {
         let kept: String
         do { kept = try text(of: value, replies: replies, isOrdered: false) } catch { throw refusal(error) }
         let own = try JSONTree(parsing: Array(kept.utf8))
         let lost = tree.paths(lostIn: own)
         guard !lost.isEmpty else { return own }
         let names = lost.map { "'\($0.excerpt)'" }.joined(separator: ", ")
-        throw ClusterError(.invalid, "this server's type would not keep \(names). Check the spelling, or remove it")
+        throw ClusterError(.invalid, "this server's type would not keep \(names). \(advice)")
     }
 
     private static func refusal(_ error: any Error) -> ClusterError {

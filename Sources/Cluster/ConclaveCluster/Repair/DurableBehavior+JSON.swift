@@ -49,7 +49,9 @@ extension DurableBehavior {
         let value = try TypedJSON.decode(Self.self, from: tree, mayDrop: true, dates: dates) {
             writer == nil ? nil : try? JSONTree(parsing: Array(TypedJSON.text(of: Self()).utf8))
         }
-        let isExact = try writer ?? own == own && tree.matches(TypedJSON.requireAll(of: tree, in: value))
+        let advice = FieldTexts.remedyForImport
+        let isExact =
+            try writer ?? own == own && tree.matches(TypedJSON.requireAll(of: tree, in: value, advice: advice))
         let dropped = isExact ? [] : try fields(of: tree, lostIn: value)
         try requireListed(dropped, lostBy: "the state")
         return (try stored(value), dropped)

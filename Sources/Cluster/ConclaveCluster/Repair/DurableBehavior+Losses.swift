@@ -7,7 +7,7 @@ extension DurableBehavior {
         let refused = lost.filter { fieldRule.refusesLoss(of: $0) }
         guard !refused.isEmpty else { return }
         let problem = FieldTexts.loss(ofUnlisted: refused)
-        throw ClusterError(.incompatible, "\(subject()) \(problem). \(FieldTexts.remedyForUnlisted)")
+        throw ClusterError(.incompatible, "\(subject()) \(problem). \(FieldTexts.remedy(forUnlisted: refused))")
     }
 
     /// The fields of the JSON that the type does not read, or forgets to write. `value` comes from that JSON.

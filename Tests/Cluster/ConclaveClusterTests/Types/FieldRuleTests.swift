@@ -248,6 +248,23 @@ private struct Renamed: Raised { var total = 0, text = "" }
         #expect(try Renamed.state(importing: tree, writer: 0, dates: .refused).dropped == ["cents", "double", "rest"])
     }
 
+    @Test("a refusal shows the declaration to write, or names the newer build")
+    func remedies() throws {
+        struct First: Build { var lines: [OrderForms.Line] = [] }
+        struct Second: Raised {
+            static let listsAllRemovedFields = true
+            var lines: [OrderForms.BareLine] = []
+        }
+        let stored = try change(nil, as: First.self, { $0.lines = [.init(note: "a")] })
+        let remedy = try #require(differences(stored, as: Second.self).first).remedy
+        #expect(remedy.contains(#"static let removedFields: Set<String> = ["lines.note"]"#))
+        let tree = try JSONTree(parsing: Array(#"{"lines":[],"email":"e"}"#.utf8))
+        let error = #expect(throws: ClusterError.self) {
+            _ = try Second.state(importing: tree, writer: 1, dates: .refused)
+        }
+        for text in ["newer build", "raise `version` and list"] { #expect(error?.description.contains(text) == true) }
+    }
+
     @Test("the checks report a default that varies, and an integer that became a date", .proves("types-8"))
     func altered() throws {
         struct Tagged: Build { var cents = 0, text = "", id = UUID(), tags = Set(0..<20), other: UUID? = UUID() }

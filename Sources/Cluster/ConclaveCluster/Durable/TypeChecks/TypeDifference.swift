@@ -149,13 +149,13 @@ extension TypeDifference {
     private static func renamed(_ audit: FieldAudit) -> Self {
         let cause =
             "is refused, because a field seems renamed: it has \(list(audit.unknown)), and lacks \(lacking(audit))"
-        let remedy = "Keep a renamed field's stored name with CodingKeys, or raise `version` to remove the field"
+        let remedy = "Keep a renamed field's stored name with CodingKeys. To remove a field, \(FieldTexts.removal)"
         return Self(effect: .refused, severity: .problem, fields: audit.unknown, cause: cause, remedy: remedy)
     }
 
     private static func unkeepable(_ audit: FieldAudit) -> Self {
         let cause = "cannot be changed, because this build neither reads nor can keep \(list(audit.unknown))"
-        let remedy = "Read the stored form in init(from:), or raise `version` to remove the field"
+        let remedy = "Read the stored form in init(from:). To remove a field, \(FieldTexts.removal)"
         return Self(effect: .refused, severity: .problem, fields: audit.unknown, cause: cause, remedy: remedy)
     }
 
@@ -179,13 +179,19 @@ extension TypeDifference {
             severity: .problem,
             fields: fields,
             cause: cause,
-            remedy: FieldTexts.remedyForUnlisted
+            remedy: FieldTexts.remedy(forUnlisted: fields)
         )
     }
 
     private static func retained(_ fields: [String]) -> Self {
         let cause = "retains the old values of fields that seem replaced: \(list(fields))"
-        return Self(effect: .kept, severity: .note, fields: fields, cause: cause, remedy: FieldTexts.remedyForUnlisted)
+        return Self(
+            effect: .kept,
+            severity: .note,
+            fields: fields,
+            cause: cause,
+            remedy: FieldTexts.remedy(forUnlisted: fields)
+        )
     }
 
     private static func numbersAsDates(_ fields: [String], _ severity: Severity) -> Self {
@@ -208,7 +214,7 @@ extension TypeDifference {
             severity: audit.hasUnknownInElements ? .doubt : .note,
             fields: audit.unknown,
             cause: cause,
-            remedy: "That is normal for an older build. To remove the fields, raise `version`"
+            remedy: "That is normal for an older build. To remove a field, \(FieldTexts.removal)"
         )
     }
 
