@@ -54,7 +54,17 @@ extension DurableBehavior {
             try writer ?? own == own && tree.matches(TypedJSON.requireAll(of: tree, in: value, advice: advice))
         let dropped = isExact ? [] : try fields(of: tree, lostIn: value)
         try requireListed(dropped, lostBy: "the state")
-        return (try stored(value), dropped)
+        let result = try stored(value)
+        if listsAllRemovedFields { try requireExactNumbers(of: tree, in: value) }
+        return (result, dropped)
+    }
+
+    /// Foundation rounds a number that does not fit into its field, where a turn refuses it.
+    private static func requireExactNumbers(of tree: JSONTree, in value: Self) throws {
+        let own = try JSONTree(parsing: Array(TypedJSON.text(of: value, isOrdered: false).utf8))
+        guard let number = tree.number(roundedIn: own) else { return }
+        let problem = "the field '\(number.path.excerpt)' would round \(number.text.excerpt)"
+        throw ClusterError(.incompatible, "\(problem). Keep the field's stored type, or round the number in the line")
     }
 
     /// The state that replaces `old`. As in a turn, it keeps the fields that this build does not know.

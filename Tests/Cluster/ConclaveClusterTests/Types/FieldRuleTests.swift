@@ -265,6 +265,27 @@ private struct Renamed: Raised { var total = 0, text = "" }
         for text in ["newer build", "raise `version` and list"] { #expect(error?.description.contains(text) == true) }
     }
 
+    @Test("an import rounds no number of a type that lists all removed fields")
+    func roundedNumbers() throws {
+        struct Plain: Raised { var share: Float = 0, sums: [Double] = [] }
+        struct Declared: Raised {
+            static let listsAllRemovedFields = true
+            var share: Float = 0, sums: [Double] = []
+        }
+        for writer: UInt64 in [0, 1] {
+            for json in [#"{"share":1707954127790,"sums":[]}"#, #"{"share":0,"sums":[1,3544790567247868102]}"#] {
+                let tree = try JSONTree(parsing: Array(json.utf8))
+                let reason = clusterFailure { try Declared.state(importing: tree, writer: writer, dates: .refused) }
+                #expect(reason == .incompatible)
+                #expect(try Plain.state(importing: tree, writer: writer, dates: .refused).dropped.isEmpty)
+            }
+            for json in [#"{"share":0.10,"sums":[1.0,0.1]}"#, #"{"share":4294967296,"sums":[1152921504606846976]}"#] {
+                let tree = try JSONTree(parsing: Array(json.utf8))
+                #expect(try Declared.state(importing: tree, writer: writer, dates: .refused).dropped.isEmpty)
+            }
+        }
+    }
+
     @Test("the checks report a default that varies, and an integer that became a date", .proves("types-8"))
     func altered() throws {
         struct Tagged: Build { var cents = 0, text = "", id = UUID(), tags = Set(0..<20), other: UUID? = UUID() }
