@@ -35,6 +35,16 @@ private struct Order: DurableBehavior {
     }
 }
 
+private struct Invoice: DurableBehavior {
+    static let kind = "invoice"
+    static let listsAllRemovedFields = true
+    static let version = 1
+    static let removedFields: Set<String> = ["coupon", "payments.note"]
+    var payments: [Money] = []
+
+    mutating func receive(_ message: consuming Done, _ turn: inout Turn<Self>) {}
+}
+
 private nonisolated struct Money: Codable {
     var cents: Int
     var currency: String
