@@ -71,15 +71,17 @@ extension Loopback {
             await server.system.shutdown()
         }
 
-        @Test("the input of a client waits while answers from background work are unsent")
-        func backgroundAnswers() async throws {
+        @Test("the input of a client waits while later answers are unsent", arguments: [true, false])
+        func laterAnswers(arePlainMessages: Bool) async throws {
             let system = ActorSystem("worker", workers: 2, failureOutput: .none)
             let answered = Inbox<Void>()
             let answer = Code { connection, _ in
                 try connection.send(filler(12_000_000))
                 answered.add(())
             }
-            let hooks = Hooks(received: { _, _, context in context.run({}, then: { _ in answer }) })
+            let hooks = Hooks(received: { _, _, context in
+                if arePlainMessages { context.myself.send(answer) } else { context.run({}, then: { _ in answer }) }
+            })
             let listener = try Socket.listen(on: .loopback(port: 0))
             try system.connect(to: try #require(listener.localAddress)) { Hooked(connection: $0, hooks: hooks) }
             let peer = try RawClient(acceptedBy: listener)
@@ -127,6 +129,34 @@ extension Loopback {
             client.closeOutput()
             #expect(client.read(20 << 20) == 20 << 20)
             await server.system.shutdown()
+        }
+
+        @Test(
+            "the guide's relay passes on the bytes before a reset, and logs it",
+            arguments: [true, false],
+            [0, 200 << 20]
+        )
+        func relayReset(byServer: Bool, uploadBytes: Int) async throws {
+            let system = ActorSystem("relay", workers: 2, failureOutput: .none)
+            let exits = system.collectExits()
+            let events = Inbox<String?>()
+            system.onLog(from: .warning) { events.add($0.fields["event"]) }
+            let front = try Socket.listen(on: .loopback(port: 0))
+            let back = try Socket.listen(on: .loopback(port: 0))
+            try startRelay(on: front, to: HostAddress(try #require(back.localAddress)), in: system)
+            for _ in 0..<10 {
+                var peers = [try RawClient(to: try #require(front.localAddress)), try RawClient(acceptedBy: back)]
+                if !byServer { peers.reverse() }
+                peers[0].write(1)
+                #expect(peers[1].read(1) == 1)
+                peers[0].write(uploadBytes, timeout: .milliseconds(20))
+                peers[1].socket.resetWhenClosed()
+                peers.removeLast().write(13)
+                #expect(peers[0].read() == 13)
+                for _ in 0..<2 { _ = await exits.next() }
+            }
+            while await events.next() != "actorFailed" {}
+            await system.shutdown()
         }
 
         @Test("the guide's relay slows a fast sender, and passes on each half-close")

@@ -73,6 +73,32 @@ extension Loopback {
             #expect(await server.exits.next().isNormal)
         }
 
+        @Test("a shutdown waits for output that only the kernel holds", arguments: [true, false], [true, false])
+        func unacknowledged(closesOutput: Bool, reads: Bool) async throws {
+            let stopped = Inbox<Void>()
+            let hooks = Hooks(stopping: { connection, _ in
+                if !closesOutput { connection.finish() }
+                stopped.add(())
+            })
+            let server = try HookServer(hooks)
+            let (client, actor) = try await server.connect()
+            let count = try await fillKernel(of: actor)
+            if closesOutput { await actor.inspect { $0.closeOutput() } }
+            await actor.inspect { _ in }
+            async let shutdown: Void = server.system.shutdown(within: .seconds(reads ? 30 : 3))
+            await stopped.next()
+            client.write(1)
+            if reads { #expect(client.read() == count) }
+            await shutdown
+            #expect(await server.exits.next().isNormal == reads)
+            withExtendedLifetime(client) {}
+        }
+
+        private func fillKernel(of actor: ActorRef<Code>) async throws -> Int {
+            let socket = try #require(await actor.inspect { $0.socket })
+            return RawClient(connecting: socket).write(200 << 20, timeout: .milliseconds(100))
+        }
+
         @Test("output that a shutdown drops is reported, and no actor is killed", arguments: [true, false])
         func stalled(finishes: Bool) async throws {
             let server = try HookServer()

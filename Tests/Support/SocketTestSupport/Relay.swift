@@ -6,31 +6,44 @@ package import ConclaveNet
 private struct Relay: ConnectionBehavior {
     enum Message {
         case bytes([UInt8])
-        case drained, ended
+        case drained, ended, stopped
     }
 
     let connection: Connection
     var target: HostAddress?
     var other: ActorRef<Message>?
     var openDirections = 2
+    var hasInputEnded = false
+    var isLost = false
 
     mutating func started(_ context: borrowing Context<Message>) throws {
-        if let other { context.link(other) }  // if one side fails, both close
         guard let target else { return }
         let myself = context.myself
-        other = try context.connect(toHost: target) { Relay(connection: $0, other: myself) }
+        var options = SpawnOptions()
+        options.stopsAfterMail = true
+        let child = try context.connect(toHost: target, options: options) { Relay(connection: $0, other: myself) }
+        context.monitor(child) { _ in .stopped }  // unlike a link's exit, this follows the child's last bytes
+        other = child
     }
 
+    func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) { connection.finish() }
+
     func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Message>) {
-        connection.pauseInput()
+        if !isLost { connection.pauseInput() }
         other?.send(.bytes(bytes))
     }
 
     func outputDrained(_ context: borrowing Context<Message>) { other?.send(.drained) }
-    func outputFailed(_ failure: SocketError, _ context: borrowing Context<Message>) throws { throw failure }
+
+    mutating func outputFailed(_ failure: SocketError, _ context: borrowing Context<Message>) throws {
+        if hasInputEnded { throw failure }
+        isLost = true
+        connection.resumeInput()  // pass on what arrived before the loss
+    }
 
     mutating func inputEnded(_ failure: SocketError?, _ context: borrowing Context<Message>) throws {
         if let failure { throw failure }
+        hasInputEnded = true
         other?.send(.ended)
         endDirection()
     }
@@ -39,6 +52,7 @@ private struct Relay: ConnectionBehavior {
         switch message {
         case .bytes(let bytes): try connection.send(bytes)
         case .drained: connection.resumeInput()
+        case .stopped: connection.finish()
         case .ended:
             connection.closeOutput()
             endDirection()

@@ -53,7 +53,7 @@ public final class Connection {
     /// Ends the pause that ``pauseInput()`` began.
     public func resumeInput() { resource.driver.withLock { $0.isPaused = false } }
 
-    /// Whether input waits while the other side does not read the actor's answers. True by default.
+    /// Whether input waits while the other side does not read the actor's output. True by default.
     ///
     /// Turn it off if the output does not depend on the input, or if the actor pauses the input itself.
     public var pausesInputAutomatically: Bool {

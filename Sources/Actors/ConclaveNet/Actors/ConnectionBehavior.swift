@@ -17,7 +17,7 @@ public import Conclave
 /// }
 /// ```
 ///
-/// **Slow readers.** Input waits while unsent answers exceed half the output limit or 1 MB, whichever is less. A
+/// **Slow readers.** Input waits while unsent output exceeds half the output limit or 1 MB, whichever is less. A
 /// client that sends requests without reading the replies therefore has to wait, and uses bounded memory.
 ///
 /// **End.** The connection closes when the actor ends, and the actor ends when the connection does, unless

@@ -23,9 +23,11 @@ struct ConnectionDriver: @unchecked Sendable {
         static let replies: UInt64 = 30_000_000_000
         /// The same for background work, which may never end.
         static let backgroundWork: UInt64 = 5_000_000_000
-        /// A shutdown drops output of which the kernel has taken nothing for this time.
+        /// A shutdown drops output of which the other side has taken nothing for this time.
         static let stall: UInt64 = 5_000_000_000
         static let pollInterval: UInt64 = 1_000_000_000
+        /// The kernel has no event for an acknowledgement.
+        static let acknowledgementInterval: UInt64 = 20_000_000
     }
 
     /// A turn calls each of these hooks at most once, so that the actor's messages do not wait.
@@ -124,9 +126,7 @@ extension ConnectionDriver {
         guard bytes.count <= input.limitBytes - bufferedBytes else { return OutputFull(limitBytes: input.limitBytes) }
         if let io { _ = io.outgoing.append(bytes) } else { earlyOutput += bytes }
         let followsInput = turn.isReceiving || answersLater
-        if isAccepted || followsInput {
-            input.countAnswer(sizeBytes: bytes.count, mayBeRequest: !(isAccepted && followsInput))
-        }
+        input.countAnswer(sizeBytes: bytes.count, mayBeRequest: !(isAccepted && followsInput))
         owesDrained = true
         return nil
     }
@@ -331,7 +331,7 @@ extension ConnectionDriver {
 extension ConnectionDriver {
     /// See `ActorResource`.
     mutating func drain(until deadline: UInt64) throws(SocketError) -> Bool {
-        guard drainsAtShutdown, life.isClosing else { return true }
+        guard drainsAtShutdown, life.isClosing || life.output == .closed else { return true }
         life.handle(.finishRequested)
         connect()
         if life.input == .connected { life.handle(.openingReported) }
@@ -339,13 +339,17 @@ extension ConnectionDriver {
         io?.retryOutput()
         write()
         if let failure = life.failure, unsentBytes > 0 { throw failure }
-        guard bufferedBytes > 0 else { return true }
+        // Input that arrives after the process has ended would make the kernel drop the output that it still holds.
+        let mayGetInput = life.input == .open && life.failure == nil
+        guard bufferedBytes > 0 || mayGetInput else { return true }
+        let leftBytes = bufferedBytes + (io?.socket?.descriptor.unacknowledgedBytes ?? 0)
+        guard leftBytes > 0 else { return true }
         let now = owner.now
-        if lastDrainProgress?.unsentBytes != bufferedBytes { lastDrainProgress = (now, bufferedBytes) }
+        if lastDrainProgress?.unsentBytes != leftBytes { lastDrainProgress = (now, leftBytes) }
         let end = min(deadline, (lastDrainProgress?.time ?? now) + Limit.stall)
         guard now < end else { throw SocketError(.send, .timedOut) }
         // The kernel reports free space only in large steps, which a slow reader may not reach in time.
-        owner.wake(at: min(end, now + Limit.pollInterval))
+        owner.wake(at: min(end, now + (bufferedBytes > 0 ? Limit.pollInterval : Limit.acknowledgementInterval)))
         return false
     }
 

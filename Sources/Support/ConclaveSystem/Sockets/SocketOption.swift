@@ -42,12 +42,15 @@ extension FileDescriptor {
     }
 
     /// Whether the kernel holds output that the other side has not acknowledged.
-    package var hasUnacknowledgedOutput: Bool {
+    package var hasUnacknowledgedOutput: Bool { unacknowledgedBytes > 0 }
+
+    /// The size of that output. Linux counts the end of the stream as one byte.
+    package var unacknowledgedBytes: Int {
         #if os(Linux)
             var bytes: Int32 = 0
-            return ioctl(rawValue, UInt(TIOCOUTQ), &bytes) == 0 && bytes > 0
+            return ioctl(rawValue, UInt(TIOCOUTQ), &bytes) == 0 ? Int(bytes) : 0
         #else
-            return (try? option(SO_NWRITE)) ?? 0 > 0
+            return Int((try? option(SO_NWRITE)) ?? 0)
         #endif
     }
 
