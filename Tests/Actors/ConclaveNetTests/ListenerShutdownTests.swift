@@ -94,6 +94,25 @@ extension Loopback {
             withExtendedLifetime(client) {}
         }
 
+        @Test("a shutdown waits for the output of an actor that has finished before", arguments: [true, false])
+        func finishedEarlier(reads: Bool) async throws {
+            let server = try HookServer()
+            let gaveUp = Inbox<Bool>()
+            server.system.onLog { if $0.fields["event"] == "outputUnacknowledged" { gaveUp.add(true) } }
+            let (client, actor) = try await server.connect()
+            let count = try await fillKernel(of: actor)
+            await actor.inspect { $0.finish() }
+            #expect(await server.exits.next().isNormal)
+            async let shutdown: Void = server.system.shutdown(within: .seconds(reads ? 30 : 3))
+            client.write(1)
+            if reads { #expect(client.read() == count) }
+            await shutdown
+            if reads { gaveUp.add(false) }
+            #expect(await gaveUp.next() != reads)
+            #expect(await server.exits.next().isNormal)
+            withExtendedLifetime(client) {}
+        }
+
         private func fillKernel(of actor: ActorRef<Code>) async throws -> Int {
             let socket = try #require(await actor.inspect { $0.socket })
             return RawClient(connecting: socket).write(200 << 20, timeout: .milliseconds(100))

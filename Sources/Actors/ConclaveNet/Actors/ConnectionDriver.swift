@@ -23,11 +23,7 @@ struct ConnectionDriver: @unchecked Sendable {
         static let replies: UInt64 = 30_000_000_000
         /// The same for background work, which may never end.
         static let backgroundWork: UInt64 = 5_000_000_000
-        /// A shutdown drops output of which the other side has taken nothing for this time.
-        static let stall: UInt64 = 5_000_000_000
         static let pollInterval: UInt64 = 1_000_000_000
-        /// The kernel has no event for an acknowledgement.
-        static let acknowledgementInterval: UInt64 = 20_000_000
     }
 
     /// A turn calls each of these hooks at most once, so that the actor's messages do not wait.
@@ -68,11 +64,13 @@ struct ConnectionDriver: @unchecked Sendable {
     private var nextPoll: UInt64?
     /// When the actor began to answer, or its output last drained after that.
     private var lastAnswer: UInt64 = 0
-    private var lastDrainProgress: (time: UInt64, unsentBytes: Int)?
+    private var drainProgress = DrainProgress()
 
     var isPaused = false { didSet { requestTurn() } }
     var pausesAutomatically = true { didSet { requestTurn() } }
     var drainsAtShutdown = true
+    /// See `ListenerResource`.
+    var closingGroup: ClosingSockets.Group?
 
     init(accepted socket: Socket, _ limits: ConnectionLimits, _ events: any SocketEvents, _ owner: ResourceOwner) throws
     {
@@ -329,9 +327,11 @@ extension ConnectionDriver {
 // MARK: - The end
 
 extension ConnectionDriver {
+    private var needsDrain: Bool { drainsAtShutdown && (life.isClosing || life.output == .closed) }
+
     /// See `ActorResource`.
     mutating func drain(until deadline: UInt64) throws(SocketError) -> Bool {
-        guard drainsAtShutdown, life.isClosing || life.output == .closed else { return true }
+        guard needsDrain else { return true }
         life.handle(.finishRequested)
         connect()
         if life.input == .connected { life.handle(.openingReported) }
@@ -345,11 +345,10 @@ extension ConnectionDriver {
         let leftBytes = bufferedBytes + (io?.socket?.descriptor.unacknowledgedBytes ?? 0)
         guard leftBytes > 0 else { return true }
         let now = owner.now
-        if lastDrainProgress?.unsentBytes != leftBytes { lastDrainProgress = (now, leftBytes) }
-        let end = min(deadline, (lastDrainProgress?.time ?? now) + Limit.stall)
+        let end = drainProgress.end(leftBytes: leftBytes, now: now, deadline: deadline)
         guard now < end else { throw SocketError(.send, .timedOut) }
         // The kernel reports free space only in large steps, which a slow reader may not reach in time.
-        owner.wake(at: min(end, now + (bufferedBytes > 0 ? Limit.pollInterval : Limit.acknowledgementInterval)))
+        owner.wake(at: min(end, now + (bufferedBytes > 0 ? Limit.pollInterval : DrainProgress.acknowledgementInterval)))
         return false
     }
 
@@ -358,7 +357,10 @@ extension ConnectionDriver {
         io?.retryOutput()
         write()
         let droppedBytes = unsentBytes
-        if let io, life.failure == nil, life.isClosing ? io.outgoing.isEmpty : io.isOutputUnderWay { io.finish() }
+        if let io, life.failure == nil, life.isClosing ? io.outgoing.isEmpty : io.isOutputUnderWay {
+            let isAwaited = needsDrain && !drainProgress.hasBegun
+            io.finish(in: isAwaited ? closingGroup : nil)
+        }
         life.handle(.ownerEnded)
         owner.wake(at: nil)
         io = nil

@@ -131,11 +131,13 @@ package final class ConnectionIO {
     }
 
     /// Like `close`, but flushed bytes still arrive if the other side sends more. See `ClosingSockets`.
-    package func finish() {
+    package func finish() { finish(in: nil) }
+
+    func finish(in group: ClosingSockets.Group?) {
         guard let watch, let socket, isConnected else { return close() }
         self.watch = nil
         watch.cancel()
-        ClosingSockets.shared.add(socket)
+        ClosingSockets.shared.add(socket, to: group)
     }
 
     /// See `BufferUse`.

@@ -19,6 +19,7 @@ public struct Listener<Accepted: Behavior>: Behavior {
     private let events: (any SocketEvents)?
     private let makeActor: @Sendable (Socket, ActorSystem) throws -> Accepted
     private var connections = 0
+    private var attachResource: (@Sendable () throws -> Void)?
 
     /// `makeActor` makes the behaviour that owns an accepted socket. For the other parameters, see `Acceptor`.
     package init(
@@ -49,6 +50,8 @@ public struct Listener<Accepted: Behavior>: Behavior {
     /// Starts accepting connections.
     public mutating func started(_ context: borrowing Context<Message>) throws {
         context.stopChildrenTogether()
+        // A listener inside another behaviour cannot own a resource.
+        if ActorHandle(context.myself).behaviorType == Self.self { try attachResource?() }
         try acceptor.start(events ?? context.system.socketEvents(), context)
     }
 
@@ -66,6 +69,9 @@ public struct Listener<Accepted: Behavior>: Behavior {
         connections = count
     }
 }
+
+// `ResourceOwner.attach` requires this.
+@_spi(Hooks) extension Listener: OpenBehavior {}
 
 extension Listener where Accepted: ConnectionBehavior {
     /// Makes the behaviour of a listener.
@@ -102,11 +108,17 @@ extension Listener where Accepted: ConnectionBehavior {
         _ makeActor: @escaping @Sendable (Connection) throws -> Accepted
     ) {
         let limits = ConnectionLimits(outputBytes: outputLimitBytes)
+        let group = ClosingSockets.Group()
         self.init(socket, maximumConnections, [], events, onEvent) { accepted, system in
             let events = try events ?? system.socketEvents()
-            return try makeActor(
-                Accepted.makeConnection { try ConnectionDriver(accepted: accepted, limits, events, $0) }
-            )
+            let connection = try Accepted.makeConnection {
+                try ConnectionDriver(accepted: accepted, limits, events, $0)
+            }
+            connection.resource.driver.withLock { $0.closingGroup = group }
+            return try makeActor(connection)
+        }
+        attachResource = {
+            _ = try ResourceOwner.attach(turn: { (_: inout Self, _) in }, { ListenerResource(group, $0) })
         }
     }
 }

@@ -10,7 +10,11 @@ final class ClosingSockets: @unchecked Sendable {
     private struct Entry {
         let socket: Socket
         let watch: any SocketWatch
+        let group: Group?
     }
+
+    /// Identifies the sockets of one listener.
+    final class Group: Sendable {}
 
     /// A socket stays open for 2 to 30 s, unless the other side closes first. Sockets take at most a quarter of the
     /// process's descriptors, with one more for each watch.
@@ -38,7 +42,7 @@ final class ClosingSockets: @unchecked Sendable {
     }
 
     /// Takes over a connected socket that no watch observes.
-    func add(_ socket: Socket) {
+    func add(_ socket: Socket, to group: Group? = nil) {
         socket.descriptor.shutDownOutput()
         guard Self.discardInput(of: socket) else { return }
         queue.async { [self] in
@@ -48,8 +52,15 @@ final class ClosingSockets: @unchecked Sendable {
             let watch = DispatchSocketEvents.shared.watch(socket, for: .readable) { [self] in
                 queue.async { self.read(number) }
             }
-            closing[number] = Entry(socket: socket, watch: watch)
+            closing[number] = Entry(socket: socket, watch: watch, group: group)
             check(number, checksLeft: checks)
+        }
+    }
+
+    /// Includes all earlier calls of `add`. No work on the queue blocks.
+    func unacknowledgedBytes(of group: Group) -> Int {
+        queue.sync {
+            closing.values.reduce(0) { $0 + ($1.group === group ? $1.socket.descriptor.unacknowledgedBytes : 0) }
         }
     }
 
