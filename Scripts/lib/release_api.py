@@ -50,6 +50,7 @@ def losses(root: Path, lists: dict[str, list[str]]) -> Iterator[str]:
         # Only a subclass can tell these initializers apart, and programs can subclass only an open class.
         if not any("open class " in line for line in present):
             present |= {line.replace(": convenience init", ": init") for line in present}
+            present |= {line.replace(": init", ": convenience init") for line in present}
         present = {without_metatypes(line) for line in present}
         for line in file.read_text().splitlines():
             if without_metatypes(line) not in present:
