@@ -31,7 +31,9 @@ extension ProcessCluster {
 
     // MARK: The network
 
-    /// Holds back all that one server sends to another until ``heal()``. Neither gets an error.
+    /// Holds back all that one server sends to another until ``heal()``. Neither gets an error from the proxy.
+    ///
+    /// That includes its replies on connections that the other has opened, which may therefore time out.
     public func cut(from: NodeID, to: NodeID) async throws { try await inject(.cut(from: from, to: to)) }
 
     /// Cuts all links to and from a server until ``heal()``.

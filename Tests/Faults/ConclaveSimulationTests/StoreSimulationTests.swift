@@ -44,6 +44,7 @@ import Testing
         }
         for seed in 0..<20 as Range<UInt64> {
             do throws(RaftRunFailure) { _ = try RaftSimulation.run(seed: seed, options) } catch {
+                #expect(error.kind != .broken)
                 // Another model may see a consequence of the bug first.
                 if error.checker == checker { return }
             }

@@ -38,6 +38,7 @@ package struct RoleReport: Equatable, Sendable {
 struct ServerReports {
     /// Nil for a candidate, and before the first report.
     private(set) var role: RoleReport?
+    /// Leading does not count: if a program reports only its leaders, no majority ever confirms one.
     private(set) var hasReportedRole = false
     /// See `Backtrace`.
     private(set) var crash: ChildExit?
@@ -67,7 +68,7 @@ struct ServerReports {
         else { return line }
         let text = String(decoding: line.utf8[..<start], as: UTF8.self)
         if event.event == "role", let name = event.role, let term = event.term {
-            hasReportedRole = true
+            if name != "leader" { hasReportedRole = true }
             role = ["leader", "follower"].contains(name) ? RoleReport(leads: name == "leader", term: Term(term)) : nil
             return "\(text)[\(name) in term \(term)]"
         }
