@@ -43,7 +43,11 @@ extension Scheduler {
     package func runningCells() -> [UInt] { [] }
 
     package func enqueue(_ job: consuming ExecutorJob) {
+        // SAFETY: released below. Swift does not retain an executor for this call, and the job may end the system
+        // before `schedule` returns. `withExtendedLifetime` would rely on the caller's reference.
+        let retained = Unmanaged.passRetained(self)
         schedule(RunnableJob(UnownedJob(job), on: self))
+        retained.release()
     }
 }
 
