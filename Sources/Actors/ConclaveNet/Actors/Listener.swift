@@ -70,9 +70,6 @@ public struct Listener<Accepted: Behavior>: Behavior {
     }
 }
 
-// `ResourceOwner.attach` requires this.
-@_spi(Hooks) extension Listener: OpenBehavior {}
-
 extension Listener where Accepted: ConnectionBehavior {
     /// Makes the behaviour of a listener.
     ///

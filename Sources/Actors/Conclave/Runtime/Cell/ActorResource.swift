@@ -34,7 +34,7 @@ package final class ResourceOwner: @unchecked Sendable {
     /// Gives a resource to the actor that is starting. Call it once, in the closure that makes the behaviour.
     ///
     /// - Parameter turn: runs as one message for each call of `wake`.
-    package static func attach<Owner: OpenBehavior, Resource: ActorResource>(
+    package static func attach<Owner: Behavior, Resource: ActorResource>(
         turn: @escaping @Sendable (inout Owner, borrowing Context<Owner.Message>) throws -> Void,
         _ make: (ResourceOwner) throws -> Resource
     ) throws -> Resource {

@@ -27,11 +27,11 @@ extension ActorRef {
 }
 
 /// Code that carries no data, and so is no dead letter.
-final class WakeSignal<Opened: OpenBehavior>: CodeSignal<Opened> {
+final class WakeSignal<Opened: Behavior>: CodeSignal<Opened> {
     override func discard() -> Bool { false }
 }
 
-class CodeSignal<Opened: OpenBehavior>: Signal {
+class CodeSignal<Opened: Behavior>: Signal {
     private let code: @Sendable (inout Opened, borrowing Context<Opened.Message>) throws -> Void
     private let packed: Baggage?
 
