@@ -22,6 +22,7 @@ private struct Feed: ConnectionBehavior {
 
 private struct SlowStore: AsyncBehavior {
     func receive(_ reply: consuming Reply<UInt8>, _ context: borrowing Context<Reply<UInt8>>) async throws {
+        // Lets the half-close arrive first. The test must pass in either order.
         try await Task.sleep(for: .milliseconds(20))
         reply(7)
     }
@@ -82,6 +83,7 @@ extension Loopback {
                 actor = await ends.next().actor
                 client.socket.resetWhenClosed()
             }
+            // Polls, because a hook for the loss would change the behaviour under test.
             while await actor.inspect({ $0.resource.driver.withLock { $0.life.failure == nil } }) {
                 try await Task.sleep(for: .milliseconds(10))
             }

@@ -171,6 +171,7 @@ struct ProcessClusterTests {
     func exits() async throws {
         func end(_ cluster: ProcessCluster) async throws {
             _ = try? await cluster.ask(n1, "exit", timeout: long)
+            // This and the later loops poll, because a test gets no event for the state of another process.
             while cluster.isRunning(n1) { try await Task.sleep(for: .milliseconds(5)) }
         }
         let error = try await failure { try await run("alone", servers: 1, body: end) }

@@ -77,6 +77,7 @@ private struct Submitter: AsyncBehavior {
     @Test("a failed #require and an undecided history read as sentences")
     func sentences() {
         var text = ""
+        // The #require fails on purpose, to produce the text.
         withKnownIssue { text = report { simulation in try #require(simulation.time > .seconds(1)) } }
         #expect(text.hasPrefix("Run 1 failed: a #require has failed."))
         let verdict = LinearizabilityVerdict<RegisterModel>.undecided(keys: ["a"])

@@ -133,6 +133,7 @@ private func outcome(of call: () async throws -> Void) async -> String {
         let caller = ClusterActorSystem(cluster, callTimeout: .seconds(120))
         let proxy = try Strongroom.resolve(id: vault.id, using: caller)
         func wait(until condition: () -> Bool) async throws {
+            // Polls, because these calls block real threads, and no event reports their progress.
             while !condition() { try await Task.sleep(for: .milliseconds(1)) }
         }
         let first = Task { try await proxy.open() }
