@@ -51,7 +51,10 @@ struct ServerActors<Machine: StateMachine>: Sendable {
             SnapshotSender(files, current: snapshot, outbox: outbox)
         }
         let onChange = configuration.hooks?.onReplicaChange
-        let hasLeases = (machine as? any CopyCounting)?.hasLeases ?? false
+        let counting = machine as? any CopyCounting
+        // Only counted bytes may delay a command. The growth of a process includes the program's other memory.
+        let copyLimit = counting?.replacedBytes == nil ? nil : options.memoryLimit
+        let hasLeases = counting?.hasLeases ?? false
         let pauseLimit: Duration? = hasLeases ? options.requestTimeout / 8 : nil
         let applier = try node.spawn("applier") { [self] in
             Applier(
@@ -62,7 +65,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                 status: status,
                 snapshotThread: thread,
                 overdueLimitTicks: max(1, options.requestTimeout.nanoseconds / options.tick.nanoseconds),
-                copies: options.memoryLimit.map {
+                copies: copyLimit.map {
                     StateCopies($0, isSimulated: configuration.hooks?.writesSnapshotsInline == true)
                 },
                 pauseLimit: pauseLimit,
