@@ -18,7 +18,7 @@ public import Conclave
 ///
 /// The encoded value is the actor's whole state, of at most 256 KiB. It may be decoded again before any turn. Neither
 /// state nor messages can hold an `ActorRef`, and only a caller's message can hold a `Reply`. See
-/// <doc:DurableActors>, <doc:ChangingYourTypes> and <doc:Limits>.
+/// <doc:DurableActors>, <doc:ChangingYourTypes> and <doc:DurableRules>.
 ///
 /// ## Fields of other builds
 ///

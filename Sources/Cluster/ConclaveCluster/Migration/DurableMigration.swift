@@ -9,7 +9,7 @@ extension ActorCluster {
     ///
     /// It decodes and stores each older state as a turn would, but runs no handler, and never undoes a turn. It returns
     /// only if no older state is left. After an error or a crash, call it again, on any server: it converts what
-    /// remains. <doc:Repairs> has all rules.
+    /// remains. <doc:TypeChecks> has all rules.
     ///
     /// - Parameters:
     ///   - type: a server must host its version.

@@ -27,7 +27,7 @@ private struct Outage: Error {}
 
     @Test("the article prints the rule of each ending", .proves("job-12"))
     func article() throws {
-        let path = "Sources/Manual/Reference/Failures.md"
+        let path = "Sources/Manual/Reference/JobRules.md"
         let lines = try String(contentsOf: repositoryRoot.appending(path: path), encoding: .utf8).split(separator: "\n")
         let waits: [JobEnding.Rule.Wait: String] = [
             .none: "none", .backoff: "the backoff", .shortestBackoff: "the shortest backoff", .named: "as asked",

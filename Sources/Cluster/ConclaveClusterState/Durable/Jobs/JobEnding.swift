@@ -29,7 +29,7 @@ package enum JobEnding: UInt8, CaseIterable, Sendable {
         let place: Place
     }
 
-    /// Nil if no attempt follows. The page "Failures" prints this table. A change needs a new `StoredVersion`.
+    /// Nil if no attempt follows. "Rules of jobs" prints this table. A change needs a new `StoredVersion`.
     package var rule: Rule? {
         switch self {
         case .returned: nil

@@ -9,7 +9,7 @@
 /// - A slow reader delays no turn. It holds at most one state of each key.
 ///
 /// The sequence ends only by an error. After `noMajority`, `timeout` or `stopped`, continue from the last position, on
-/// any server. <doc:ClusterRules> has the exact rules.
+/// any server. <doc:FeedRules> has the exact rules.
 ///
 /// | error | when |
 /// |---|---|
