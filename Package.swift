@@ -329,17 +329,17 @@ let package = Package(
         .executableTarget(
             name: "ConclaveClusterDemo",
             dependencies: ["ConclaveCluster", "ConclaveDemoSupport"],
-            path: "Demos/ConclaveClusterDemo"
+            path: "Demos/Cluster"
         ),
         .executableTarget(
             name: "ConclaveDurableBankDemo",
             dependencies: ["ConclaveCluster", "ConclaveDemoSupport"],
-            path: "Demos/ConclaveDurableBankDemo"
+            path: "Demos/DurableBank"
         ),
         .executableTarget(
             name: "ConclaveShopDemo",
             dependencies: ["ConclaveCluster", "ConclaveDemoSupport", "ConclaveInspector"],
-            path: "Demos/ConclaveShopDemo"
+            path: "Demos/Shop"
         ),
         .executableTarget(
             name: "ConclaveTorturedLocksDemo",

@@ -409,7 +409,7 @@ private struct Member: DurableBehavior {
         let blocks = try text("Sources/Manual/Durable/OutsideWorld.md")
             .components(separatedBy: "```swift\n")[1...3]
         let shown = blocks.flatMap { $0.components(separatedBy: "```")[0].split(separator: "\n") }
-        let demo = try text("Demos/ConclaveShopDemo/Shop.swift").split(separator: "\n").dropFirst()
+        let demo = try text("Demos/Shop/Shop.swift").split(separator: "\n").dropFirst()
         #expect(shown == Array(demo) && shown.count < 100)
     }
 
