@@ -1,4 +1,4 @@
-"""The part of Scripts/inspector about plots, actors in trouble, and nginx."""
+"""The part of Scripts/scenarios/inspector about plots, actors in trouble, and nginx."""
 
 import base64
 import contextlib

@@ -115,7 +115,7 @@ def calls_of_conclave(binary: str) -> Iterator[str]:
 
 def calls_of_others(programs: pathlib.Path) -> Iterator[str]:
     demos = sorted(path.name for path in programs.glob("demo-*") if path.is_file() and not path.suffix)
-    # It takes --help only alone. Scripts/harness runs it with its one flag.
+    # It takes --help only alone. Scripts/scenarios/harness runs it with its one flag.
     demos.remove("demo-tortured-locks")
     for name in ["actor-bench", "tour", *demos]:
         text = help_text(str(programs / name))

@@ -1,4 +1,4 @@
-// Runs each product in a module whose default isolation is the main actor. `Scripts/default-isolation` builds it.
+// Runs each product in a module whose default isolation is the main actor. `Scripts/rules/default-isolation` builds it.
 
 import ConclaveHarness
 import Foundation

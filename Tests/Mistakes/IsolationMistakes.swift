@@ -1,4 +1,4 @@
-// Programs that would race if the main actor is the default isolation. `Scripts/mistakes` reads their errors.
+// Programs that would race if the main actor is the default isolation. `Scripts/rules/mistakes` reads their errors.
 
 import ConclaveCluster
 

@@ -1,4 +1,4 @@
-// The likeliest mistakes of newcomers. `Scripts/mistakes` compiles this file, and reads the errors.
+// The likeliest mistakes of newcomers. `Scripts/rules/mistakes` compiles this file, and reads the errors.
 
 import Conclave
 import ConclaveCluster

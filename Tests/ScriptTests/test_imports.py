@@ -1,11 +1,11 @@
-"""Scripts/imports finds each kind of broken rule."""
+"""Scripts/rules/imports finds each kind of broken rule."""
 
 import subprocess
 import tempfile
 import unittest
 from pathlib import Path
 
-SCRIPT = Path(__file__).resolve().parents[2] / "Scripts" / "imports"
+SCRIPT = Path(__file__).resolve().parents[2] / "Scripts" / "rules" / "imports"
 MAP = """
 ```
 +--------------+

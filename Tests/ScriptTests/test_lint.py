@@ -1,4 +1,4 @@
-"""Scripts/lint finds new files wherever they are."""
+"""Scripts/rules/lint finds new files wherever they are."""
 
 import os
 import shutil
@@ -14,7 +14,7 @@ WRONG_TYPE = '#!/usr/bin/env python3\ncount: int = "one"\n'
 UNQUOTED = "#!/bin/sh\necho $1\n"
 
 
-def lint(files, exempt="", program=ROOT / "Scripts/lint", is_ci=True):
+def lint(files, exempt="", program=ROOT / "Scripts/rules/lint", is_ci=True):
     with tempfile.TemporaryDirectory() as folder:
         for name, text in {**files, "Scripts/lib/lint-exempt": exempt}.items():
             Path(folder, name).parent.mkdir(parents=True, exist_ok=True)
@@ -26,7 +26,7 @@ def lint(files, exempt="", program=ROOT / "Scripts/lint", is_ci=True):
 class LintTests(unittest.TestCase):
     def require_linters(self):
         if not (ROOT / ".build-tools/lint/bin").is_dir() or not shutil.which("shellcheck"):
-            print("\nmissing: tests of Scripts/lint: a linter is not installed; run Scripts/install-tools")
+            print("\nmissing: tests of Scripts/rules/lint: a linter is not installed; run Scripts/install-tools")
             self.skipTest("a linter is missing")
 
     def test_each_linter_fails_the_run(self):
@@ -47,8 +47,8 @@ class LintTests(unittest.TestCase):
 
     def test_a_missing_linter_is_reported_and_fails_only_in_ci(self):
         with tempfile.TemporaryDirectory() as folder:
-            Path(folder, "Scripts").mkdir()
-            program = shutil.copy(ROOT / "Scripts/lint", Path(folder, "Scripts"))
+            Path(folder, "Scripts/rules").mkdir(parents=True)
+            program = shutil.copy(ROOT / "Scripts/rules/lint", Path(folder, "Scripts/rules"))
             for is_ci, code in ((False, 0), (True, 3)):
                 done = lint({"a.py": ""}, program=program, is_ci=is_ci)
                 self.assertEqual(done.returncode, code, done)

@@ -4,7 +4,7 @@ import Foundation
 import Testing
 
 #if os(Linux)
-    /// `Scripts/static-runtime` checks a program that links the Swift runtime statically.
+    /// `Scripts/scenarios/static-runtime` checks a program that links the Swift runtime statically.
     @Suite(.admitted(.realTime)) struct EscapeCheckTests {
         private typealias Hook = @convention(thin) (UnownedJob, @convention(thin) (UnownedJob) -> Void) -> Void
 

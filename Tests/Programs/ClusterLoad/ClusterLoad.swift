@@ -1,6 +1,6 @@
 // One server of an `ActorCluster`, for the scripts that measure or check such a cluster on real processes.
 //
-// It must also compile with release 0.2.0, because Scripts/durable-upgrade builds it with that release.
+// It must also compile with release 0.2.0, because Scripts/scenarios/durable-upgrade builds it with that release.
 // It reads one command from each line of its input, and answers with one line of JSON.
 // Its log goes to standard error. The variable LOAD_WORKERS sets its number of workers, and LOAD_RETENTION the seconds
 // for which it keeps request ids. If LOAD_MACHINE is set, it is a `RaftNode` with a state machine of its own instead.

@@ -1,4 +1,4 @@
-// A system with many actors and an inspector, for Scripts/inspector and Scripts/bench-inspector.
+// A system with many actors and an inspector, for Scripts/scenarios/inspector and Scripts/bench-inspector.
 //
 // It prints the inspector's address. Then it answers each line of its input with one line: a number of seconds runs
 // the load and prints the messages per second, `jam` blocks one handler and fills one mailbox, and `trouble` makes

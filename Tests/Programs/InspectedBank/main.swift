@@ -1,4 +1,4 @@
-// Opens the data of the README's bank in the same way, and keeps an inspector open for Scripts/recipes.
+// Opens the data of the README's bank in the same way, and keeps an inspector open for Scripts/scenarios/recipes.
 import ConclaveInspector
 import Foundation
 

@@ -1,8 +1,8 @@
 // One server of an `ActorCluster`, for the scripts that measure or check jobs and watches on real processes.
 //
 // Its arguments and its protocol are those of ClusterLoad, which cannot have this code because it must compile with
-// release 0.2.0. This program must compile with release 0.3.0, because `Scripts/job-hosts --upgrade` builds it with
-// that release. The variable LOAD_PAYMENTS has the IPv4 address and the port of the payment service.
+// release 0.2.0. This program must compile with release 0.3.0, because `Scripts/scenarios/job-hosts --upgrade`
+// builds it with that release. The variable LOAD_PAYMENTS has the IPv4 address and the port of the payment service.
 // LOAD_MEMORY_MIB sets the memory limit.
 
 import ConclaveCluster
