@@ -13,7 +13,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from cluster import CheckFailed, Client, ProtocolError, ReplyError, check, eventually, free_base_port
-from server import Server
+from server import Server, node_command
 
 # In seconds. Only ends a hang.
 PATIENCE = 120
@@ -111,10 +111,9 @@ class Node:
     @contextlib.contextmanager
     def running(self, binary: str, data: pathlib.Path, *options: str) -> Iterator[None]:
         """Runs the server alone, unless the options have --join. Ends it with kill -9."""
-        command = [binary, "node", "--json", "--id", str(self.number), "--data", str(data), *options]
-        command += ["--client-port", str(self.port), "--peer-port", str(self.peer_port)]
-        if "--join" not in options:
-            command += ["--peers", f"{self.number}={self.peer_address}"]
+        peers = None if "--join" in options else {self.number: self.peer_address}
+        command = node_command(binary, self.number, "--json", "--peer-port", str(self.peer_port), *options,
+                               client_port=self.port, data=data, peers=peers)
         with tempfile.NamedTemporaryFile(prefix=f"server-{self.number}-") as log, \
                 Server(command, pathlib.Path(log.name)) as server:
 

@@ -12,6 +12,16 @@ from cluster import CheckFailed, check, patience
 _Server = TypeVar("_Server", bound="Server")
 
 
+def node_command(binary: str, number: int, *options: str, client_port: int, data: str | Path,
+                 peers: Mapping[int, int | str] | None = None) -> list[str]:
+    """The command line of a `conclave node`, for `Server`. Each peer has an address, or a port on loopback."""
+    command = [binary, "node", "--id", str(number), "--client-port", str(client_port), "--data", str(data)]
+    if peers:
+        command += ["--peers", ",".join(f"{peer}=127.0.0.1:{at}" if isinstance(at, int) else f"{peer}={at}"
+                                        for peer, at in peers.items())]
+    return [*command, *options]
+
+
 class Server:
     """A running process. As a context manager, it kills the process at the end.
 
