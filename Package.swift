@@ -45,6 +45,8 @@ let package = Package(
         .target(name: "ConclaveText", path: "Sources/Support/ConclaveText"),
         // The byte reader, varints and the hash that all binary formats share.
         .target(name: "ConclaveBytes", path: "Sources/Support/ConclaveBytes"),
+        // The sorted set and the binary search. All of it is inlinable, so that each caller specializes it.
+        .target(name: "ConclaveCollections", path: "Sources/Support/ConclaveCollections"),
         // C helpers for features that Swift cannot import: thread-local storage, a CPU hint, signal masks.
         .target(name: "ConclavePlatform", path: "Sources/Support/ConclavePlatform"),
         // Typed system calls. No other module imports the C library or has a condition for a platform.
@@ -56,7 +58,7 @@ let package = Package(
 
         .target(
             name: "Conclave",
-            dependencies: ["ConclavePlatform", "ConclaveSeededRandom", "ConclaveSystem"],
+            dependencies: ["ConclaveCollections", "ConclavePlatform", "ConclaveSeededRandom", "ConclaveSystem"],
             path: "Sources/Actors/Conclave"
         ),
         .target(
@@ -67,7 +69,11 @@ let package = Package(
 
         // MARK: Raft
 
-        .target(name: "RaftCore", dependencies: ["ConclaveSeededRandom"], path: "Sources/Raft/RaftCore"),
+        .target(
+            name: "RaftCore",
+            dependencies: ["ConclaveCollections", "ConclaveSeededRandom"],
+            path: "Sources/Raft/RaftCore"
+        ),
         .target(
             name: "ConclaveRaftLog",
             dependencies: ["ConclavePlatform", "ConclaveSystem", "RaftCore"],
@@ -76,8 +82,8 @@ let package = Package(
         .target(
             name: "ConclaveRaft",
             dependencies: [
-                "Conclave", "ConclaveBytes", "ConclaveFaultSites", "ConclaveNet", "ConclaveRaftLog", "ConclaveSystem",
-                "RaftCore",
+                "Conclave", "ConclaveBytes", "ConclaveCollections", "ConclaveFaultSites", "ConclaveNet",
+                "ConclaveRaftLog", "ConclaveSystem", "RaftCore",
             ],
             path: "Sources/Raft/ConclaveRaft"
         ),
@@ -87,8 +93,8 @@ let package = Package(
         .target(
             name: "ConclaveKeyValue",
             dependencies: [
-                "Conclave", "ConclaveBytes", "ConclaveFaultSites", "ConclaveNet", "ConclaveRaft", "ConclaveSystem",
-                "RaftCore",
+                "Conclave", "ConclaveBytes", "ConclaveCollections", "ConclaveFaultSites", "ConclaveNet", "ConclaveRaft",
+                "ConclaveSystem", "RaftCore",
             ],
             path: "Sources/Store/KeyValue"
         ),
@@ -98,7 +104,7 @@ let package = Package(
         // The binary format of `Codable` messages.
         .target(
             name: "ConclaveCoding",
-            dependencies: ["ConclaveBytes", "ConclaveSystem", "ConclaveText"],
+            dependencies: ["ConclaveBytes", "ConclaveCollections", "ConclaveSystem", "ConclaveText"],
             path: "Sources/Cluster/ConclaveCoding"
         ),
         .target(
@@ -113,16 +119,17 @@ let package = Package(
         .target(
             name: "ConclaveClusterState",
             dependencies: [
-                "ConclaveBytes", "ConclaveCoding", "ConclaveFaultSites", "ConclaveSystem", "ConclaveText", "RaftCore",
+                "ConclaveBytes", "ConclaveCoding", "ConclaveCollections", "ConclaveFaultSites", "ConclaveSystem",
+                "ConclaveText", "RaftCore",
             ],
             path: "Sources/Cluster/ConclaveClusterState"
         ),
         .target(
             name: "ConclaveCluster",
             dependencies: [
-                "Conclave", "ConclaveBytes", "ConclaveClusterState", "ConclaveCoding", "ConclaveFaultSites",
-                "ConclaveNet", "ConclaveRaft", "ConclaveRaftLog", "ConclaveRemote", "ConclaveSystem", "ConclaveText",
-                "RaftCore",
+                "Conclave", "ConclaveBytes", "ConclaveClusterState", "ConclaveCoding", "ConclaveCollections",
+                "ConclaveFaultSites", "ConclaveNet", "ConclaveRaft", "ConclaveRaftLog", "ConclaveRemote",
+                "ConclaveSystem", "ConclaveText", "RaftCore",
             ],
             path: "Sources/Cluster/ConclaveCluster"
         ),
@@ -143,8 +150,8 @@ let package = Package(
         .target(
             name: "ConclaveActorSimulation",
             dependencies: [
-                "Conclave", "ConclaveBytes", "ConclaveFaultSites", "ConclaveSeededRandom", "ConclaveSimulationPlatform",
-                "ConclaveSystem", "ConclaveText",
+                "Conclave", "ConclaveBytes", "ConclaveCollections", "ConclaveFaultSites", "ConclaveSeededRandom",
+                "ConclaveSimulationPlatform", "ConclaveSystem", "ConclaveText",
             ],
             path: "Sources/Faults/ConclaveActorSimulation"
         ),
@@ -152,7 +159,7 @@ let package = Package(
         // the build: Conclave, ConclaveNet, ConclaveRaft, ConclaveCluster.
         .target(
             name: "ConclaveLinearizability",
-            dependencies: ["Conclave", "ConclaveNet", "ConclaveText"],
+            dependencies: ["Conclave", "ConclaveCollections", "ConclaveNet", "ConclaveText"],
             path: "Sources/Faults/ConclaveLinearizability"
         ),
         // The faults and their words, for simulations and for real processes.
@@ -199,8 +206,8 @@ let package = Package(
         .target(
             name: "ConclaveInspector",
             dependencies: [
-                "Conclave", "ConclaveCluster", "ConclaveClusterState", "ConclaveHTTP", "ConclaveNet",
-                "ConclavePageAssets", "ConclaveSystem", "ConclaveText",
+                "Conclave", "ConclaveCluster", "ConclaveClusterState", "ConclaveCollections", "ConclaveHTTP",
+                "ConclaveNet", "ConclavePageAssets", "ConclaveSystem", "ConclaveText",
             ],
             path: "Sources/Commands/ConclaveInspector"
         ),

@@ -1,3 +1,5 @@
+import ConclaveCollections
+
 /// Copies the values that a build does not know from stored bytes into the build's new bytes.
 ///
 /// A field stays in the record with the same path, and goes when that record goes. An element of a list has no
@@ -73,7 +75,7 @@ struct Graft {
 
     /// The first unknown value at `source` or inside it.
     private func firstUnknown(in source: Int) -> Survey.Unread? {
-        let index = unknown.firstIndex(ascendingTo: source) { $0.offset }
+        let index = unknown.indices.partitioningIndex { unknown[$0].offset >= source }
         return index < unknown.count && unknown[index].offset < old.input.end(at: source) ? unknown[index] : nil
     }
 

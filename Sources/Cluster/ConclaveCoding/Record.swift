@@ -37,6 +37,7 @@ struct Record {
             return search(start..<content.upperBound, for: name, in: input)
                 ?? search(content.lowerBound..<start, for: name, in: input)
         }
+        // Unlike `partitioningIndex`, this search ends at a match, which saves comparisons for each decoded field.
         var range = index.indices
         while !range.isEmpty {
             let middle = range.lowerBound + range.count / 2

@@ -1,3 +1,5 @@
+import ConclaveCollections
+
 /// The bytes of a value, and what a type has made of each part of them.
 ///
 /// A path is the digest of the names that lead to a field. All elements of a list or dictionary have the same path.
@@ -67,7 +69,7 @@ struct Survey {
             unread.append(Unread(offset: 0, path: Digest.root, parent: Digest.root, kind: .failed))
         }
         for absence in log.absences {
-            let index = lacking.firstIndex(ascendingTo: absence.record) { $0.record }
+            let index = lacking.indices.partitioningIndex { lacking[$0].record >= absence.record }
             guard index < lacking.count && lacking[index].record == absence.record else { continue }
             absent.append(Digest.join(lacking[index].path, absence.name))
         }
@@ -177,18 +179,6 @@ extension WireBytes {
             }
         }
         return children
-    }
-}
-
-extension Array {
-    /// The first index whose key is at least `bound`, or the end. The keys must ascend.
-    func firstIndex(ascendingTo bound: Int, key: (Element) -> Int) -> Int {
-        var range = indices
-        while !range.isEmpty {
-            let middle = range.lowerBound + range.count / 2
-            range = key(self[middle]) < bound ? middle + 1..<range.upperBound : range.lowerBound..<middle
-        }
-        return range.lowerBound
     }
 }
 

@@ -1,3 +1,5 @@
+import ConclaveCollections
+
 /// What the build that wrote a stored value knew, beyond what the value shows.
 ///
 /// The note is a field before the first field of the first record, and has the same name. The last field of a name
@@ -99,7 +101,7 @@ struct WriterNote {
     }
 
     private func find(_ entry: UInt32) -> (index: Int, isFound: Bool) {
-        let index = entries.firstIndex(ascendingTo: Int(entry)) { Int($0) }
+        let index = entries.indices.partitioningIndex { entries[$0] >= entry }
         return (index, index < entries.count && entries[index] == entry)
     }
 

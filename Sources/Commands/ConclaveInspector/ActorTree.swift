@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveCollections
 
 /// A census of a system, with what follows from the previous one. A pure value.
 ///
@@ -86,13 +87,9 @@ struct ActorTree: Scan {
     func rate(_ index: Int) -> Double? { rates[index].isNaN ? nil : Double(rates[index]) }
 
     func child(of parent: Int, number: UInt64) -> Int? {
-        guard var range = branches[parent]?.children else { return nil }
-        while !range.isEmpty {
-            let middle = range.lowerBound + range.count / 2
-            if rows[middle].number == number { return rows[middle].state == nil ? nil : middle }
-            range = rows[middle].number < number ? middle + 1..<range.upperBound : range.lowerBound..<middle
-        }
-        return nil
+        guard let range = branches[parent]?.children else { return nil }
+        let index = range.partitioningIndex { rows[$0].number >= number }
+        return range.contains(index) && rows[index].number == number && rows[index].state != nil ? index : nil
     }
 
     /// Whether the actor and all below it are the library's.

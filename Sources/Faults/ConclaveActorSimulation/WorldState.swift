@@ -1,4 +1,5 @@
 internal import Conclave
+internal import ConclaveCollections
 
 enum Runnable {
     /// `usesDisk`: the actor has its own thread, because it may block, and waits for its machine's disk.
@@ -189,13 +190,8 @@ extension WorldState {
 
     private mutating func addEvent(at moment: UInt64, _ what: Event.What) {
         nextOrder += 1
-        var low = 0
-        var high = events.count
-        while low < high {
-            let middle = (low + high) / 2
-            if events[middle].deadline > moment { low = middle + 1 } else { high = middle }
-        }
-        events.insert(Event(deadline: moment, order: nextOrder, what: what), at: low)
+        let index = events.indices.partitioningIndex { events[$0].deadline <= moment }
+        events.insert(Event(deadline: moment, order: nextOrder, what: what), at: index)
     }
 
     /// Removes what may retain the world. The caller releases the result outside of the lock.

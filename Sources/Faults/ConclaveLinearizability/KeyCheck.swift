@@ -1,3 +1,5 @@
+import ConclaveCollections
+
 /// The check of one key, whatever its model is.
 protocol AnyKeyCheck: Sendable {
     var key: String { get }
@@ -156,7 +158,7 @@ struct KeyCheck<Model: SequentialModel>: AnyKeyCheck {
 
     /// Everything invoked before `last` returned. Operations still pending at that point get an unknown outcome.
     private func prefix(to last: (time: UInt64, index: Int)) -> [RecordedOperation<Model>] {
-        var prefix = Array(operations[..<operations.indices.partitionPoint { operations[$0].invoked > last.time }])
+        var prefix = Array(operations[..<operations.indices.partitioningIndex { operations[$0].invoked > last.time }])
         for index in prefix.indices {
             if let returned = prefix[index].returned, (returned, index) > last { prefix[index].outcome = .unknown }
         }

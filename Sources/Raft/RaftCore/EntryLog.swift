@@ -1,3 +1,5 @@
+import ConclaveCollections
+
 /// The log in memory: consecutive entries, addressed by index.
 ///
 /// Returns copies of entries, not slices. A slice would share the buffer, and the next append would copy the whole log.
@@ -131,13 +133,9 @@ struct EntryLog: Sendable {
     /// The last position up to `index` at which this log can agree with another log that has `term` at `index`
     /// (rule P13; etcd `findConflictByTerm`).
     func lastPosition(atOrBefore index: LogIndex, termAtMost term: Term) -> LogPosition {
-        var low = 0
         // Entries before the start are committed, so the logs agree there.
-        var high = max(0, min(index, lastIndex) - start.index)
-        while low < high {
-            let middle = (low + high + 1) / 2
-            if entries[middle - 1].term <= term { low = middle } else { high = middle - 1 }
-        }
-        return low == 0 ? start : LogPosition(index: start.index + low, term: entries[low - 1].term)
+        let limit: Int = max(0, min(index, lastIndex) - start.index)
+        let count = (0..<limit).partitioningIndex { entries[$0].term > term }
+        return count == 0 ? start : LogPosition(index: start.index + count, term: entries[count - 1].term)
     }
 }

@@ -1,3 +1,5 @@
+internal import ConclaveCollections
+
 /// Entries with an identity, in the order in which they were added.
 ///
 /// They are read and changed under spin locks, so no operation may take long, whatever the length. A reader shares the
@@ -52,20 +54,9 @@ struct OrderedEntries<Entry> {
 
     /// The place of the first entry whose number is at least `number`.
     private func find(_ number: UInt64) -> (chunk: Int, offset: Int) {
-        let chunk = partitionPoint(below: chunks.count) { chunks[$0][chunks[$0].count - 1].number >= number }
-        return (chunk, partitionPoint(below: chunks[chunk].count) { chunks[chunk][$0].number >= number })
+        let chunk = (0..<chunks.count).partitioningIndex { chunks[$0][chunks[$0].count - 1].number >= number }
+        return (chunk, (0..<chunks[chunk].count).partitioningIndex { chunks[chunk][$0].number >= number })
     }
 }
 
 extension OrderedEntries: Sendable where Entry: Sendable {}
-
-/// Binary search: the first index below `count` from which on `isReached` is true, or else `count`.
-func partitionPoint(below count: Int, _ isReached: (Int) -> Bool) -> Int {
-    var low = 0
-    var high = count
-    while low < high {
-        let middle = (low + high) / 2
-        if isReached(middle) { high = middle } else { low = middle + 1 }
-    }
-    return low
-}

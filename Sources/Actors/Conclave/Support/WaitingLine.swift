@@ -1,3 +1,5 @@
+internal import ConclaveCollections
+
 /// A first-in, first-out queue of waiters. A waiter that gives up is removed by its ticket.
 @usableFromInline
 struct WaitingLine<Waiter> {
@@ -32,7 +34,7 @@ struct WaitingLine<Waiter> {
 
     /// Returns nil if the waiter is not queued.
     mutating func leave(_ ticket: Ticket) -> Waiter? {
-        let offset = partitionPoint(below: places.count) { places[$0].ticket >= ticket }
+        let offset = (0..<places.count).partitioningIndex { places[$0].ticket >= ticket }
         guard offset < places.count, places[offset].ticket == ticket, let waiter = places[offset].waiter else {
             return nil
         }

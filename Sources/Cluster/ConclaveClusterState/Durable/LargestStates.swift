@@ -79,5 +79,5 @@ struct LargestStates: Sendable {
         return entry > floor ? entry : nil
     }
 
-    private func place(of entry: SizedKey) -> Int { largest.indices.partitionPoint { largest[$0] < entry } }
+    private func place(of entry: SizedKey) -> Int { largest.indices.partitioningIndex { largest[$0] >= entry } }
 }

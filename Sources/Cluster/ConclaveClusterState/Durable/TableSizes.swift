@@ -88,7 +88,7 @@ package struct TableSizes: Sendable {
         changedKinds.removeAll(keepingCapacity: true)
     }
 
-    private func place(of kind: ClusterName) -> Int { kinds.indices.partitionPoint { kinds[$0].name < kind } }
+    private func place(of kind: ClusterName) -> Int { kinds.indices.partitioningIndex { kinds[$0].name >= kind } }
 }
 
 extension DurableTable {

@@ -1,3 +1,5 @@
+import ConclaveCollections
+
 /// The rules for any model. They only know what `SequentialModel` tells.
 struct ModelRules<Model: SequentialModel>: SearchRules {
     /// Whether no calls lead from a state to one in which the operation gets its answer.
@@ -58,7 +60,7 @@ struct ModelRules<Model: SequentialModel>: SearchRules {
             return
         }
         // A call that times out usually takes effect soon or never.
-        let invoked = unknown.indices.partitionPoint { schedule.firstLevels[unknown[$0].operation] > frontier.level }
+        let invoked = unknown.indices.partitioningIndex { schedule.firstLevels[unknown[$0].operation] > frontier.level }
         for (_, group) in unknown[..<invoked].suffix(6).reversed() where !proposal.groups.contains(group) {
             proposal.groups.append(group)
         }

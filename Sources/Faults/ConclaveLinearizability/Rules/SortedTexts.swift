@@ -1,3 +1,5 @@
+import ConclaveCollections
+
 /// Different byte strings in ascending order. Those with a common prefix are neighbours, the prefix itself first.
 struct SortedTexts {
     let texts: [[UInt8]]
@@ -8,12 +10,12 @@ struct SortedTexts {
 
     /// The texts in `range` that continue with `piece`. All texts in `range` must agree in their first `offset` bytes.
     func narrow(_ range: Range<Int>, at offset: Int, by piece: some Collection<UInt8>) -> Range<Int> {
-        let low = range.partitionPoint { compare($0, at: offset, with: piece) >= 0 }
-        return low..<(low..<range.upperBound).partitionPoint { compare($0, at: offset, with: piece) > 0 }
+        let low = range.partitioningIndex { compare($0, at: offset, with: piece) >= 0 }
+        return low..<(low..<range.upperBound).partitioningIndex { compare($0, at: offset, with: piece) > 0 }
     }
 
     /// The index of a text that is in the list.
-    func index(of text: String) -> Int { texts.indices.partitionPoint { compare($0, at: 0, with: text.utf8) >= 0 } }
+    func index(of text: String) -> Int { texts.indices.partitioningIndex { compare($0, at: 0, with: text.utf8) >= 0 } }
 
     /// Calls `body` with the index of each text that is a prefix of `bytes`, except the empty one.
     func forEachPrefix(of bytes: ArraySlice<UInt8>, _ body: (Int) -> Void) {

@@ -1,3 +1,5 @@
+import ConclaveCollections
+
 /// The real-time order of one key's operations, without their calls and answers.
 ///
 /// A search numbers the answered operations by their returns, from 0. Those with an unknown outcome follow, by their
@@ -81,7 +83,7 @@ struct Frontier {
         }
     }
 
-    private func position(of operation: Int) -> Int { open.indices.partitionPoint { open[$0] >= operation } }
+    private func position(of operation: Int) -> Int { open.indices.partitioningIndex { open[$0] >= operation } }
 }
 
 /// The placed answered operations, and the state after them.
@@ -95,18 +97,5 @@ struct Configuration<State: Hashable>: Hashable {
     func hash(into hasher: inout Hasher) {
         hasher.combine(open.reduce(0) { ($0 &+ $1) &* 0x2545_F491_4F6C_DD1D })
         hasher.combine(state)
-    }
-}
-
-extension Range<Int> {
-    /// The first index for which `isPast` is true, or the upper bound. It must be true for all later ones too.
-    func partitionPoint(_ isPast: (Int) -> Bool) -> Int {
-        var low = lowerBound
-        var high = upperBound
-        while low < high {
-            let middle = (low + high) / 2
-            if isPast(middle) { high = middle } else { low = middle + 1 }
-        }
-        return low
     }
 }

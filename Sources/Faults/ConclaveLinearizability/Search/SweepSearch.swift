@@ -1,3 +1,5 @@
+import ConclaveCollections
+
 /// Follows all orders at once, from the first return to the last, and keeps only the configurations that are current.
 ///
 /// Its time is in proportion to the history's length if few calls overlap, wherever the violation is. Paths that reach
@@ -155,7 +157,7 @@ final class SweepSearch<Rules: SearchRules>: OrderSearch {
         self.steps = steps + 8 + path.usage.entries.count / 4
         furthest = max(furthest, path.frontier.level)
         let placed = path.frontier.placed
-        let place = layers.indices.partitionPoint { layers[$0].placed <= placed }
+        let place = layers.indices.partitioningIndex { layers[$0].placed <= placed }
         if place == layers.count || layers[place].placed != placed { layers.insert((placed, Layer()), at: place) }
         guard let known = layers[place].layer.index(of: path) else {
             layersSize += path.configuration.size + path.usage.size

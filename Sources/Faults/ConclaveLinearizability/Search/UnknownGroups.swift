@@ -1,3 +1,5 @@
+import ConclaveCollections
+
 /// The operations with an unknown outcome, in groups of equal effect.
 ///
 /// Such an operation has no return, so once invoked it can stand in for any other of its group. A search therefore uses
@@ -30,7 +32,9 @@ struct UnknownGroups {
     var count: Int { members.count }
 
     /// The groups are in the order of their first invocations. Returns how many have begun.
-    func begun(at level: Int) -> Int { members.indices.partitionPoint { schedule.firstLevels[members[$0][0]] > level } }
+    func begun(at level: Int) -> Int {
+        members.indices.partitioningIndex { schedule.firstLevels[members[$0][0]] > level }
+    }
 
     func isLive(_ group: Int, at level: Int) -> Bool { level <= lastLevels[group] && has(group, used: 0, at: level) }
 
@@ -91,5 +95,5 @@ struct Usage: Equatable {
         for entry in entries where groups.lastLevels[entry.group] < level { self[entry.group] = 0 }
     }
 
-    private func position(of group: Int) -> Int { entries.indices.partitionPoint { entries[$0].group >= group } }
+    private func position(of group: Int) -> Int { entries.indices.partitioningIndex { entries[$0].group >= group } }
 }

@@ -1,3 +1,4 @@
+import ConclaveCollections
 import RaftCore
 
 /// The state of a server's consensus at one instant, in plain numbers, for the live page and the metrics.
@@ -60,13 +61,8 @@ package struct ConsensusInspection: Codable, Equatable, Sendable {
         let first = max(start, LogIndex(1))
         var end = last
         while end >= first, runs.count < maximumRuns, let wanted = term(end) {
-            var low = first
-            var high = end
-            while low < high {
-                let distance: Int = high - low
-                let middle = low + distance / 2
-                if term(middle) == wanted { high = middle } else { low = middle.next }
-            }
+            let distance: Int = end - first
+            let low = first + (0..<distance).partitioningIndex { term(first + $0) == wanted }
             runs.append(TermRun(first: low.rawValue, term: wanted.rawValue))
             end = low - 1
         }

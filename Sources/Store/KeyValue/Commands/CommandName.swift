@@ -1,3 +1,5 @@
+import ConclaveCollections
+
 /// The supported commands. The raw value is the index in `specifications`.
 package enum CommandName: Int, CaseIterable, Sendable {
     case append, auth, client, command, config, copy, dbsize, decr, decrby, del, delex, digest, discard, echo, exec
@@ -52,12 +54,7 @@ package enum CommandName: Int, CaseIterable, Sendable {
 
     private static func find(_ word: UInt64) -> CommandName? {
         let table = packed
-        var low = 0
-        var high = table.count
-        while low < high {
-            let middle = (low + high) / 2
-            if table[middle].word < word { low = middle + 1 } else { high = middle }
-        }
-        return low < table.count && table[low].word == word ? table[low].name : nil
+        let index = table.indices.partitioningIndex { table[$0].word >= word }
+        return index < table.count && table[index].word == word ? table[index].name : nil
     }
 }

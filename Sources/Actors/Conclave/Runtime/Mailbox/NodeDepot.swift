@@ -1,3 +1,5 @@
+internal import ConclaveCollections
+
 /// Magazines of free nodes of one size, shared by all threads, and the slabs that all nodes of this size were cut from.
 final class NodeDepot: @unchecked Sendable {
     // SAFETY: the variables are only accessed under `lock`.
@@ -53,6 +55,6 @@ final class NodeDepot: @unchecked Sendable {
     /// The index of the last slab that begins at or before `address`. Nodes in a magazine mostly share their slab.
     private static func slab(of address: UInt, in sorted: [UInt], guess: Int) -> Int {
         if sorted[guess] <= address, guess + 1 == sorted.count || address < sorted[guess + 1] { return guess }
-        return partitionPoint(below: sorted.count) { sorted[$0] > address } - 1
+        return (0..<sorted.count).partitioningIndex { sorted[$0] > address } - 1
     }
 }

@@ -1,3 +1,5 @@
+internal import ConclaveCollections
+
 /// A parent's decisions about its children, including the current group restart. A plain value: it receives events and
 /// returns the next action.
 ///
@@ -57,7 +59,7 @@ struct SupervisionState {
 
         /// Whether this child must still be stopped.
         func isToStop(_ child: ChildNumber) -> Bool {
-            let index = partitionPoint(below: stops.count) { stops[$0] >= child }
+            let index = (0..<stops.count).partitioningIndex { stops[$0] >= child }
             return index < stops.count && stops[index] == child && !ended.contains(child)
         }
 

@@ -1,4 +1,5 @@
 import ConclaveClusterState
+import ConclaveCollections
 
 /// All that a reader lacks at one moment. A value.
 ///
@@ -88,6 +89,6 @@ struct ChangeRound: Sendable {
 
     private mutating func insert(_ run: [KeyChange]) {
         guard let next = run.last else { return }
-        runs.insert(run, at: runs.indices.partitionPoint { next < runs[$0][runs[$0].count - 1] })
+        runs.insert(run, at: runs.indices.partitioningIndex { next >= runs[$0][runs[$0].count - 1] })
     }
 }

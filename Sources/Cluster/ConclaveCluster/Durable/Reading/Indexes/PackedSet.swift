@@ -1,4 +1,5 @@
 import ConclaveClusterState
+import ConclaveCollections
 
 /// Distinct keys in ascending order. A pure value.
 ///
@@ -114,11 +115,11 @@ struct PackedSet: Sendable {
 
     /// Where the first key stands that is not lower. Without one, the place after the last key.
     private func place(of key: SortKey) -> Place {
-        let number = (0..<leaves.count - 1).partitionPoint {
-            leaves[$0].withKey(at: leaves[$0].ends.count - 1) { key.isAbove($0) }
+        let number = (0..<leaves.count - 1).partitioningIndex {
+            leaves[$0].withKey(at: leaves[$0].ends.count - 1) { !key.isAbove($0) }
         }
         let leaf = leaves[number]
-        return (number, leaf.ends.indices.partitionPoint { leaf.withKey(at: $0) { key.isAbove($0) } })
+        return (number, leaf.ends.indices.partitioningIndex { leaf.withKey(at: $0) { !key.isAbove($0) } })
     }
 
     private func has(_ key: SortKey, at place: Place) -> Bool {

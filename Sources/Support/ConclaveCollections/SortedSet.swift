@@ -1,26 +1,31 @@
 /// Distinct elements in ascending order. A pure value.
 ///
 /// It is a B+ tree of two levels. So a change moves few elements, and after a copy it copies only one leaf.
+@frozen
 @usableFromInline
 package struct SortedSet<Element: Comparable & Sendable>: Sendable {
-    private static var leafLimit: Int { 256 }
+    @inlinable static var leafLimit: Int { 256 }
 
     /// Invariant: none is empty.
     @usableFromInline var leaves: [[Element]] = []
-    private(set) var count = 0
+    @usableFromInline package internal(set) var count = 0
 
-    var isEmpty: Bool { leaves.isEmpty }
+    @inlinable package init() {}
 
-    var first: Element? { leaves.first?.first }
+    @inlinable package var isEmpty: Bool { leaves.isEmpty }
+
+    @inlinable package var first: Element? { leaves.first?.first }
 
     /// The lowest element for which `isBefore` is false. It must be true for all lower elements, and for no higher one.
-    func first(after isBefore: (Element) -> Bool) -> Element? {
+    @inlinable
+    package func first(after isBefore: (Element) -> Bool) -> Element? {
         let (leaf, index) = place(isBefore)
         return leaf < leaves.count && index < leaves[leaf].count ? leaves[leaf][index] : nil
     }
 
     /// The number of elements for which `isBefore` is true. It visits each leaf before them.
-    func count(before isBefore: (Element) -> Bool) -> Int {
+    @inlinable
+    package func count(before isBefore: (Element) -> Bool) -> Int {
         let (leaf, index) = place(isBefore)
         return leaves[..<leaf].reduce(index) { $0 + $1.count }
     }
@@ -33,7 +38,8 @@ package struct SortedSet<Element: Comparable & Sendable>: Sendable {
         return leaves[(leaf + 1)...].reduce(into: Array(leaves[leaf][index...])) { $0 += $1 }
     }
 
-    mutating func insert(_ element: Element) {
+    @inlinable
+    package mutating func insert(_ element: Element) {
         if leaves.isEmpty {
             leaves.append([element])
             count = 1
@@ -48,14 +54,15 @@ package struct SortedSet<Element: Comparable & Sendable>: Sendable {
         leaves.replaceSubrange(leaf...leaf, with: halves)
     }
 
-    mutating func remove(_ element: Element) {
+    @inlinable
+    package mutating func remove(_ element: Element) {
         let (leaf, index) = place { $0 < element }
         guard leaf < leaves.count, index < leaves[leaf].count, leaves[leaf][index] == element else { return }
         leaves[leaf].remove(at: index)
         count -= 1
         if leaves[leaf].isEmpty {
             leaves.remove(at: leaf)
-        } else if leaves[leaf].count < leaves[leaf].capacity / 8 {
+        } else if leaves[leaf].count < leaves[leaf].capacity / 4 {
             // A few survivors must not keep the memory of a full leaf.
             leaves[leaf] = leaves[leaf].map { $0 }
         }
@@ -65,20 +72,7 @@ package struct SortedSet<Element: Comparable & Sendable>: Sendable {
     @inlinable
     func place(_ isBefore: (Element) -> Bool) -> (leaf: Int, index: Int) {
         guard !leaves.isEmpty else { return (0, 0) }
-        let leaf = (0..<leaves.count - 1).partitionPoint { isBefore(leaves[$0][leaves[$0].count - 1]) }
-        return (leaf, leaves[leaf].indices.partitionPoint { isBefore(leaves[leaf][$0]) })
-    }
-}
-
-extension Range<Int> {
-    /// The first number for which `isBefore` is false, or `upperBound`. A binary search.
-    @inlinable
-    package func partitionPoint(_ isBefore: (Int) -> Bool) -> Int {
-        var range = self
-        while !range.isEmpty {
-            let middle = range.lowerBound + range.count / 2
-            range = isBefore(middle) ? middle + 1..<range.upperBound : range.lowerBound..<middle
-        }
-        return range.lowerBound
+        let leaf = (0..<leaves.count - 1).partitioningIndex { !isBefore(leaves[$0][leaves[$0].count - 1]) }
+        return (leaf, leaves[leaf].indices.partitioningIndex { !isBefore(leaves[leaf][$0]) })
     }
 }

@@ -1,0 +1,3 @@
+// The tables have sorted sets as properties, so each reader of a table needs their members.
+
+@_exported public import ConclaveCollections

@@ -1,0 +1,15 @@
+extension Range<Int> {
+    /// Returns the first index for which `isReached` is true, or else `upperBound`. A binary search.
+    ///
+    /// `isReached` must also be true for all later indexes.
+    @inlinable @inline(__always)
+    package func partitioningIndex(where isReached: (Int) -> Bool) -> Int {
+        var low = lowerBound
+        var high = upperBound
+        while low < high {
+            let middle = low + (high - low) / 2
+            if isReached(middle) { high = middle } else { low = middle + 1 }
+        }
+        return low
+    }
+}
