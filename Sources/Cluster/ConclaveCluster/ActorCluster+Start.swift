@@ -136,8 +136,8 @@ private struct OpenedServer: Sendable {
         links.oldSecret = options.oldSecret
         links.encryption = options.encryption
         links.refusals = options.refusals
-        let failures = TLSFailureLog(options.id, links: "the actors' link", in: system)
-        links.onEvent = { failures.note($0) }
+        let failures = LinkLog(options.id, links: "the actors' link", in: system)
+        links.onEvent = { failures.recordOnlyTLSFailure($0) }
         return (node, address.description, TCPTransport(listeningOn: actorPort.socket, links, events: events))
     }
 }

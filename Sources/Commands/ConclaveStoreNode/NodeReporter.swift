@@ -26,13 +26,13 @@ struct NodeReporter: Behavior {
     /// Messages that are logged only once.
     private var told: Set<String> = []
     private var warnings: [ClientTrouble.Kind: WarningLimit] = [:]
-    private var links: LinkNews
+    private var links: LinkLines
 
     private let write: @Sendable (NodeEvent) -> Void
 
     private init(id: NodeID, write: @escaping @Sendable (NodeEvent) -> Void) {
         self.id = id
-        links = LinkNews(of: id)
+        links = LinkLines(of: id)
         self.write = write
     }
 

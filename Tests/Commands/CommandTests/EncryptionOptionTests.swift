@@ -73,20 +73,22 @@ import Testing
         #expect(failure?.message.contains("also pass --cluster-id") == true)
     }
 
-    @Test("an embedded node warns of each kind of TLS failure once a minute")
+    @Test("the actors' links log only TLS failures, and warn of each kind once a minute")
     func embeddedLog() async {
         let system = ActorSystem("log", workers: 1)
         let levels = Mutex<[LogLine.Level]>([])
         system.onLog(from: .debug) { line in
             if line.text.contains("the link") { levels.withLock { $0.append(line.level) } }
         }
-        let log = TLSFailureLog(NodeID(1), links: "the link", in: system)
+        let log = LinkLog(NodeID(1), links: "the link", in: system)
         let changed = LinkFailure.encryption(.record("bad record mac"))
         let round: [NetworkEvent] = [
             .linkFailed(NodeID(2), .encryption(.unanswered), retryIn: .zero),
             .linkFailed(NodeID(2), changed, retryIn: .zero), .peerConnectionEnded(NodeID(2), changed),
         ]
-        for event in round + round + [.linkFailed(NodeID(2), .closed, retryIn: .zero)] { log.note(event) }
+        for event in round + round + [.linkFailed(NodeID(2), .closed, retryIn: .zero)] {
+            log.recordOnlyTLSFailure(event)
+        }
         await system.shutdown()
         #expect(levels.withLock { $0 } == [.warning, .warning, .warning, .debug, .debug, .debug])
     }
@@ -102,7 +104,7 @@ import Testing
 
     @Test("a failure of TLS is logged once a minute, even if the link was already lost")
     func news() {
-        var news = LinkNews(of: NodeID(1))
+        var news = LinkLines(of: NodeID(1))
         let failed = { NetworkEvent.linkFailed(NodeID(2), $0, retryIn: .zero) }
         let changed = LinkFailure.encryption(.record("bad record mac"))
         let round = [failed(changed), .peerConnectionEnded(NodeID(2), changed)]

@@ -1,5 +1,4 @@
 import Conclave
-import ConclaveNet
 import ConclaveRaftLog
 import RaftCore
 import Synchronization
@@ -10,14 +9,12 @@ final class NodePublisher: NodeObserver {
     private let id: NodeID
     private let lines: Topic<LogLine>
     private let hasAwaitedFounders = Atomic(false)
-    private let tlsFailures: TLSFailureLog
-    /// Peers for which an authentication failure or an unresolved name was logged since their link was last up.
-    private let troubledPeers = Mutex<[NodeID: LogLine.Level]>([:])
+    private let links: LinkLog
 
     init(_ id: NodeID, in system: ActorSystem) {
         self.id = id
         lines = system.logLines
-        tlsFailures = TLSFailureLog(id, links: "the link", in: system)
+        links = LinkLog(id, links: "the link", in: system)
     }
 
     func log(_ level: LogLine.Level, _ text: String) { lines.publish(line(level, text)) }
@@ -58,26 +55,10 @@ final class NodePublisher: NodeObserver {
     }
 
     func note(_ event: NetworkEvent) {
-        if tlsFailures.note(event) { return }
+        links.record(event)
         if let peer = event.refusedForIncarnation { publish(.refused(by: peer)) }
         if let peer = event.differsInTiming { publish(.timingDiffers(from: peer)) }
-        switch event {
-        case .linked(let peer, let hasConflictingTiming):
-            log(.debug, "the link to \(peer) is up")
-            troubledPeers.withLock { $0[peer] = nil }
-            if hasConflictingTiming { publish(.timingConflicts(with: peer)) }
-        case .linkFailed(let peer, let failure, _):
-            var level = failure.concernsSecret ? LogLine.Level.error : .debug
-            if case .unresolved = failure { level = .warning }
-            if case .refusedByPeer(.byStranger) = failure { level = .warning }
-            let isNews = level != .debug && troubledPeers.withLock { $0.updateValue(level, forKey: peer) != level }
-            log(isNews ? level : .debug, "the link to \(peer) failed: \(failure)")
-        case .peerConnectionEnded(_, let failure): log(.debug, "a connection to this node ended: \(failure)")
-        case .framesDropped(let peer, let total): log(.debug, "\(total) frames to \(peer) were discarded")
-        case .addressOverridden(let change):
-            log(.warning, "the node \(change). To reach it through a proxy, set `routes` in the options")
-        case .listener(let event): log(.warning, "the listener for other nodes reports: \(event)")
-        }
+        if case .linked(let peer, hasConflictingTiming: true) = event { publish(.timingConflicts(with: peer)) }
     }
 }
 

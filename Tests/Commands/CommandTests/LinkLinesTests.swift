@@ -8,12 +8,12 @@ import Testing
 @testable import ConclaveStoreNode
 
 @Suite("What a server says about its links", .admitted(.realTime))
-struct LinkNewsTests {
+struct LinkLinesTests {
     private let peer = NodeID(2)
 
     /// The log lines for events at intervals of 100 ms.
     private func lines(_ events: [NetworkEvent]) -> [String] {
-        var news = LinkNews(of: NodeID(1))
+        var news = LinkLines(of: NodeID(1))
         var now = Duration.seconds(5)
         return events.compactMap { event in
             now += .milliseconds(100)
@@ -75,8 +75,8 @@ struct LinkNewsTests {
             ids.map { .peerConnectionEnded(NodeID($0), $0 % 2 == 0 ? .refused(refusal) : .refusedByPeer(refusal)) }
         }
         // 50 seconds, then three minutes.
-        #expect(lines(connections(10..<510)).count == LinkNews.complaintLimit)
-        #expect(lines(connections(10..<1810)).count == 3 * LinkNews.complaintLimit)
+        #expect(lines(connections(10..<510)).count == LinkLogPolicy.subjectLimit)
+        #expect(lines(connections(10..<1810)).count == 3 * LinkLogPolicy.subjectLimit)
     }
 
     @Test("a server that is refused because of its data directory is told how to replace it")

@@ -1,0 +1,62 @@
+package import Conclave
+import ConclaveNet
+package import RaftCore
+import Synchronization
+
+/// Writes the events of one port's links to the system's log. Any thread may use it.
+///
+/// A link's event has the level `debug`, unless `LinkLogPolicy` selects it.
+package final class LinkLog: Sendable {
+    private let id: NodeID
+    private let links: String
+    private let clock: ActorClock
+    private let lines: Topic<LogLine>
+    private let policy = Mutex(LinkLogPolicy())
+
+    /// - Parameter links: what the lines call a link, such as "the link".
+    package init(_ id: NodeID, links: String, in system: ActorSystem) {
+        self.id = id
+        self.links = links
+        clock = system.clock
+        lines = system.logLines
+    }
+
+    package func record(_ event: NetworkEvent) { lines.publish(line(for: event)) }
+
+    /// For a second port to the same peers, whose other events would repeat those of the first port.
+    package func recordOnlyTLSFailure(_ event: NetworkEvent) {
+        // The policy needs all events to know the state of each link.
+        let line = line(for: event)
+        switch event {
+        case .linkFailed(_, .encryption, _), .peerConnectionEnded(_?, .encryption): lines.publish(line)
+        default: break
+        }
+    }
+
+    private func line(for event: NetworkEvent) -> LogLine {
+        let now = clock.now.nanoseconds
+        let entry = policy.withLock { $0.entry(for: event, at: now) }
+        let level: LogLine.Level =
+            switch event {
+            case .listener: .warning
+            case _ where entry == nil: .debug
+            case .linked: .info
+            case .linkFailed(_, let failure, _) where failure.concernsSecret: .error
+            default: .warning
+            }
+        return LogLine(level, "\(id): \(text(of: event))", event: "raft", ["node": "\(id)"])
+    }
+
+    private func text(of event: NetworkEvent) -> String {
+        switch event {
+        case .linked(let peer, _): "\(links) to \(peer) is up"
+        case .linkFailed(let peer, let failure, _): "\(links) to \(peer) failed: \(failure)"
+        case .peerConnectionEnded(let peer?, let failure): "\(links) from \(peer) failed: \(failure)"
+        case .peerConnectionEnded(nil, let failure): "a connection to this node ended: \(failure)"
+        case .framesDropped(let peer, let total): "\(total) frames to \(peer) were discarded"
+        case .addressOverridden(let change):
+            "the node \(change). To reach it through a proxy, set `routes` in the options"
+        case .listener(let event): "the listener for other nodes reports: \(event)"
+        }
+    }
+}
