@@ -9,6 +9,10 @@ import Testing
 @testable import ConclaveSimulation
 
 @Suite("A follower that has fallen behind with a full disk", .admitted(.computing)) struct FullFollowerTests {
+    private static let fullDisk: MemoryDisk.FaultRule = { operation, _, _ in
+        [.reserve, .create].contains(operation) ? .noSpace : nil
+    }
+
     private let cluster: CountingCluster
     private let full: NodeID
     private let other: NodeID
@@ -19,7 +23,7 @@ import Testing
         let followers = cluster.nodes.filter { $0 != leader }
         full = followers[0]
         other = followers[1]
-        cluster.disk(full).setFaults { operation, _, _ in [.reserve, .create].contains(operation) ? .noSpace : nil }
+        cluster.disk(full).setFaults(Self.fullDisk)
         // More than a leader sends without an acknowledgement.
         let large = String(repeating: "\u{1}", count: 200_000)
         for _ in 0..<60 { _ = try cluster.submit(large, to: leader) }
@@ -53,9 +57,9 @@ import Testing
     func staysFull() throws {
         let gauge = cluster.server(full).disk
         let wasFull = Mutex<Set<Bool>>([])
-        cluster.disk(full).setFaults { operation, _, _ in
+        cluster.disk(full).setFaults { operation, name, number in
             wasFull.withLock { _ = $0.insert(gauge.space == .none) }
-            return [.reserve, .create].contains(operation) ? .noSpace : nil
+            return Self.fullDisk(operation, name, number)
         }
         try cluster.pass(.milliseconds(600))
         let seen = wasFull.withLock { $0 }

@@ -493,6 +493,7 @@ struct Consensus: Behavior {
 
     mutating func read(_ completion: Completion) {
         guard reads.count < options.pendingReads else { return completion.fail(.overloaded) }
+        // `passOn` tests the disk too. This test spares each other read the computation of its deadline.
         if disk.space == .none, passOn(query: completion, deadline: deadline) { return }
         reads.add(completion)
     }

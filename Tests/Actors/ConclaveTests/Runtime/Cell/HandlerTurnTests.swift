@@ -8,8 +8,6 @@ import Testing
 @Suite(.admitted(.alone), .timeLimit(.minutes(2))) struct HandlerTurnTests {
     enum Suspension: CaseIterable { case swiftActor, mainActor, otherExecutor, yield, sleep }
 
-    @globalActor actor Global { static let shared = Global() }
-
     private let system = ActorSystem("turns", workers: 2, failureOutput: .none)
     private let shared = Program.SwiftActor()
     private let journal = Journal<String>()
@@ -114,7 +112,7 @@ import Testing
         let leave: @Sendable () async -> Void = { journal.note("sibling") }
         let begun = DispatchSemaphore(value: 0)
         let awaitSibling: @Sendable () -> Void = { begun.wait() }
-        let begin: @Global @Sendable () async -> Void = {
+        let begin: @Program.RealActor @Sendable () async -> Void = {
             awaitSibling()
             actor.kill()
             await leave()
