@@ -68,6 +68,7 @@ struct RouterCore {
     }
 
     /// Exchanges the pending effects with an empty buffer, so that both keep their memory.
+    /// The endings come first: `CallAdmission.free` reads no further.
     mutating func takeEffects(into effects: inout [Effect]) {
         precondition(effects.isEmpty, "the actor has not performed all effects")
         precondition(dequeued.isEmpty, "`dispatch` needs another round")
