@@ -55,16 +55,17 @@ extension DurableBehavior {
         let dropped = isExact ? [] : try fields(of: tree, lostIn: value)
         try requireListed(dropped, lostBy: "the state")
         let result = try stored(value)
-        if listsAllRemovedFields { try requireExactNumbers(of: tree, in: value) }
+        try requireExactNumbers(of: tree, in: value)
         return (result, dropped)
     }
 
     /// Foundation rounds a number that does not fit into its field, where a turn refuses it.
     private static func requireExactNumbers(of tree: JSONTree, in value: Self) throws {
+        guard listsAllRemovedFields else { return }
         let own = try JSONTree(parsing: Array(TypedJSON.text(of: value, isOrdered: false).utf8))
         guard let number = tree.number(roundedIn: own) else { return }
         let problem = "the field '\(number.path.excerpt)' would round \(number.text.excerpt)"
-        throw ClusterError(.incompatible, "\(problem). Keep the field's stored type, or round the number in the line")
+        throw ClusterError(.incompatible, "\(problem). Keep the field's stored type, or round the number in the JSON")
     }
 
     /// The state that replaces `old`. As in a turn, it keeps the fields that this build does not know.
@@ -93,6 +94,7 @@ extension DurableBehavior {
                 let lost = try fields(of: tree, lostIn: value) + fields(of: old, lostIn: new, mayOpen: mayOpen)
                 try requireListed(lost, lostBy: "the state of \(actor)")
             }
+            try requireExactNumbers(of: tree, in: value)
             return (new, true, TypeHints(of: value))
         }
         let dates = NumericDates(of: opened.value)
@@ -108,6 +110,7 @@ extension DurableBehavior {
             edited = try TypedJSON.decode(Self.self, from: tree.carried(from: shown, to: typed), dates: dates)
         }
         if audit.hasCaughtErrors { try TypedJSON.requireValues(of: tree, in: edited) }
+        try requireExactNumbers(of: tree, in: edited)
         opened.value = try TypedJSON.keepingUnedited(of: opened.value, in: edited)
         hints.add(opened.value)
         return (try opened.save() ?? old, false, hints)

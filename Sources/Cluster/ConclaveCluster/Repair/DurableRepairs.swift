@@ -154,7 +154,8 @@ public struct DurableRepairs: Sendable {
     ///
     /// As in a turn, stored fields that this server's type does not know are kept. If the type cannot read the old
     /// state, nothing of it is kept, and ``Receipt/droppedFields`` names what is lost. With
-    /// ``DurableBehavior/listsAllRemovedFields``, the loss of an unknown field that is not listed is refused.
+    /// ``DurableBehavior/listsAllRemovedFields``, the loss of an unknown field that is not listed is refused, and so
+    /// is a number that a `Float` or `Double` would round.
     @discardableResult
     public func replaceState(
         _ key: String,
