@@ -40,6 +40,16 @@ private struct FeedLog {
 
     mutating func restore(_ bytes: [UInt8]) throws { try machine.restoreSnapshot { try bytes.withUnsafeBytes($0) } }
 
+    /// The snapshot, and the commands that lead to it.
+    var lines: [String] { ([snapshot] + commands).map { Data($0).base64EncodedString() } }
+
+    mutating func load(_ texts: ArraySlice<String>, fromSnapshot: Bool) throws {
+        let lines = try texts.map { [UInt8](try #require(Data(base64Encoded: $0))) }
+        machine = ClusterMachine()
+        if fromSnapshot { try restore(lines[0]) } else { for line in lines[1...] { try apply(line) } }
+        #expect(snapshot == lines[0])
+    }
+
     @discardableResult
     mutating func apply(_ command: [UInt8]) throws -> ClusterAnswer {
         commands.append(command)
@@ -221,10 +231,9 @@ private struct FeedLog {
     /// The first line is a position, the second a snapshot, and the others are the commands that lead to it.
     @Test("a feed and a position of data format 7 stay readable", .proves("feed-2"), arguments: [true, false])
     func storedFormat(fromSnapshot: Bool) async throws {
-        let file = repositoryRoot.appending(path: "Tests/Releases/format-7-feeds.txt")
         var log = try FeedLog()
         let origin = ChangePosition.origin(ofFeed: 7, kind: log.kind, restoreTime: nil)
-        if !FileManager.default.fileExists(atPath: file.path) {
+        let texts = try storedLines(of: "format-7-feeds.txt") {
             try log.save(1, to: ["timeless"])
             try log.follow()
             try log.save(2, to: ["expired", "deleted", "returned"])
@@ -235,15 +244,10 @@ private struct FeedLog {
             try log.commit(.delete, to: ["deleted", "returned"])
             try log.save(4, to: ["returned"])
             let position = ChangePosition(since: 0).advanced(to: place).text(origin: origin)
-            let lines = [position] + ([log.snapshot] + log.commands).map { Data($0).base64EncodedString() }
-            try (lines.joined(separator: "\n") + "\n").write(to: file, atomically: true, encoding: .utf8)
-            Issue.record("the file was missing, and has been recorded")
+            return [position] + log.lines
         }
-        let texts = try String(contentsOf: file, encoding: .utf8).split(separator: "\n").map(String.init)
-        let lines = try texts[1...].map { [UInt8](try #require(Data(base64Encoded: $0))) }
-        log.machine = ClusterMachine()
-        if fromSnapshot { try log.restore(lines[0]) } else { for line in lines[1...] { try log.apply(line) } }
-        #expect(try log.snapshot == lines[0] && log.feed.droppedThrough == 1_000_002)
+        try log.load(texts[1...], fromSnapshot: fromSnapshot)
+        #expect(try log.feed.droppedThrough == 1_000_002)
         let stored = try ChangePosition.read(texts[0])
         var round = try await ChangeRound(log.source(after: stored.position), after: stored.position)
         let page = round.takePage(FeedLimits())
@@ -311,6 +315,25 @@ private struct FeedLog {
         let hash = log.machine.contentHash
         try log.restore(log.snapshot.replacing([9, 2, 0xFE, 1], with: [9, 2, 0xFE, 0]))
         #expect(try log.feed.gaps == FeedGaps() && log.machine.contentHash == hash)
+    }
+
+    @Test("stored gaps stay readable, and an open one ends later", .proves("feed-7"), arguments: [true, false])
+    func storedGaps(fromSnapshot: Bool) throws {
+        var log = try FeedLog()
+        let texts = try storedLines(of: "format-7-gaps.txt") {
+            try log.follow()
+            for id: UInt64 in [2, 3] {
+                log.now += 100
+                try log.save(1, to: ["a"])
+                try log.apply(ClusterCommand.join(NodeID(id), process: id, leaseNanoseconds: 1_000_000_000).encoded)
+            }
+            return log.lines
+        }
+        try log.load(texts[...], fromSnapshot: fromSnapshot)
+        #expect(try log.feed.gaps.bounds == [1_000_101, 1_000_199, 1_000_201] && log.states.count == 1)
+        var gaps = try log.feed.gaps
+        gaps.end(before: 1_000_300)
+        #expect([1_000_150, 1_000_200, 1_000_250].map(gaps.contains) == [true, false, true])
     }
 
     @Test("many short gaps do not displace a long one", .proves("feed-7"))

@@ -155,4 +155,26 @@ private struct CartWorld {
         let cells = Dictionary(uniqueKeysWithValues: row.cells.map { ($0.column, $0.cell) })
         #expect(cells == ["lines": .text("[]"), "step": .text("refunded"), "gifts": .text("{}")])
     }
+
+    /// With other digests, the feed would repeat the keys for each reader after an upgrade of the library.
+    @Test("stored positions keep their place, their type and their unread fields", .proves("feed-2", "feed-6"))
+    func storedPositions() throws {
+        let actor = try ActorKey(kind: "cart", key: "a")
+        let cart = Cart<CouponLine>(lines: [CouponLine(step: .placed, coupon: "spring")])
+        let state = StoredState(version: 0, bytes: try encodeDurable(cart))
+        let change = StoredChanges.Change(kind: actor.kind, name: actor.key, stored: state)
+        let world = try DurableWorld(servers: 1)
+        var unread = SkippedFields()
+        unread.add(Cart<OldLine>.decode([change], in: try world.cluster(NodeID(1)).replica))
+        let summary = try #require(unread.beginning(at: 2).summary)
+        let longKey = try ClusterName(String(repeating: "k", count: 255))
+        let cursors = [nil, Timed(time: 0, value: actor.key), Timed(time: 6, value: longKey)]
+        let expected = cursors.map { cursor in
+            let place = ChangePosition(since: 5, cursor: cursor)
+            let type = Cart<OldLine>.readerDigest
+            return TypedPosition(place, roundEnd: 9, type: type, unread: cursor == nil ? nil : summary)
+        }
+        let texts = try storedLines(of: "format-7-positions.txt") { expected.map { $0.stored.text(origin: 1) } }
+        #expect(try texts.map { try TypedPosition(stored: ChangePosition.read($0).position) } == expected)
+    }
 }

@@ -68,6 +68,37 @@ private struct Renamed: Raised { var total = 0, text = "" }
         #expect(text == "qC4FdG90YWymDsDeG2I5HFjpoILvOB6yBXRvdGFsAAR0ZXh0pQFiBWNlbnRzgc8H")
     }
 
+    @Test("stored retained values outlast a turn, and a corrected build reads them", .proves("types-6"))
+    func storedValues() throws {
+        struct First: Build { var cents = 0, lines: [OrderForms.Line] = [] }
+        struct Mistaken: Raised { var total = 0, lines: [OrderForms.RemarkedLine] = [] }
+        struct Corrected: Raised { var cents = 0, total = 0, lines: [OrderForms.Line] = [] }
+        struct Catching: Raised {
+            var cents = ""
+
+            init() {}
+
+            init(from decoder: any Decoder) throws {
+                cents = (try? decoder.container(keyedBy: CodingKeys.self).decode(String.self, forKey: .cents)) ?? ""
+            }
+        }
+        struct Recovering: Raised {
+            enum CodingKeys: String, CodingKey { case cents, old = "cents~old" }
+            var cents = "", old = 0
+        }
+        let lines = try storedLines(of: "format-7-retained.txt") {
+            let first = try change(nil, as: First.self, { $0 = First(cents: 1999, lines: [.init(note: "gift")]) })
+            let renamed = try change(first, as: Mistaken.self, { $0.total = 1 })
+            let caught = try change(old(), as: Catching.self, { $0.cents = "a" })
+            return [renamed, caught].map { Data($0.bytes).base64EncodedString() }
+        }
+        let states = try lines.map { StoredState(version: 1, bytes: [UInt8](try #require(Data(base64Encoded: $0)))) }
+        let renamed = try open(change(states[0], as: Mistaken.self, { $0.total += 1 }), as: Corrected.self).value
+        #expect(renamed.cents == 1999 && renamed.total == 2 && renamed.lines.map(\.note) == ["gift"])
+        let caught = try open(change(states[1], as: Catching.self, { $0.cents += "b" }), as: Recovering.self).value
+        #expect(caught.old == 1999 && caught.cents == "ab")
+    }
+
     @Test("a retained field stops neither a later build nor a large state", .proves("types-6"))
     func noObstacle() throws {
         struct Later: Raised { var total = 0, text = "", tip = 0 }
@@ -284,6 +315,40 @@ private struct Renamed: Raised { var total = 0, text = "" }
                 #expect(try Declared.state(importing: tree, writer: writer, dates: .refused).dropped.isEmpty)
             }
         }
+    }
+
+    @Test("a replacement rounds no number of a type that lists all removed fields")
+    func roundedReplacement() throws {
+        struct First: Build { var share = 0 }
+        struct Plain: Raised { var share: Float = 0 }
+        struct Declared: Raised {
+            static let listsAllRemovedFields = true
+            var share: Float = 0
+        }
+        // A Float can read only the first state.
+        for share in [1, 1_707_954_127_790] {
+            let stored = try change(nil, as: First.self, { $0.share = share })
+            func failure(_ number: String, as type: (some Build).Type) throws -> ClusterError.Reason? {
+                let tree = try JSONTree(parsing: Array(#"{"share":\#(number)}"#.utf8))
+                return clusterFailure {
+                    try type.state(from: tree, replacing: stored, mayOpen: true, of: actor, fieldsOfVersion: [])
+                }
+            }
+            #expect(try failure("1707954127790", as: Declared.self) == .incompatible)
+            #expect(try failure("1707954127790", as: Plain.self) == nil)
+            #expect(try failure("0.10", as: Declared.self) == nil)
+        }
+    }
+
+    @Test("removed fields in an Array lose no value, and the refusal shows the type", .proves("types-5"))
+    func listedInArray() throws {
+        struct Declared: Raised {
+            static let listsAllRemovedFields = true
+            static let removedFields = ["cents"]
+            var text = ""
+        }
+        let error = #expect(throws: ClusterError.self) { _ = try open(old(), as: Declared.self) }
+        #expect(error?.description.contains(#"removedFields: Set<String> = ["cents"]"#) == true)
     }
 
     @Test("the checks report a default that varies, and an integer that became a date", .proves("types-8"))

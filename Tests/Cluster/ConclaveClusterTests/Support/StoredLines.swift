@@ -1,0 +1,13 @@
+import ConclaveTestSupport
+import Foundation
+import Testing
+
+/// The lines of a file in `Tests/Releases`. If the file is missing, `record` gives its lines, and the test fails.
+func storedLines(of name: String, record: () throws -> [String]) throws -> [String] {
+    let file = repositoryRoot.appending(path: "Tests/Releases/" + name)
+    if !FileManager.default.fileExists(atPath: file.path) {
+        try (record().joined(separator: "\n") + "\n").write(to: file, atomically: true, encoding: .utf8)
+        Issue.record("the file was missing, and has been recorded")
+    }
+    return try String(contentsOf: file, encoding: .utf8).split(separator: "\n").map(String.init)
+}
