@@ -503,9 +503,9 @@ let package = Package(
             name: "ConclaveClusterTests",
             dependencies: [
                 "Conclave", "ConclaveActorSimulation", "ConclaveBytes", "ConclaveCluster", "ConclaveClusterState",
-                "ConclaveCoding", "ConclaveDistributed", "ConclaveFaultSites", "ConclaveNet", "ConclavePlantedBugs",
-                "ConclaveRaft", "ConclaveRemote", "ConclaveSimulation", "ConclaveSimulator", "ConclaveTestSupport",
-                "RaftCore", "ReadmeBank", "SocketTestSupport",
+                "ConclaveCoding", "ConclaveDistributed", "ConclaveFaultSites", "ConclaveHTTP", "ConclaveInspector",
+                "ConclaveNet", "ConclavePlantedBugs", "ConclaveRaft", "ConclaveRemote", "ConclaveSimulation",
+                "ConclaveSimulator", "ConclaveTestSupport", "RaftCore", "ReadmeBank", "SocketTestSupport",
             ],
             path: "Tests/Cluster/ConclaveClusterTests"
         ),

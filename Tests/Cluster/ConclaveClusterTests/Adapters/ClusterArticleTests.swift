@@ -58,6 +58,54 @@ private struct Lend: AgentFunction {
     }
 }
 
+/// The next build of `Cart`. It adds an optional field to a message.
+private nonisolated struct DiscountCart: Behavior {
+    enum Message: Codable, Sendable {
+        case add(discount: Int?, price: Int)
+        case total(Reply<Int>)
+    }
+    var sum = 0
+
+    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+        switch message {
+        case .add(let discount, let price): sum += price - (discount ?? 0)
+        case .total(let reply): reply(sum)
+        }
+    }
+}
+
+/// The actors of one server, in either build.
+private nonisolated struct Branch {
+    let billing: ActorRef<Billing.Message>
+    let library: ActorRef<AgentCall<Library>>
+    let greeter: Greeter
+    let isUpgraded: Bool
+    /// Adds 10 to each cart. The next build also passes a discount of 1.
+    let broadcast: @Sendable () -> Void
+
+    init(on cluster: ActorCluster, isUpgraded: Bool) async throws {
+        func openCart<Message: Codable & Sendable>(_ cart: ActorRef<Message>, adding message: Message) async throws
+            -> @Sendable () -> Void
+        {
+            let group = try cluster.group("carts", of: Message.self)
+            group.join(cart)
+            try await cluster.register(cart, as: "carts/\(cluster.id)")
+            return { group.broadcast(message) }
+        }
+        self.isUpgraded = isUpgraded
+        if isUpgraded {
+            let cart = try cluster.system.spawn { DiscountCart() }
+            broadcast = try await openCart(cart, adding: .add(discount: 1, price: 10))
+        } else {
+            broadcast = try await openCart(cluster.system.spawn { Cart() }, adding: .add(price: 10))
+        }
+        billing = try cluster.singleton("billing") { Billing(token: $0) }
+        library = try cluster.singleton("library") { _ in RemoteAgent(Library()) }
+        greeter = Greeter(actorSystem: ClusterActorSystem(cluster))
+        try await greeter.actorSystem.register(greeter, as: "greeter/\(cluster.id)")
+    }
+}
+
 enum ShopError: Error, Codable, Equatable { case soldOut(item: Int) }
 
 /// The options of the article's example.
@@ -69,6 +117,8 @@ distributed actor Greeter {
     typealias ActorSystem = ClusterActorSystem
 
     distributed func greet(_ name: String) -> String { "Hello, \(name)" }
+
+    distributed func sell(_ item: Int) throws { throw ShopError.soldOut(item: item) }
 }
 
 @Suite(.admitted(.realTime)) struct ClusterArticleTests {
@@ -159,5 +209,41 @@ distributed actor Greeter {
         let billing = try #require(shop.program(on: NodeID(2)))
         let token = try simulation.run { try await billing.ask { .token($0) } }
         #expect(token > 0)
+    }
+
+    @Test("names, groups, singletons and calls work through an upgrade and a rollback")
+    func deployment() throws {
+        let branches = SharedValue<[NodeID: Branch]>([:])
+        let sums = SharedValue<[NodeID: Int]>([:])
+        let tokens = SharedValue<[UInt64]>([])
+        let tillTokens = SharedValue<[UInt64]>([])
+        let deployment = try RollingDeployment([], options: declareShopError)
+        try deployment.run { stage, cluster in
+            let all = deployment.servers.servers.compactMap(deployment.servers.cluster)
+            for started in stage == 0 ? all : [cluster] {
+                let branch = try await Branch(on: started, isUpgraded: RollingDeployment.upgrades.contains(stage))
+                branches.value[started.id] = branch
+                sums.value[started.id] = 0
+            }
+            if cluster === all[0] { _ = try cluster.system.spawn(options: .permanent) { Till(cluster: cluster) } }
+            await deployment.simulation.sleep(for: .seconds(1))
+            let own = try #require(branches.value[cluster.id])
+            own.broadcast()
+            for id in all.map(\.id) {
+                let other = try #require(branches.value[id])
+                sums.value[id, default: 0] += own.isUpgraded && other.isUpgraded ? 9 : 10
+                // A local actor can be found only with its own type.
+                let caller = id == cluster.id ? all[(stage + 1) % 3] : cluster
+                let cart = try await caller.find("carts/\(id)", of: Cart.Message.self)
+                #expect(try await cart.ask { .total($0) } == sums.value[id])
+                #expect(try await other.library.call(Lend(book: "\(stage)", reader: "\(id)")) == (id == all[0].id))
+                let greeter = try await own.greeter.actorSystem.find("greeter/\(id)", of: Greeter.self)
+                #expect(try await greeter.greet("Ann") == "Hello, Ann")
+                await #expect(throws: ShopError.soldOut(item: stage)) { try await greeter.sell(stage) }
+                tokens.value.append(try await other.billing.ask { .token($0) })
+            }
+            tillTokens.value.append(try await cluster.find("till", of: Reply<UInt64>.self).ask { $0 })
+        }
+        for seen in [tokens.value, tillTokens.value] { #expect(seen == seen.sorted() && Set(seen).count >= 3) }
     }
 }

@@ -377,6 +377,11 @@ private struct Twins: DurableAgentState {
             for book in (0...stage).map(String.init) {
                 #expect(try await library.call(Lend(book: book, reader: "Ann"), requestID: book))
             }
+            let json = #"{"lend":{"arguments":{"book":"\#(stage)","reader":"Ann"}}}"#
+            try await cluster.durableRepairs.send(json, to: "town", of: "library", requestID: "\(stage)")
+            let call = DurableAgentCall(Lend(book: "second \(stage)", reader: "Bob"))
+            try await cluster.reference(to: Library.self).sendWhenRoom(.to("town", call))
+            _ = try await cluster.wait(for: Library.self, key: "town") { $0.readers.count == 2 * stage + 2 }
             guard stage >= 3 else { return }
             try cluster.host(Reservation.self).send(.due, to: "reader \(stage)")
             let state = try await library.wait { $0.readers["Persuasion"] == "reader 3" }

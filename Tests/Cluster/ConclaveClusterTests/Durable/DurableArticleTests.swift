@@ -172,4 +172,55 @@ private struct Report: DurableBehavior {
             #expect(try await cluster.durableActors.actor("ann", of: "session").timers == ["idle"])
         }
     }
+
+    @Test("a cluster grows, and replaces a lost disk, during a rollback and an upgrade")
+    func deployedGrowth() throws {
+        let simulation = Simulation(seed: 1)
+        let isUpgraded = SharedValue(true)
+        let servers = try SimulatedActorCluster(simulation, servers: 1) { cluster in
+            try isUpgraded.value ? cluster.host(NextBuild<Account>.self) : cluster.host(Account.self)
+        }
+        func restart(_ id: NodeID, alone: Bool = false) throws {
+            try simulation.run { await servers.stop(id) }
+            servers.setRunsAlone(id, alone)
+            try servers.restart(id)
+            try simulation.eventually("the server runs", within: .seconds(30)) { servers.program(on: id) != nil }
+        }
+        func addServer(through member: ActorCluster) throws {
+            let joining = try servers.startJoiningServer()
+            try simulation.run { try await member.add(joining.id, at: joining.address) }
+            try simulation.advance(by: .seconds(3))
+        }
+        /// Repeats the earlier payments, and returns the stored state.
+        func pay(_ number: Int, through id: NodeID) throws -> [String: Int] {
+            let cluster = try #require(servers.cluster(on: id))
+            let accounts = try #require(servers.program(on: id))
+            let json = try simulation.run {
+                if number == 1 { accounts.send(.credit(20), to: "ann") }
+                for id in 1...number {
+                    _ = try await accounts.ask("ann", requestID: "\(id)") { .pay(5, to: "bob", $0) }
+                }
+                return try await cluster.durableActors.actor("ann", of: "account").stateJSON
+            }
+            return try JSONDecoder().decode([String: Int].self, from: Data((json ?? "").utf8))
+        }
+        try simulation.advance(by: .seconds(1))
+        try restart(NodeID(1), alone: true)
+        #expect(try pay(1, through: NodeID(1)) == ["balance": 15, "addedTurns": 2])
+
+        try restart(NodeID(1))
+        isUpgraded.value = false
+        let founder = try #require(servers.cluster(on: NodeID(1)))
+        for _ in 2...3 { try addServer(through: founder) }
+        servers.kill(NodeID(1))
+        try simulation.advance(by: .seconds(4))
+        #expect(try pay(2, through: NodeID(2)) == ["balance": 10, "addedTurns": 2])
+
+        isUpgraded.value = true
+        let survivor = try #require(servers.cluster(on: NodeID(2)))
+        try simulation.run { try await survivor.remove(NodeID(1)) }
+        try addServer(through: survivor)
+        for id in [NodeID(2), NodeID(3)] { try restart(id) }
+        #expect(try pay(3, through: NodeID(4)) == ["balance": 5, "addedTurns": 3])
+    }
 }

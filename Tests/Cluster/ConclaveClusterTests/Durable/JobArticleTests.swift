@@ -205,4 +205,23 @@ private nonisolated func runImports(on cluster: ActorCluster, written: SharedVal
         }
         #expect(written.value == (0..<10).map { $0 * 1000 })
     }
+
+    @Test("a rate holds through an upgrade and a rollback, and each waiting job runs")
+    func deployedRate() throws {
+        let charged = SharedValue<[Int]>([])
+        let deployment = try RollingDeployment([Invoice.self]) { cluster in
+            try cluster.run(charge, options: JobOptions(rate: JobRate(1, per: .seconds(5)))) { cents, _ in
+                charged.value.append(cents)
+                return "receipt"
+            }
+        }
+        try deployment.run { stage, cluster in
+            try cluster.host(Invoice.self).send(.pay(cents: stage), to: "i")
+            await deployment.simulation.sleep(for: .milliseconds(500))
+            #expect(Duration.seconds(5 * (charged.value.count - 1)) <= deployment.simulation.time)
+        }
+        #expect(charged.value.count < 7)
+        try deployment.simulation.eventually("all jobs run", within: .seconds(60)) { charged.value.count == 7 }
+        #expect(charged.value.sorted() == Array(0...6))
+    }
 }

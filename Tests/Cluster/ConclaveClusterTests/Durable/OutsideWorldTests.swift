@@ -189,6 +189,44 @@ private nonisolated final class CarelessShop: Partners {
     }
 }
 
+/// Ships only the orders with a number below `stage`.
+private nonisolated final class LateCarrier: Partners {
+    struct NotYet: Error {}
+
+    let stage = SharedValue(0)
+    let bank = FakePartners()
+
+    func charge(_ cents: Int, order: String, key: String) -> Done { bank.charge(cents, order: order, key: key) }
+
+    func ship(order: String, key: String) throws -> Done {
+        guard order < "ann/\(stage.value)" else { throw NotYet() }
+        return Done()
+    }
+
+    func refund(key: String) -> Done { bank.refund(key: key) }
+}
+
+/// Like `Traces` of the article "Web front ends". It records the trace of each turn and job of an order.
+private nonisolated final class OrderTraces: DurableInstrument {
+    @TaskLocal static var span: String?
+
+    /// Simulated systems carry no task-local values from a caller.
+    let request = SharedValue<String?>(nil)
+    let byOrder = SharedValue<[String: Set<String?>]>([:])
+
+    var currentTrace: String? { Self.span ?? request.value }
+
+    func turn(_ work: DurableWork, _ body: () throws -> Void) throws {
+        if work.kind == "order" { byOrder.value[work.key, default: []].insert(work.trace) }
+        try Self.$span.withValue(work.trace, operation: body)
+    }
+
+    func attempt(_ work: DurableWork, _ body: () async throws -> Void) async throws {
+        byOrder.value[work.starterKey ?? "", default: []].insert(work.trace)
+        try await body()
+    }
+}
+
 // The code of the article "Reads and indexes".
 
 private nonisolated struct OrderLists {
@@ -427,6 +465,57 @@ private struct Member: DurableBehavior {
             #expect(try await OrderLists(on: cluster).latest(of: "ann").entries.map(\.key) == keys.reversed())
             let orders = try cluster.host(Order.self)
             _ = try await orders.ask("\(stage)") { .place(item: "lamp", cents: 5, customer: "ann", $0) }
+        }
+    }
+
+    /// The calls in the routes of "Web front ends". `Scripts/web-example` runs the routes themselves.
+    @Test("retries, polls, events and traces continue through an upgrade and a rollback")
+    func deployedFrontEnd() throws {
+        let carrier = LateCarrier()
+        let traces = OrderTraces()
+        let deployment = try RollingDeployment([Order.self, Stock.self]) {
+            try ConclaveClusterTests.openShop(on: $0, carrier)
+        } options: {
+            $0.durableInstrument = traces
+        }
+        try deployment.run { stage, cluster in
+            let orders = try cluster.reference(to: Order.self)
+            let keys = (0...stage).map { "ann/\($0)" }
+            // A retry that ran a second turn would add this trace to an earlier order.
+            traces.request.value = keys[stage]
+            for key in keys { _ = try await orders.ask(key, requestID: "a1") { .place(item: "lamp", cents: 500, $0) } }
+            _ = try await cluster.wait(for: Order.self, key: keys[stage]) { $0.step == .shipping }
+            guard stage > 0 else { return }
+            func poll(_ timeout: Duration) async throws -> Order {
+                try await cluster.wait(for: Order.self, key: keys[stage - 1], timeout: timeout) { $0.step != .shipping }
+            }
+            #expect(await clusterReason { _ = try await poll(.milliseconds(100)) } == .timeout)
+            var events = cluster.states(of: Order.self, key: keys[stage - 1]).makeAsyncIterator()
+            #expect(try await events.next()?.step == .shipping)
+            carrier.stage.value = stage
+            #expect(try await poll(.seconds(60)).step == .shipped)
+            #expect(try await events.next()?.step == .shipped)
+            #expect(try await cluster.state(of: Stock.self, keys: ["lamp"]).map(\.count) == [49 - stage])
+            #expect(carrier.bank.charges.withLock { $0.values.sorted() } == keys)
+            for key in keys { #expect(traces.byOrder.value[key] == [key]) }
+        }
+    }
+
+    @Test("a page of an index continues on a server with another build")
+    func deployedPages() throws {
+        let end = SharedValue<String?>(nil)
+        try RollingDeployment([Order.self, Stock.self]).run { stage, cluster in
+            let orders = try cluster.host(Order.self)
+            let keys = (0...stage + 1).map(String.init)
+            for key in keys {
+                _ = try await orders.ask(key) { .place(item: "lamp", cents: 5, customer: "ann", $0) }
+                _ = try await cluster.wait(for: Order.self, key: key) { $0.step == .charging }
+            }
+            let lists = try OrderLists(on: cluster)
+            let page = try await lists.byCustomer.find("ann", limit: 1, after: end.value)
+            #expect(page.entries.map(\.key) == [keys[stage]])
+            #expect(try await lists.overdue(placedBefore: .distantFuture) == keys)
+            end.value = page.end
         }
     }
 

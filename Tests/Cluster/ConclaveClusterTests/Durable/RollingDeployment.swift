@@ -6,7 +6,7 @@ import Testing
 @testable import ConclaveClusterState
 
 /// The next build of a durable actor. It adds a field, which each turn changes.
-private struct NextBuild<Base: DurableBehavior>: DurableBehavior {
+struct NextBuild<Base: DurableBehavior>: DurableBehavior {
     private enum Field: CodingKey { case addedTurns }
 
     static var kind: String { Base.kind }
@@ -42,10 +42,13 @@ private struct NextBuild<Base: DurableBehavior>: DurableBehavior {
 }
 
 extension DurableBehavior {
-    /// The guide's code names only its own type. So that type stays valid for references and reads.
-    fileprivate static func host(on cluster: ActorCluster, isUpgraded: Bool) async throws {
+    static func host(on cluster: ActorCluster, isUpgraded: Bool) async throws {
         try await cluster.requireCompatibleTypes([isUpgraded ? NextBuild<Self>.self : Self.self])
         if isUpgraded { try cluster.host(NextBuild<Self>.self) } else { try cluster.host(Self.self) }
+    }
+
+    /// Makes this type valid for references and reads, whichever build runs the turns.
+    fileprivate static func allowReferences(on cluster: ActorCluster) throws {
         let kind = try checkedKind()
         cluster.kinds.withLock { $0[kind]?.type = Self.self }
     }
@@ -56,31 +59,39 @@ extension DurableBehavior {
 struct RollingDeployment: Sendable {
     /// One before the first restart, and one after each.
     static let stages = 0...6
+    /// The stages that begin with an upgrade. In the last of them, all servers have the next build.
+    static let upgrades = 1...3
 
     let simulation = Simulation(seed: 1)
     let servers: SimulatedActorCluster<Void>
     private let kinds: [String]
     private let isUpgrading = SharedValue(false)
 
-    init(_ types: [any DurableBehavior.Type], setUp: @escaping @Sendable (ActorCluster) throws -> Void = { _ in })
-        throws
-    {
+    /// - Parameter allowsReferences: whether a guide's code may name its own types on an upgraded server. Repairs and
+    ///   exports then use those types too.
+    init(
+        _ types: [any DurableBehavior.Type],
+        allowsReferences: Bool = true,
+        setUp: @escaping @Sendable (ActorCluster) throws -> Void = { _ in },
+        options: (inout ActorClusterOptions) -> Void = { _ in }
+    ) throws {
         kinds = types.map { $0.kind }
-        servers = try SimulatedActorCluster(simulation, servers: 3) { [isUpgrading] cluster in
+        servers = try SimulatedActorCluster(simulation, servers: 3, options: options) { [isUpgrading] cluster in
             for type in types { try await type.host(on: cluster, isUpgraded: isUpgrading.value) }
+            for type in types where allowsReferences { try type.allowReferences(on: cluster) }
             try setUp(cluster)
         }
     }
 
     /// Calls `work` in each stage, with the server that has started last. Jobs, timers and sends continue meanwhile.
     ///
-    /// Checks that each kind gets the added field, that no state loses it, and that no message is set aside.
+    /// Checks that each kind gets the added field, that no state loses its value, and that no message is set aside.
     func run(_ work: @escaping @Sendable (_ stage: Int, ActorCluster) async throws -> Void) throws {
-        var upgraded: Set<ActorKey> = []
+        var upgraded: [ActorKey: Int] = [:]
         for stage in Self.stages {
             let server = servers.servers[stage % 3]
             if stage > 0 {
-                isUpgrading.value = stage <= 3
+                isUpgrading.value = Self.upgrades.contains(stage)
                 try simulation.run { await servers.stop(server) }
                 try servers.restart(server)
             }
@@ -97,12 +108,14 @@ struct RollingDeployment: Sendable {
             for (shard, states) in states {
                 for (key, state) in states {
                     let actor = ActorKey(key, in: shard)
-                    let hasField = untypedJSON(state.bytes).contains("addedTurns")
-                    if hasField { upgraded.insert(actor) } else { #expect(!upgraded.contains(actor)) }
+                    let turns = try JSONTree(parsing: Array(untypedJSON(state.bytes).utf8))["addedTurns"]
+                    let count = turns.flatMap { Int($0.text) }
+                    #expect((count ?? -1) >= (upgraded[actor] ?? -1), "\(actor) in stage \(stage)")
+                    upgraded[actor] = count
                 }
             }
         }
-        #expect(Set(upgraded.map(\.kind.text)) == Set(kinds))
+        #expect(Set(upgraded.keys.map(\.kind.text)).isSuperset(of: kinds))
     }
 
     /// Moves the time of day of all servers ahead.
