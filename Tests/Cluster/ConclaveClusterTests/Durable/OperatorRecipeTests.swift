@@ -1,5 +1,5 @@
 // The recipes of "The inspector" and "When something goes wrong", and the exports of "Following changes". Each test
-// sends the requests of `conclave inspect`. `Scripts/recipes` runs the commands themselves.
+// sends the requests of `conclave inspect`. `Scripts/scenarios/recipes` runs the commands themselves.
 
 import Conclave
 import ConclaveHTTP

@@ -468,7 +468,7 @@ private struct Member: DurableBehavior {
         }
     }
 
-    /// The calls in the routes of "Web front ends". `Scripts/web-example` runs the routes themselves.
+    /// The calls in the routes of "Web front ends". `Scripts/scenarios/web-example` runs the routes themselves.
     @Test("retries, polls, events and traces continue through an upgrade and a rollback")
     func deployedFrontEnd() throws {
         let carrier = LateCarrier()
