@@ -123,6 +123,32 @@ struct WireCodecTests {
         #expect(try decode(WireCodec.encode(message)) == message)
     }
 
+    private static let stamp = IdentityStamp(stage: .founded, identity: .max, incarnation: .max, receiver: .founder)
+
+    @Test("each message keeps its value beside a stamp", arguments: samples)
+    func stamped(_ message: WireMessage) throws {
+        let frame = WireCodec.encode(message, stamp: Self.stamp)
+        #expect(try frame.withUnsafeBytes { try WireCodec.decodeStamped($0) } == (message, Self.stamp))
+        #expect(WireCodec.isPromise(frame) == WireCodec.isPromise(WireCodec.encode(message)))
+        guard case .raft = message else { return }
+        for count in frame.indices { #expect(throws: WireError.self) { try decode(Array(frame[..<count])) } }
+    }
+
+    @Test("a stamp makes a heartbeat or a batch no longer", arguments: [0, 100])
+    func stampedSize(count: UInt64) throws {
+        let last = LogPosition(index: LogIndex(1 << 51), term: Term(1000))
+        let append = AppendEntries(
+            previous: last,
+            entries: (0..<count).map { LogEntry(term: last.term, index: LogIndex(1 << 51 + 1 + $0), kind: .noop) },
+            leaderCommit: last.index,
+            readRound: ReadRound(1 << 30),
+            session: ReplicationSession(1000)
+        )
+        let message = RaftMessage(from: NodeID(1), to: NodeID(2), term: last.term, kind: .appendEntries(append))
+        let frame = WireCodec.encode(.raft(message), stamp: Self.stamp)
+        #expect(try decode(frame) == .raft(message) && frame.count <= WireCodec.encode(.raft(message)).count)
+    }
+
     @Test("a message that is cut anywhere or has an extra byte is refused", arguments: samples)
     func truncation(_ message: WireMessage) throws {
         let frame = WireCodec.encode(message)

@@ -96,13 +96,15 @@ package enum WireError: Error, Hashable, Sendable {
     case badRefusal
     case badCommand
     case badStamp
+    case badVarint
 }
 
 /// The encoding, little endian: kind (1), from (8), to (8), term (8), then the fields of the kind in order. An optional
 /// starts with a byte that is 0 or 1. Entries are encoded as a count (4), then each entry's term (8), kind (1),
 /// size (4) and payload. Their indexes follow from the previous position.
 ///
-/// From protocol 9, an `IdentityStamp` follows the message.
+/// From protocol 9, an `IdentityStamp` follows the message. A `RaftMessage` then has `varintBit` in its kind, and its
+/// numbers are varints. That makes up for the stamp, because heartbeats alone can take half of a thin link.
 package enum WireCodec {
     private enum Kind {
         static let preVoteRequest: UInt8 = 1
@@ -135,9 +137,11 @@ package enum WireCodec {
         static let diskFull: UInt8 = 35
     }
 
+    private static let varintBit: UInt8 = 0x80
+
     package static func encode(_ message: WireMessage) -> [UInt8] {
         switch message {
-        case .raft(let message): encode(message)
+        case .raft(let message): encode(message, usesVarints: false)
         case .proposal(let proposal):
             encoded(kind: Kind.proposal, reserving: proposal.payload.count + 16) { writer in
                 writer.put(proposal.term.rawValue)
@@ -183,8 +187,10 @@ package enum WireCodec {
     }
 
     static func encode(_ message: WireMessage, stamp: IdentityStamp?) -> [UInt8] {
-        var writer = WireWriter(continuing: encode(message))
-        if let stamp { writer.put(stamp) }
+        guard let stamp else { return encode(message) }
+        let bytes = if case .raft(let message) = message { encode(message, usesVarints: true) } else { encode(message) }
+        var writer = WireWriter(continuing: consume bytes)
+        writer.put(stamp)
         return writer.bytes
     }
 
@@ -223,65 +229,67 @@ package enum WireCodec {
 
     /// Whether a frame has a promise that its sender must not forget: a vote, or the acknowledgement of entries.
     package static func isPromise(_ frame: [UInt8]) -> Bool {
-        frame.first == Kind.voteResponse || frame.first == Kind.appendAccepted
+        let kind = frame.first.map { $0 & ~varintBit }
+        return kind == Kind.voteResponse || kind == Kind.appendAccepted
     }
 
-    private static func encode(_ message: RaftMessage) -> [UInt8] {
-        switch message.kind {
-        case .preVoteRequest(let last): encoded(message, Kind.preVoteRequest) { $0.put(last) }
+    private static func encode(_ message: RaftMessage, usesVarints: Bool) -> [UInt8] {
+        let header = (from: message.from, to: message.to, term: message.term, usesVarints: usesVarints)
+        return switch message.kind {
+        case .preVoteRequest(let last): encoded(header, Kind.preVoteRequest) { $0.put(last) }
         case .preVoteResponse(let granted, let campaignTerm):
-            encoded(message, Kind.preVoteResponse) {
+            encoded(header, Kind.preVoteResponse) {
                 $0.put(granted)
                 $0.put(campaignTerm.rawValue)
             }
         case .voteRequest(let last, let isTransfer):
-            encoded(message, Kind.voteRequest) {
+            encoded(header, Kind.voteRequest) {
                 $0.put(last)
                 $0.put(isTransfer)
             }
-        case .voteResponse(let granted): encoded(message, Kind.voteResponse) { $0.put(granted) }
+        case .voteResponse(let granted): encoded(header, Kind.voteResponse) { $0.put(granted) }
         case .appendEntries(let append):
-            encoded(message, Kind.appendEntries, reserving: append.entries.reduce(64) { $0 + $1.payload.count + 13 }) {
+            encoded(header, Kind.appendEntries, reserving: append.entries.reduce(64) { $0 + $1.payload.count + 13 }) {
                 $0.put(append)
             }
         case .appendAccepted(let match, let round, let session):
-            encoded(message, Kind.appendAccepted) {
+            encoded(header, Kind.appendAccepted) {
                 $0.put(match.rawValue)
                 $0.put(round.rawValue)
                 $0.put(session.rawValue)
             }
         case .appendRejected(let previous, let hint, let round, let session):
-            encoded(message, Kind.appendRejected) {
+            encoded(header, Kind.appendRejected) {
                 $0.put(previous.rawValue)
                 $0.put(hint)
                 $0.put(round.rawValue)
                 $0.put(session.rawValue)
             }
-        case .termPassed: encoded(message, Kind.termPassed) { _ in }
+        case .termPassed: encoded(header, Kind.termPassed) { _ in }
         case .entriesLost(let index, let session):
-            encoded(message, Kind.entriesLost) {
+            encoded(header, Kind.entriesLost) {
                 $0.put(index.rawValue)
                 $0.put(session.rawValue)
             }
         case .acknowledged(let position, let bound, let session):
-            encoded(message, Kind.acknowledged) {
+            encoded(header, Kind.acknowledged) {
                 $0.put(position)
                 $0.put(bound)
                 $0.put(session.rawValue)
             }
         case .installSnapshot(let chunk):
-            encoded(message, Kind.installSnapshot, reserving: 256 + chunk.bytes.count) { $0.put(chunk) }
+            encoded(header, Kind.installSnapshot, reserving: 256 + chunk.bytes.count) { $0.put(chunk) }
         case .snapshotStored(let last, let offset, let nextOffset, let session):
-            encoded(message, Kind.snapshotStored) {
+            encoded(header, Kind.snapshotStored) {
                 $0.put(last)
                 $0.put(offset)
                 $0.put(nextOffset)
                 $0.put(session.rawValue)
             }
-        case .timeoutNow: encoded(message, Kind.timeoutNow) { _ in }
-        case .readIndexRequest(let ticket): encoded(message, Kind.readIndexRequest) { $0.put(ticket.rawValue) }
+        case .timeoutNow: encoded(header, Kind.timeoutNow) { _ in }
+        case .readIndexRequest(let ticket): encoded(header, Kind.readIndexRequest) { $0.put(ticket.rawValue) }
         case .readIndexResponse(let ticket, let index):
-            encoded(message, Kind.readIndexResponse) {
+            encoded(header, Kind.readIndexResponse) {
                 $0.put(ticket.rawValue)
                 $0.put(index != nil)
                 if let index { $0.put(index.rawValue) }
@@ -290,15 +298,16 @@ package enum WireCodec {
     }
 
     private static func encoded(
-        _ message: RaftMessage,
+        _ header: (from: NodeID, to: NodeID, term: Term, usesVarints: Bool),
         _ kind: UInt8,
         reserving size: Int = 64,
         _ body: (inout WireWriter) -> Void
     ) -> [UInt8] {
-        encoded(kind: kind, reserving: size + 25) { writer in
-            writer.put(message.from.rawValue)
-            writer.put(message.to.rawValue)
-            writer.put(message.term.rawValue)
+        encoded(kind: header.usesVarints ? kind | varintBit : kind, reserving: size + 25) { writer in
+            writer.usesVarints = header.usesVarints
+            writer.put(header.from.rawValue)
+            writer.put(header.to.rawValue)
+            writer.put(header.term.rawValue)
             body(&writer)
         }
     }
@@ -350,11 +359,14 @@ package enum WireCodec {
             let request: UInt64 = try reader.take()
             message = .adminReply(request, try reader.takeAdminError())
         default:
+            reader.usesVarints = kind & varintBit != 0
             let from = NodeID(try reader.take())
             let to = NodeID(try reader.take())
             let term = try reader.takeTerm()
             reader.latestTerm = term
-            message = .raft(RaftMessage(from: from, to: to, term: term, kind: try decode(kind, &reader)))
+            message = .raft(RaftMessage(from: from, to: to, term: term, kind: try decode(kind & ~varintBit, &reader)))
+            if reader.usesVarints, reader.remaining < IdentityStamp.sizeBytes { throw .truncated }
+            reader.usesVarints = false
         }
         let stamp: IdentityStamp? = reader.remaining == IdentityStamp.sizeBytes ? try reader.takeStamp() : nil
         guard reader.remaining == 0 else { throw .trailingBytes(reader.remaining) }

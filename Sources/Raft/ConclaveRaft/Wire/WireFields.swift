@@ -4,12 +4,15 @@ import RaftCore
 
 struct WireWriter {
     private(set) var bytes: [UInt8] = []
+    /// Whether numbers of more than one byte are written as `Varint`. They must then not be negative.
+    var usesVarints = false
 
     init(reserving size: Int) { bytes.reserveCapacity(size) }
 
     init(continuing bytes: consuming [UInt8]) { self.bytes = bytes }
 
     mutating func put<Number: FixedWidthInteger>(_ number: Number) {
+        if usesVarints, Number.bitWidth > 8 { return Varint.write(UInt64(number)) { bytes.append($0) } }
         withUnsafeBytes(of: number.littleEndian) { bytes.append(contentsOf: $0) }
     }
 
@@ -66,12 +69,19 @@ struct WireReader {
     private var reader: ByteReader<UnsafeRawBufferPointer>
     /// The highest term that `takeTerm` accepts. Set to the message's term, because the sender has no later entries.
     var latestTerm = Term.latest
+    /// See `WireWriter.usesVarints`.
+    var usesVarints = false
 
     init(_ frame: UnsafeRawBufferPointer) { reader = ByteReader(frame) }
 
     var remaining: Int { reader.remaining }
 
     mutating func take<Number: FixedWidthInteger>() throws(WireError) -> Number {
+        if usesVarints, Number.bitWidth > 8 {
+            guard let wide = try? reader.varint(allowsPadding: false) else { throw .badVarint }
+            guard let number = Number(exactly: wide) else { throw .numberOutOfRange(wide) }
+            return number
+        }
         guard let number = reader.integer(Number.self) else { throw .truncated }
         return number
     }
@@ -181,8 +191,8 @@ struct WireReader {
         let readRound = ReadRound(try take())
         let session = ReplicationSession(try take())
         let count: UInt32 = try take()
-        // Each entry takes at least 13 bytes, so a larger count is invalid.
-        guard Int(count) <= remaining / 13 else { throw .truncated }
+        // Each entry takes at least 13 bytes, or 3 with varints, so a larger count is invalid.
+        guard Int(count) <= remaining / (usesVarints ? 3 : 13) else { throw .truncated }
         guard previous.index.rawValue < UInt64(Int64.max) - UInt64(count) else {
             throw .numberOutOfRange(previous.index.rawValue)
         }
