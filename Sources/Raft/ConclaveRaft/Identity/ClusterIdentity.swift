@@ -1,5 +1,5 @@
+import Conclave
 import RaftCore
-import Synchronization
 
 /// Keeps the logs of different clusters apart, which could otherwise match by index and term (rule P28).
 ///
@@ -166,7 +166,7 @@ struct ClusterIdentity: Sendable {
 
 /// The `ClusterIdentity` of a server. Consensus, the log writer and the connections share it.
 final class SharedIdentity: Sendable {
-    let state: Mutex<ClusterIdentity>
+    let state: Guarded<ClusterIdentity>
 
-    init(_ identity: ClusterIdentity) { state = Mutex(identity) }
+    init(_ identity: ClusterIdentity) { state = Guarded(identity) }
 }

@@ -1,6 +1,6 @@
+import Conclave
 import ConclaveNet
 import RaftCore
-import Synchronization
 
 enum MembershipMessage: Sendable {
     /// From now on, frames reach this incarnation of a peer.

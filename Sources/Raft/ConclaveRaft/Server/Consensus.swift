@@ -2,7 +2,6 @@ import Conclave
 import ConclaveNet
 import ConclaveRaftLog
 import RaftCore
-import Synchronization
 
 /// Owns the `RaftCore` and executes its output.
 ///

@@ -1,7 +1,6 @@
 import Conclave
 import ConclaveNet
 import RaftCore
-import Synchronization
 
 /// Decodes and checks frames on the connection's actor, so that consensus gets only valid messages.
 struct ConsensusSink: TransportSink {

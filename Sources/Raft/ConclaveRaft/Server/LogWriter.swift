@@ -2,7 +2,6 @@ import Conclave
 import ConclaveNet
 import ConclaveRaftLog
 import RaftCore
-import Synchronization
 
 /// One output's entries and state, and the messages to send once they are durable.
 struct LogWrite: Sendable {

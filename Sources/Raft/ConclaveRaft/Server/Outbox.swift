@@ -1,6 +1,6 @@
+import Conclave
 import ConclaveNet
 import RaftCore
-import Synchronization
 
 /// Encodes messages and passes them to the transport. Any thread may use it.
 struct Outbox: Sendable {
