@@ -196,6 +196,43 @@ import Testing
         await stopAll()
     }
 
+    // The log of a server that is still alone can look the same, and that server would wait for a leader forever.
+    @Test("a founder with damage before its peers' entries is advised to rejoin", arguments: [false, true])
+    func damagedFounder(hidesPeers: Bool) async throws {
+        let storage = RaftStorage.directory("\(folder)/founder")
+        let founder = try start(one, of: [one], storage)
+        let others = try [two, NodeID(3)].map { try start($0, of: []) }
+        let first = Array("the first command".utf8)
+        let second = Array("the second command".utf8)
+        _ = try await client(founder).submit(first, timeout: patience)
+        for id in [two, NodeID(3)] {
+            try await client(founder).add(id, timeout: patience)
+        }
+        // The status is published at each tick.
+        while others.contains(where: { $0.status.voters.count < 3 }) {
+            _ = try await client(founder).query(7, timeout: patience)
+        }
+        for command in [second, [7], [7]] { _ = try await client(founder).submit(command, timeout: patience) }
+        await systems.removeFirst().shutdown()
+
+        let file = URL(filePath: "\(folder)/founder/segment-0000000000000001.wal")
+        var log = try Data(contentsOf: file)
+        let begin = try #require(log.range(of: Data(first))).lowerBound
+        let end = try #require(log.range(of: Data(hidesPeers ? second : first))).upperBound
+        log.resetBytes(in: begin..<end)
+        try log.write(to: file)
+        let text = refusal { _ = try start(one, of: [one], storage) }
+        #expect(text.contains("remove(NodeID(1))") && text.contains("conclave recover") == hidesPeers, "\(text)")
+
+        let member = try client(others[0])
+        try await member.remove(one, timeout: patience)
+        try FileManager.default.removeItem(atPath: "\(folder)/founder")
+        let node = try start(one, of: [], storage)
+        try await member.add(one, timeout: patience)
+        #expect(try await client(node).submit([7], timeout: patience) == 3)
+        await stopAll()
+    }
+
     /// Starts the only member of the new cluster, adds a second one, and submits a command there.
     private func grow(_ storage: RaftStorage, expecting count: Int) async throws {
         let first = try RaftPort()
