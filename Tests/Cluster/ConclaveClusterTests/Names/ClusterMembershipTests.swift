@@ -57,8 +57,7 @@ import Testing
         }
         #expect(hasReported)
         #expect(new.status.nameCount == 130)
-        // The thin link may stay busy for as long again as the entries took.
-        try world.wait(.seconds(20)) { world.isSettled && new.status.catchUp == nil }
+        try world.wait(.seconds(5)) { world.isSettled && new.status.catchUp == nil }
     }
 
     @Test("of two servers that are added to eight at once, one is refused")
