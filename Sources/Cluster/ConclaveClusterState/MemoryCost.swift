@@ -16,6 +16,11 @@ package enum MemoryCost {
     package static func slot<Value>(_: Value.Type, for key: ClusterName) -> Int {
         2 * (MemoryLayout<ClusterName>.stride + MemoryLayout<Value>.stride) + key.heapBytes
     }
+
+    /// The slots of a whole dictionary, without what its keys and values refer to.
+    static func table<Value>(_ values: [ClusterName: Value]?) -> Int {
+        2 * (MemoryLayout<ClusterName>.stride + MemoryLayout<Value>.stride) * (values?.count ?? 0)
+    }
 }
 
 extension Dictionary {

@@ -14,6 +14,9 @@ package class Completion: @unchecked Sendable {
     /// Whether this is a query that must no longer run.
     var isAbandoned: Bool { false }
 
+    /// Whether the entries before this query must be applied even without the memory for them. See `StateCopies`.
+    var isUrgent: Bool { false }
+
     /// Returns whether to forward this query on `route`. If not, it has ended without a result.
     func beginForwarding(on route: QueryClaim.Route) -> Bool { true }
 }
@@ -61,6 +64,7 @@ package final class QueryCompletion<Machine: StateMachine>: Completion, @uncheck
     let query: Machine.Query
     private var claim: QueryClaim?
     private var route: QueryClaim.Route?
+    private var renewsLease = false
     private let finish: @Sendable (Result<Machine.Response, RaftError>) -> Void
     private var isFinished = false
 
@@ -78,7 +82,17 @@ package final class QueryCompletion<Machine: StateMachine>: Completion, @uncheck
         self.claim = claim
     }
 
+    package convenience init(
+        renewingLease query: Machine.Query,
+        _ finish: @escaping @Sendable (Result<Machine.Response, RaftError>) -> Void
+    ) {
+        self.init(query, finish)
+        renewsLease = true
+    }
+
     deinit { if !isFinished { fail(.noLeader) } }
+
+    override var isUrgent: Bool { renewsLease }
 
     package override func fail(_ error: RaftError) {
         if let route { claim?.forwardingFailed(on: route) }

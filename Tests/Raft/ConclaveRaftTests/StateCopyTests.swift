@@ -8,18 +8,24 @@ import Testing
 @testable import ConclaveRaft
 
 /// Reports 480 MiB. Each command copies 80 MiB of them.
-private struct LargeMachine: StateMachine {
-    let onCopy: @Sendable (Int) -> Void
+private struct LargeMachine: StateMachine, CopyCounting {
     var count = 0
+    var isShared = false
+    var replacedBytes = 0
     var memoryBytes: Int { 480 << 20 }
+    var limitIncludesProgram: Bool { true }
+
+    mutating func copyTaken() { isShared = true }
+    mutating func copiesFreed() { isShared = false }
+    func allocatedBytes(by command: ArraySlice<UInt8>) -> Int { 80 << 20 }
 
     mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) -> Int {
-        onCopy(80 << 20)
+        if isShared { replacedBytes += 80 << 20 }
         count += 1
         return count
     }
 
-    func answer(_ query: Int) -> Int { count }
+    func answer(_ query: Int) -> Int { query == 0 ? count : replacedBytes >> 20 }
     static func encode(_ response: Int) -> [UInt8] { [] }
     static func decode(response: [UInt8]) -> Int { 0 }
     func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) {}
@@ -45,13 +51,13 @@ struct StateCopyTests {
 
     @Test("copies count what was replaced since the oldest one, up to their sizes")
     func budget() {
-        var budget = CopyBudget(limit)
+        var budget = CopyBudget(limit, includesProgram: true)
         func allows(_ allocated: Int, replaced: Int) -> Bool {
-            budget.allows(allocating: allocated << 20, stateBytes: 500 << 20, .replaced(bytes: replaced << 20))
+            budget.allows(allocating: allocated << 20, stateBytes: 500 << 20, replacedBytes: replaced << 20)
         }
-        let small = budget.add(stateBytes: 100 << 20, .replaced(bytes: 0))
+        let small = budget.add(stateBytes: 100 << 20, replacedBytes: 0)
         #expect(!budget.canBeExceeded && allows(80, replaced: 900))
-        let large = budget.add(stateBytes: 500 << 20, .replaced(bytes: 50 << 20))
+        let large = budget.add(stateBytes: 500 << 20, replacedBytes: 50 << 20)
         #expect(budget.canBeExceeded && allows(4, replaced: 176) && !allows(5, replaced: 176))
         budget.remove(small)
         #expect(allows(30, replaced: 200) && !allows(31, replaced: 200))
@@ -59,12 +65,11 @@ struct StateCopyTests {
         #expect(allows(900, replaced: 900))
     }
 
-    @Test("commands wait for a copy once the process has grown by its share", arguments: [false, true], [false, true])
-    func commandsWait(isHash: Bool, hasLeases: Bool) async throws {
+    @Test("commands wait for a copy, unless the renewal of a lease needs them", arguments: [false, true])
+    func commandsWait(isHash: Bool) async throws {
         let system = ActorSystem("applier", workers: 2)
-        let resident = Mutex(5 << 30)
-        let machine = LargeMachine { bytes in resident.withLock { $0 += bytes } }
-        let copies = StateCopies(limit) { resident.withLock { $0 } }
+        let machine = LargeMachine()
+        let copies = StateCopies(of: machine, limit: limit, isSimulated: true)
         let members = Configuration(voters: [NodeID(1)])
         let keeper = try system.spawn { SlowKeeper() }
         let applier = try system.spawn {
@@ -74,13 +79,14 @@ struct StateCopyTests {
                 files: SnapshotFiles(disk: MemoryDisk(), cluster: ClusterID(name: "copies")),
                 snapshots: keeper,
                 status: StatusBoard(RaftStatus(id: NodeID(1), configuration: members)),
-                copies: copies,
-                pauseLimit: hasLeases ? Duration.milliseconds(1) : nil
+                copies: copies
             )
         }
-        func count(at index: UInt64) async throws -> Int {
+        func read(_ query: Int = 0, at index: UInt64, renewsLease: Bool = false) async throws -> Int {
             try await withCheckedThrowingContinuation { continuation in
-                let query = QueryCompletion<LargeMachine>(0) { continuation.resume(with: $0) }
+                let end: @Sendable (Result<Int, RaftError>) -> Void = { continuation.resume(with: $0) }
+                let query: QueryCompletion<LargeMachine> =
+                    renewsLease ? QueryCompletion(renewingLease: query, end) : QueryCompletion(query, end)
                 applier.send(.read([query], at: LogIndex(index), deadline: .max))
             }
         }
@@ -90,19 +96,20 @@ struct StateCopyTests {
             let entries = indexes.map { LogEntry(term: Term(1), index: LogIndex($0), kind: .command, payload: payload) }
             applier.send(.apply(entries, completions: entries.map { _ in nil }, reportsTo: nil))
         }
-        if !hasLeases {
-            #expect(try await count(at: 1) == 3)
-            keeper.send(.closeExport(0))
-        }
-        #expect(try await count(at: 7) == 7)
+        #expect(try await read(at: 1) == 2)
+        #expect(try await read(at: 6, renewsLease: true) == 6)
+        keeper.send(.closeExport(0))
+        #expect(try await read(at: 7) == 7)
+        // The last command was no longer counted.
+        #expect(try await read(1, at: 7) == 6 * 80)
         await system.shutdown()
     }
 
     @Test("a leader's snapshot waits until a large copy is freed")
-    func restoreWaits() {
-        let copies = StateCopies(limit) { 0 }
+    func restoreWaits() throws {
+        let copies = try #require(StateCopies(of: LargeMachine(), limit: limit, isSimulated: true))
         let resumptions = Mutex(0)
-        var machine = LargeMachine { _ in }
+        var machine = LargeMachine()
         let isDelayed = withExtendedLifetime(copies.track(machine, of: &machine)) {
             copies.delaysRestore { resumptions.withLock { $0 += 1 } }
         }

@@ -34,6 +34,6 @@ import Testing
         if script.contains("own") { try apply("COPY a own") }
         #expect(try machine.allocatedBytes(by: batch(script)) / Self.valueBytes == allocated)
         try apply(script)
-        #expect(machine.replacedBytes.map { $0 / Self.valueBytes } == replaced)
+        #expect(machine.replacedBytes / Self.valueBytes == replaced)
     }
 }

@@ -250,7 +250,7 @@ struct MembershipActor: Behavior {
         renewsAt = basis.expiry(of: local.times.renewal - local.times.tick / 2, from: now)
         let askedAt = standing.leaseTime
         replica.raft.read(
-            QueryCompletion<ClusterMachine>(.membership(local.id)) {
+            QueryCompletion<ClusterMachine>(renewingLease: .membership(local.id)) {
                 if case .success(let answer) = $0 { myself.send(.renewed(answer, askedAt: askedAt)) }
             }
         )

@@ -25,8 +25,9 @@ package struct ClusterMachine: StateMachine, CommandStamper {
     /// See `DurableHooks.onBrokenTable`.
     private var onBrokenTable: (@Sendable (String) -> Void)?
     private var batchesUntilRecount = 0
-    /// The table's time at the latest copy.
-    private var copiedAt: Microseconds = 0
+    /// The size of the names while the latest copy shares them. They are one dictionary, which any change copies.
+    private var sharedNameBytes = 0
+    private var replacedNameBytes = 0
     private var bug: TableBug?
 
     package init(clock: AgreedClock = AgreedClock()) { replicaView = ReplicaView(clock: clock) }
@@ -71,6 +72,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         }
         if case .release = command { hasReleases = true }
         let answer = state.apply(command)
+        if state.nameBytes != sharedNameBytes { replacedNameBytes += exchange(&sharedNameBytes, with: 0) }
         switch command {
         case .suspend, .evict, .retire, .leave: durable.follow(state.ownership)
         case .join:
@@ -189,16 +191,30 @@ package struct ClusterMachine: StateMachine, CommandStamper {
 }
 
 extension ClusterMachine: CopyCounting {
-    package var hasLeases: Bool { true }
+    package var limitIncludesProgram: Bool { false }
 
-    package mutating func copyTaken() { copiedAt = durable.time.now }
+    package mutating func copyTaken() {
+        sharedNameBytes = state.nameBytes
+        durable.setShared(true)
+    }
 
-    package var replacedBytes: Int? { nil }
+    package mutating func copiesFreed() {
+        sharedNameBytes = 0
+        durable.setShared(false)
+    }
+
+    package var replacedBytes: Int { replacedNameBytes + durable.replacedBytes }
 
     /// `apply` reports an unreadable command.
     package func allocatedBytes(by command: ArraySlice<UInt8>) -> Int {
-        guard DurableCommand.isOne(command), case (.commit(let batch), _)? = try? DurableCommand.decode(command),
-            let copiedBytes = try? durable.copiedBytes(by: batch, afterCopyAt: copiedAt)
+        guard DurableCommand.isOne(command) else {
+            return switch try? ClusterCommand(decoding: command) {
+            case .register?, .release?: command.count + sharedNameBytes
+            default: command.count
+            }
+        }
+        guard case (.commit(let batch), _)? = try? DurableCommand.decode(command),
+            let copiedBytes = try? durable.copiedBytes(by: batch)
         else { return command.count }
         return command.count + copiedBytes
     }

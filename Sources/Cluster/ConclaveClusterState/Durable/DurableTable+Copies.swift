@@ -1,15 +1,82 @@
+// Counts the memory that only a copy of the table keeps. See `CopyCounting`.
 extension DurableTable {
-    /// The bytes of request ids that a batch copies, if a copy of this table was taken at `time`.
-    ///
-    /// The ids of a few busy actors can be most of the table, and one more id copies all those of its actor.
-    package func copiedBytes(by batch: CommitBatch, afterCopyAt time: Microseconds) throws(UnreadableClusterData) -> Int
-    {
-        var bytes: [ActorKey: Int] = [:]
+    struct Sharing: Sendable {
+        fileprivate var states = SharedValues()
+        fileprivate var inboxes = SharedValues()
+        fileprivate var requests = SharedValues()
+        /// A changed inbox still shares its messages. This has the bytes of those that were not removed yet.
+        fileprivate var messageBytes: [ActorKey: Int] = [:]
+
+        var isShared: Bool { states.isShared }
+    }
+
+    package var replacedBytes: Int {
+        let contentBytes = sharing.states.replacedBytes + sharing.inboxes.replacedBytes + sharing.requests.replacedBytes
+        return contentBytes + jobs.sharing.replacedBytes
+    }
+
+    /// Pass true for each new copy, and false when none is left.
+    package mutating func setShared(_ isShared: Bool) {
+        sharing.states.setShared(isShared)
+        sharing.inboxes.setShared(isShared)
+        sharing.requests.setShared(isShared)
+        sharing.messageBytes = [:]
+        jobs.sharing.setShared(isShared)
+    }
+
+    /// The shared bytes that a batch would copy. For example, one more request id copies all those of its actor.
+    package func copiedBytes(by batch: CommitBatch) throws(UnreadableClusterData) -> Int {
+        var inboxes = Set<ActorKey>()
+        var requests = Set<ActorKey>()
+        var started = Set<ActorKey>()
         try batch.forEachCommit { commit in
-            for case .remember in commit.steps {
-                if let log = requests(of: commit.actor), log.lastTime <= time { bytes[commit.actor] = log.arrayBytes }
+            for step in commit.steps {
+                if step.changesOwnInbox { inboxes.insert(commit.actor) }
+                if let receiver = step.receiver { inboxes.insert(receiver) }
+                if case .remember = step { requests.insert(commit.actor) }
+                if case .startJob(let job) = step { started.insert(job.id) }
             }
         }
-        return bytes.values.reduce(0, +)
+        return sharing.inboxes.sharedBytes(of: inboxes, inboxBytes(of:), shardBytes: inboxBytes(in:))
+            + sharing.requests.sharedBytes(of: requests, requestBytes(of:), shardBytes: requestBytes(in:))
+            + jobs.sharing.sharedBytes(of: started, { _ in 0 }, shardBytes: jobs.tableBytes)
     }
+
+    /// `sizeBytes` already includes a copy of each dictionary of states.
+    mutating func release(_ old: StoredState?, of actor: ActorKey) {
+        sharing.states.release(actor, bytes: MemoryCost.array(old?.bytes.count ?? 0), shardBytes: 0)
+    }
+
+    mutating func releaseRequests(of actor: ActorKey) {
+        sharing.requests.release(actor, bytes: requestBytes(of: actor), shardBytes: requestBytes(in: actor.shard))
+    }
+
+    mutating func releaseInbox(of actor: ActorKey) {
+        guard sharing.inboxes.release(actor, bytes: inboxBytes(of: actor), shardBytes: inboxBytes(in: actor.shard))
+        else { return }
+        sharing.messageBytes[actor] = inbox(of: actor)?.messageBytes
+    }
+
+    mutating func releaseMessages(of actor: ActorKey, bytes: Int) {
+        guard bytes > 0, let sharedBytes = sharing.messageBytes[actor] else { return }
+        sharing.inboxes.replacedBytes += min(bytes, sharedBytes)
+        sharing.messageBytes[actor] = bytes < sharedBytes ? sharedBytes - bytes : nil
+    }
+
+    private func inboxBytes(of actor: ActorKey) -> Int { inbox(of: actor)?.arrayBytes ?? 0 }
+
+    private func inboxBytes(in shard: ShardID) -> Int { MemoryCost.table(shards[shard]?.inboxes) }
+
+    private func requestBytes(of actor: ActorKey) -> Int { requests(of: actor)?.arrayBytes ?? 0 }
+
+    private func requestBytes(in shard: ShardID) -> Int { MemoryCost.table(shards[shard]?.requests) }
+}
+
+extension JobTable {
+    mutating func releaseRecord(_ id: ActorKey) {
+        let bytes = self[id].map { $0.sizeBytes - MemoryCost.slot(JobRecord.self, for: id.key) } ?? 0
+        sharing.release(id, bytes: bytes, shardBytes: tableBytes(of: id.shard))
+    }
+
+    fileprivate func tableBytes(of shard: ShardID) -> Int { MemoryCost.table(records[shard]) }
 }

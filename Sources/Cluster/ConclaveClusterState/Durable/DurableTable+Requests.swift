@@ -61,6 +61,7 @@ extension DurableTable {
             let hasSurplus = log.count == RequestLog.keptCount + 1
             return (log.memoryBytes(of: actor.key) - before, before == 0, wentBack || hasSurplus)
         }
+        if sharing.isShared { releaseRequests(of: actor) }
         let (bytes, isFirst, mayExpireEarlier) = add(
             to: &shards[actor.shard, default: Content()].requests[actor.key, default: RequestLog()]
         )
@@ -185,6 +186,7 @@ extension DurableTable {
     /// Takes the log out of its dictionary, so that the change does not copy it. Returns nil without a log.
     private mutating func changeRequests<Result>(of actor: ActorKey, _ change: (inout RequestLog) -> Result) -> Result?
     {
+        if sharing.isShared { releaseRequests(of: actor) }
         guard var log = shards[actor.shard]?.requests.removeValue(forKey: actor.key) else { return nil }
         sizeBytes -= log.memoryBytes(of: actor.key)
         let result = change(&log)

@@ -96,6 +96,7 @@ package struct DurableTable: Sendable {
     var sizes = TableSizes()
     package var settings = Settings()
     var expiries = RequestExpiries()
+    var sharing = Sharing()
 
     package init() {}
 
@@ -446,6 +447,7 @@ package struct DurableTable: Sendable {
             return slots + MemoryCost.array(state.bytes.count)
         }
         let old = exchange(&shards[actor.shard, default: Content()].states[actor.key], with: state)
+        if sharing.isShared { release(old, of: actor) }
         sizeBytes += memoryBytes(state) - memoryBytes(old)
         sizes.followState(of: actor, from: old?.bytes.count, to: state?.bytes.count)
         if state == nil { shards[actor.shard]?.states.shrinkIfSparse() }
@@ -455,11 +457,14 @@ package struct DurableTable: Sendable {
     /// Takes the inbox out of its dictionary, so that the change does not copy it.
     @discardableResult
     mutating func changeInbox<Result>(of actor: ActorKey, _ change: (inout Inbox) -> Result) -> Result {
+        if sharing.isShared { releaseInbox(of: actor) }
         var inbox = shards[actor.shard]?.inboxes.removeValue(forKey: actor.key) ?? Inbox()
         sizeBytes -= inbox.memoryBytes(of: actor.key)
         let mailCount = inbox.mail.count
         let count = inbox.count
+        let messageBytes = inbox.messageBytes
         let result = change(&inbox)
+        if sharing.isShared { releaseMessages(of: actor, bytes: messageBytes - inbox.messageBytes) }
         sizes.followInbox(of: actor, from: count, to: inbox.count)
         if inbox.mail.count != mailCount {
             shards[actor.shard, default: Content()].mailCount += inbox.mail.count - mailCount

@@ -43,6 +43,11 @@ package struct Inbox: Sendable {
         return MemoryCost.slot(Self.self, for: key) + DueQueue.memoryBytes(of: key) + rare.memoryBytes + itemBytes
     }
 
+    /// What a change copies if another value shares this inbox.
+    var arrayBytes: Int { count * MemoryCost.element(InboxItem.self) }
+
+    var messageBytes: Int { itemBytes - arrayBytes }
+
     package var count: Int { sends.count - handledCount + timers.count + setAside.count }
 
     var brokenInvariant: String? {

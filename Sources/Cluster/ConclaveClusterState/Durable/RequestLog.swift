@@ -72,7 +72,10 @@ package struct RequestLog: Sendable {
     }
 
     /// What a change copies if another value shares this log.
-    var arrayBytes: Int { records.bytes.count + 2 * tags.count + 8 * slots.count }
+    var arrayBytes: Int {
+        let answerBytes = answers.count * MemoryCost.element((Int, [UInt8]).self)
+        return 3 * MemoryCost.array(1) + records.bytes.count + 2 * tags.count + 8 * slots.count + answerBytes
+    }
 
     /// An id has about 20 further bytes in `records` and `tags`, and three of `slots`.
     private static func memoryBytes(id: ClusterName) -> Int { (id.count + 20) * 3 / 2 + 24 }

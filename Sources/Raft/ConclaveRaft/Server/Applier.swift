@@ -18,8 +18,6 @@ enum ApplierMessage: Sendable {
     case copyState(BackupTarget)
     /// `snapshots` no longer reads the state machine that was lent to it, or a copy of the state was freed.
     case resume
-    /// `pauseLimit` has passed since a pause began. That pause may have ended.
-    case pauseExpired
     /// A leader's snapshot will replace the state. Later messages wait for `restore`.
     case awaitRestore
     /// The announced snapshot is adopted. Restore the state from it.
@@ -29,7 +27,7 @@ enum ApplierMessage: Sendable {
     fileprivate var onlyReads: Bool {
         switch self {
         case .read, .expireReads, .discardAbandonedReads: true
-        case .apply, .takeSnapshot, .hashState, .copyState, .resume, .pauseExpired, .awaitRestore, .restore: false
+        case .apply, .takeSnapshot, .hashState, .copyState, .resume, .awaitRestore, .restore: false
         }
     }
 }
@@ -64,10 +62,10 @@ struct Applier<Machine: StateMachine>: Behavior {
     private let status: StatusBoard
     private let snapshotThread: SnapshotThread?
     private let hooks: ServerHooks?
-    /// Nil without a memory limit.
-    private let copies: StateCopies?
-    /// How long entries may wait for the memory of a copy. Nil means until it is freed.
-    private let pauseLimit: Duration?
+    /// Nil if no command ever waits for the memory of a copy.
+    let copies: StateCopies?
+    /// Whether the machine counts the bytes that it replaces.
+    private var isCounting = false
     private var alarm: StateAlarm?
     private let onNearLimit: @Sendable (Int) -> Void
     private let overdueLimitTicks: UInt64
@@ -81,8 +79,6 @@ struct Applier<Machine: StateMachine>: Behavior {
     /// Whether `snapshots` reads the state machine itself, because that is a class and has made no copy, or whether the
     /// next change needs the memory of a copy.
     private var isPaused = false
-    /// True while the messages of an expired pause are handled. Their entries do not wait again.
-    private var isPauseExpired = false
     /// Messages that wait for `resume`, in arrival order.
     private var held: [ApplierMessage] = []
 
@@ -99,7 +95,6 @@ struct Applier<Machine: StateMachine>: Behavior {
         snapshotThread: SnapshotThread? = nil,
         overdueLimitTicks: UInt64 = .max,
         copies: StateCopies? = nil,
-        pauseLimit: Duration? = nil,
         alarm: StateAlarm? = nil,
         onNearLimit: @escaping @Sendable (Int) -> Void = { _ in },
         hooks: ServerHooks? = nil
@@ -112,7 +107,6 @@ struct Applier<Machine: StateMachine>: Behavior {
         self.snapshotThread = snapshotThread
         self.overdueLimitTicks = overdueLimitTicks
         self.copies = copies
-        self.pauseLimit = pauseLimit
         self.alarm = alarm
         self.onNearLimit = onNearLimit
         self.hooks = hooks
@@ -144,17 +138,16 @@ struct Applier<Machine: StateMachine>: Behavior {
     private mutating func receiveWhilePaused(_ message: ApplierMessage, _ context: borrowing Context<ApplierMessage>)
         throws
     {
-        if message.onlyReads { return try handle(message, context) }
         switch message {
         case .resume: break
-        case .pauseExpired:
+        case .read(let completions, let index, _) where index > applied && completions.contains(where: \.isUrgent):
+            try handle(message, context)
             guard copies?.cancelWait() == true else { return }
-            isPauseExpired = true
+        case _ where message.onlyReads: return try handle(message, context)
         default: return held.append(message)
         }
         isPaused = false
         for message in exchange(&held, with: []) { try receive(message, context) }
-        isPauseExpired = false
     }
 
     private mutating func receiveBeforeRestore(
@@ -197,7 +190,6 @@ struct Applier<Machine: StateMachine>: Behavior {
         case .hashState(let completion): hashState(completion, context.myself)
         case .copyState(let target): copyState(to: target, context.myself)
         case .resume: preconditionFailure("the applier was resumed without a pause")
-        case .pauseExpired: break
         case .awaitRestore:
             guard copies?.delaysRestore(resume: Self.resumption(of: context.myself)) != true else {
                 return pause(before: .awaitRestore)
@@ -227,6 +219,7 @@ struct Applier<Machine: StateMachine>: Behavior {
         if NodeBug.snapshotsLiveState.fires { return (StateCopy(state.machine), {}) }
         let copy = try state.machine.prepareSnapshot()
         guard Machine.self is AnyClass, copy as AnyObject === state.machine as AnyObject else {
+            isCounting = copies != nil
             return (copies?.track(copy, of: &state.machine) ?? StateCopy(copy), {})
         }
         isPaused = true
@@ -327,14 +320,15 @@ struct Applier<Machine: StateMachine>: Behavior {
         _ consensus: ActorRef<ConsensusMessage>?,
         _ context: borrowing Context<ApplierMessage>
     ) throws {
-        let resume = !isPauseExpired && copies?.canExceedLimit == true ? Self.resumption(of: context.myself) : nil
+        if isCounting, copies?.endCounting(of: &state.machine) == true { isCounting = false }
+        let resume = isCounting && copies?.canExceedLimit == true ? Self.resumption(of: context.myself) : nil
+        let urgentIndex = resume == nil ? .zero : self.urgentIndex
         for position in entries.indices {
-            if let resume, entries[position].kind == .command,
+            if let resume, entries[position].kind == .command, entries[position].index > urgentIndex,
                 copies?.delays(entries[position].payload, on: state.machine, resume: resume) == true
             {
                 let rest = position...
                 pause(before: .apply(Array(entries[rest]), completions: Array(completions[rest]), reportsTo: consensus))
-                if let pauseLimit { context.after(pauseLimit, send: .pauseExpired) }
                 if position == 0 { return }
                 break
             }
@@ -350,6 +344,11 @@ struct Applier<Machine: StateMachine>: Behavior {
     }
 
     // MARK: Queries
+
+    /// The last entry that an urgent query waits for.
+    private var urgentIndex: LogIndex {
+        waiting.reduce(.zero) { $1.completions.contains(where: \.isUrgent) ? max($0, $1.index) : $0 }
+    }
 
     private mutating func answerWaiting() {
         let applied = applied

@@ -2,46 +2,38 @@
 ///
 /// A copy takes no memory at first. It then keeps each value that the state replaces, up to its own size.
 struct CopyBudget {
-    /// A figure that rises with the memory that copies keep.
-    enum Reading {
-        /// See `CopyCounting.replacedBytes`.
-        case replaced(bytes: Int)
-        /// The resident memory of the process.
-        case resident(bytes: Int)
-
-        fileprivate func bytes(besides stateBytes: Int) -> Int {
-            switch self {
-            case .replaced(let bytes): bytes
-            case .resident(let bytes): bytes - stateBytes
-            }
-        }
-    }
-
-    private let limit: MemoryLimit
+    private let stateLimitBytes: Int
+    /// For the state and what the copies keep.
+    private let limitBytes: Int
     /// The oldest first.
-    private var copies: [(id: Int, sizeBytes: Int, firstReading: Int)] = []
+    private var copies: [(id: Int, sizeBytes: Int, replacedBytes: Int)] = []
     private var lastID = 0
 
-    init(_ limit: MemoryLimit) { self.limit = limit }
+    init(_ limit: MemoryLimit, includesProgram: Bool) {
+        stateLimitBytes = limit.stateBytes
+        limitBytes = limit.stateAndCopiesBytes(includesProgram: includesProgram)
+    }
+
+    var isEmpty: Bool { copies.isEmpty }
 
     private var copiedBytes: Int { copies.reduce(0) { $0 + $1.sizeBytes } }
 
     /// False if the copies fit beside the largest state, even if they share nothing with it.
-    var canBeExceeded: Bool { limit.stateBytes + copiedBytes > limit.stateAndCopiesBytes }
+    var canBeExceeded: Bool { stateLimitBytes + copiedBytes > limitBytes }
 
     /// Returns the id of the new copy.
-    mutating func add(stateBytes: Int, _ reading: Reading) -> Int {
+    mutating func add(stateBytes: Int, replacedBytes: Int) -> Int {
         lastID += 1
-        copies.append((lastID, stateBytes, reading.bytes(besides: stateBytes)))
+        copies.append((lastID, stateBytes, replacedBytes))
         return lastID
     }
 
     mutating func remove(_ id: Int) { copies.removeAll { $0.id == id } }
 
     /// Always true without a copy, so that every committed command is applied in the end.
-    func allows(allocating bytes: Int, stateBytes: Int, _ reading: Reading) -> Bool {
+    func allows(allocating bytes: Int, stateBytes: Int, replacedBytes: Int) -> Bool {
         guard let oldest = copies.first else { return true }
-        let keptBytes = min(max(reading.bytes(besides: stateBytes) - oldest.firstReading, 0), copiedBytes)
-        return stateBytes + keptBytes + bytes <= limit.stateAndCopiesBytes
+        let keptBytes = min(max(replacedBytes - oldest.replacedBytes, 0), copiedBytes)
+        return stateBytes + keptBytes + bytes <= limitBytes
     }
 }

@@ -23,8 +23,11 @@ package struct MemoryLimit: Hashable, Sendable {
 
     /// The limit for the state together with the old values that its copies keep. Above it, committed commands wait.
     ///
-    /// It leaves a quarter to the log, a sixteenth to the overhead of `malloc`, and 24 MiB to the program itself.
-    var stateAndCopiesBytes: Int { max(totalBytes / 16 * 11 - (24 << 20), stateBytes) }
+    /// It leaves a quarter to the log. A limit that includes the program also leaves 24 MiB to that, and a sixteenth to
+    /// the overhead of `malloc`.
+    func stateAndCopiesBytes(includesProgram: Bool) -> Int {
+        includesProgram ? max(totalBytes / 16 * 11 - (24 << 20), stateBytes) : totalBytes / 4 * 3
+    }
 
     /// The limit for the log in memory. Above it, commands on a leader wait for the next snapshot.
     var logBytes: Int { totalBytes / 8 }

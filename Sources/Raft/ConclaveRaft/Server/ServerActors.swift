@@ -42,7 +42,8 @@ struct ServerActors<Machine: StateMachine>: Sendable {
 
     func start(under node: borrowing Context<Never>) throws -> References {
         let outbox = Outbox(transport: transport, identity: identity)
-        let thread = SnapshotThread(runsInline: configuration.hooks?.writesSnapshotsInline == true)
+        let isSimulated = configuration.hooks?.writesSnapshotsInline == true
+        let thread = SnapshotThread(runsInline: isSimulated)
         let keeper = try node.spawn("snapshots", options: Self.blocking) {
             [files, snapshot, warn, delay = configuration.hooks?.snapshotDelay] in
             SnapshotKeeper(files, current: snapshot, thread: thread, delay: delay, warn: warn)
@@ -51,11 +52,6 @@ struct ServerActors<Machine: StateMachine>: Sendable {
             SnapshotSender(files, current: snapshot, outbox: outbox)
         }
         let onChange = configuration.hooks?.onReplicaChange
-        let counting = machine as? any CopyCounting
-        // Only counted bytes may delay a command. The growth of a process includes the program's other memory.
-        let copyLimit = counting?.replacedBytes == nil ? nil : options.memoryLimit
-        let hasLeases = counting?.hasLeases ?? false
-        let pauseLimit: Duration? = hasLeases ? options.requestTimeout / 8 : nil
         let applier = try node.spawn("applier") { [self] in
             Applier(
                 state.take(),
@@ -65,10 +61,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                 status: status,
                 snapshotThread: thread,
                 overdueLimitTicks: max(1, options.requestTimeout.nanoseconds / options.tick.nanoseconds),
-                copies: copyLimit.map {
-                    StateCopies($0, isSimulated: configuration.hooks?.writesSnapshotsInline == true)
-                },
-                pauseLimit: pauseLimit,
+                copies: StateCopies(of: machine, limit: options.memoryLimit, isSimulated: isSimulated),
                 alarm: options.memoryLimit.map { StateAlarm(limitBytes: $0.stateBytes, replaying: logEnd) },
                 onNearLimit: configuration.onNearStateLimit,
                 hooks: configuration.hooks

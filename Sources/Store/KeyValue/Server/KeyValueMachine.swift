@@ -155,11 +155,14 @@ package struct KeyValueMachine: StateMachine, CommandStamper {
 }
 
 extension KeyValueMachine: CopyCounting {
-    package var hasLeases: Bool { false }
+    package var limitIncludesProgram: Bool { true }
 
     package mutating func copyTaken() { store.copyTaken() }
 
-    package var replacedBytes: Int? { store.sharing.replacedBytes }
+    /// The store's count takes no memory, so it continues.
+    package func copiesFreed() {}
+
+    package var replacedBytes: Int { store.sharing.replacedBytes }
 
     /// `apply` reports an invalid batch.
     package func allocatedBytes(by command: ArraySlice<UInt8>) -> Int {

@@ -6,6 +6,7 @@ import Testing
 
 @testable import ConclaveCluster
 @testable import ConclaveClusterState
+@testable import ConclaveRaft
 
 private struct Sack: DurableBehavior {
     static let kind = "sack"
@@ -60,6 +61,46 @@ private struct Sack: DurableBehavior {
             try simulation.advance(by: time)
             return lines.texts.withLock { exchange(&$0, with: []) }.filter { $0.contains("of its limit") }
         }
+    }
+
+    @Test("turns wait only once a copy keeps too much, and no lease ends", arguments: [1, 3])
+    func turnsWaitForCopy(count: Int) throws {
+        let simulation = Simulation(seed: 2)
+        let addedBytes = Mutex(0)
+        let servers = try SimulatedActorCluster(simulation, servers: count) { options in
+            options.memoryLimitBytes = 64 << 20
+            options.durable.changeHooks { $0.countedBytes = { bytes in addedBytes.withLock { $0 + bytes } } }
+        } setUp: {
+            try $0.host(Sack.self)
+        }
+        try simulation.advance(by: .seconds(5))
+        let sacks = try #require(servers.program(on: NodeID(1)))
+        let replicas = servers.servers.compactMap(servers.cluster).map(\.replica)
+        var bytes = 10_000
+        func waits(_ keys: some Sequence<Int>) throws -> Bool {
+            let start = simulation.time
+            for key in keys {
+                bytes -= 1
+                _ = try simulation.run { [bytes] in try await sacks.ask("\(key)") { .fill(bytes, $0) } }
+            }
+            return simulation.time - start > .seconds(1)
+        }
+        #expect(try !waits(0..<24))
+        let memberships = replicas[0].view.ownership.memberships
+        // The state and its copies may take 48 MiB, which leaves space for five old states.
+        addedBytes.withLock { $0 = 48 << 20 - replicas[0].raft.status.stateBytes - 55_000 }
+        // A hash begins the count. The test's copy continues it, like a snapshot on a slow disk.
+        var copies = try replicas.map { replica in
+            let applier = try #require(replica.raft.applier.simulatedState(as: Applier<ClusterMachine>.self))
+            var machine = applier.state.machine
+            replica.raft.hashState(StateHashCompletion { _ in })
+            return try #require(applier.copies).track(machine, of: &machine)
+        }
+        #expect(try !waits(repeatElement(0, count: 24)))
+        #expect(try waits(0..<24))
+        copies.removeAll()
+        #expect(try !waits(0..<24))
+        #expect(replicas[0].view.ownership.memberships == memberships)
     }
 
     @Test("a growing key is named once, and after a restart only if it is still large", .proves("size-1", "size-2"))

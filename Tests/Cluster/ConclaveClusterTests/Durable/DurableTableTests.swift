@@ -147,17 +147,42 @@ import Testing
         #expect(opened.memoryBytes == machine.memoryBytes)
     }
 
-    @Test("a commit announces the request ids that it copies during a snapshot")
-    func copiedRequests() throws {
+    @Test("a commit announces the ids and inboxes that it copies", arguments: [false, true])
+    func copiedArrays(sends: Bool) throws {
         var table = try machine(after: Self.storedCommands).durable
-        func remember(_ id: Int) throws -> CommitStep { .remember(try ClusterName("\(id)"), answer: [1]) }
-        try commit((0..<1000).map { ("busy", try remember($0)) }, to: &table, at: 1)
+        let busy = try ActorKey(kind: "k", key: "busy")
+        func step(_ id: Int) throws -> CommitStep {
+            sends ? .send(busy, [1]) : .remember(try ClusterName("\(id)"), answer: [1])
+        }
+        try commit((0..<1000).map { ("busy", try step($0)) }, to: &table)
         var commits = FieldWriter()
-        commits.put(try Commit(actor: ActorKey(kind: "k", key: "busy"), epoch: 1, steps: [remember(-1)]))
+        commits.put(try Commit(actor: busy, epoch: 1, steps: [step(-1)]))
         let batch = CommitBatch(memberEpoch: 1, lane: 0, sequence: 99, commits: commits.bytes[...])
-        #expect(try table.copiedBytes(by: batch, afterCopyAt: 1) > 20_000)
-        try commit([("busy", remember(-2))], to: &table, at: 2)
-        #expect(try table.copiedBytes(by: batch, afterCopyAt: 1) == 0)
+        table.setShared(true)
+        let announced = try table.copiedBytes(by: batch)
+        try commit([("busy", step(-2)), ("busy", step(-3))], to: &table)
+        #expect(announced > 20_000 && table.replacedBytes == announced)
+        #expect(try table.copiedBytes(by: batch) == 0)
+    }
+
+    @Test("a state or a message counts once when only a copy keeps it", arguments: [false, true])
+    func replacedValues(isTimer: Bool) throws {
+        var table = try machine(after: Self.storedCommands).durable
+        let bytes = [UInt8](repeating: 1, count: 100_000)
+        let timer = CommitStep.startTimer(try ClusterName("t"), delay: 9, interval: 0, bytes)
+        let write = isTimer ? timer : .save(StoredState(version: 1, bytes: bytes))
+        func replaced(after steps: (String, CommitStep)...) throws -> Int {
+            try commit(steps, to: &table)
+            return table.replacedBytes / bytes.count
+        }
+        #expect(try replaced(after: ("a", write), ("a", write), ("b", write), ("c", write)) == 0)
+        table.setShared(true)
+        #expect(try replaced(after: ("new", write), ("new", write), ("a", .cancelTimer(ClusterName("u")))) == 0)
+        #expect(try replaced(after: ("a", write), ("a", write), ("b", .delete)) == 2)
+        table.setShared(true)
+        #expect(try replaced(after: ("a", write)) == 3)
+        table.setShared(false)
+        #expect(try replaced(after: ("c", write)) == 3)
     }
 
     @Test("a repeated batch is applied once, and gets its first results", .proves("durable-3"))

@@ -49,6 +49,7 @@ package struct JobTable: Sendable {
     var startersWithOutcomes: [ActorKey] = []
     /// The large records that were added since the machine last took them. Not replicated.
     var largeRecords: [JobRecord] = []
+    var sharing = SharedValues()
 
     @inlinable package subscript(id: ActorKey) -> JobRecord? { records[id.shard]?[id.key] }
 
@@ -181,6 +182,7 @@ package struct JobTable: Sendable {
     mutating func add(_ record: JobRecord, rank: UInt64? = nil) {
         let id = record.job.id
         let rank = rank ?? next()
+        if sharing.isShared { releaseRecord(id) }
         records[id.shard, default: [:]][id.key] = record
         sizeBytes += record.sizeBytes
         if record.isLarge { largeRecords.append(record) }
@@ -204,6 +206,7 @@ package struct JobTable: Sendable {
     }
 
     private mutating func remove(_ id: ActorKey, thenRank rank: UInt64?) -> JobRecord? {
+        if sharing.isShared { releaseRecord(id) }
         guard let record = records[id.shard]?.removeValue(forKey: id.key) else { return nil }
         if records[id.shard]?.isEmpty == true { records[id.shard] = nil }
         sizeBytes -= record.sizeBytes
