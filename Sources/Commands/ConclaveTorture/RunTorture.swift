@@ -48,7 +48,7 @@ private func torture(_ options: TortureOptions, _ proxy: FaultProxy, _ interrupt
     let judgement = run.archive.judgement
     let verdict = run.findings.verdict
     if verdict == .passed { for server in run.members { server.deleteData() } }
-    let summary = "\(availability.gapTable)\n\(judgement.counts)\n\(run.findings.report)"
+    let summary = "\(availability.gapTable)\n\(judgement.counts)\n\(run.findings.report(skipped: run.skipped))"
     let page = TimelinePage(
         title: "Torture: \(verdict.title)",
         body: """

@@ -10,6 +10,28 @@ extension TortureRun: ProcessDriver {
 
     func record(_ fault: Fault, on servers: [NodeID], isHarmful: Bool) {
         note(fault.text(on: servers), kind: TortureKind(fault))
+        if let reason = reasonForNoEffect(of: fault, on: servers.map(member), isHarmful: isHarmful) { skip(reason) }
+    }
+
+    private func reasonForNoEffect(of fault: Fault, on servers: [TortureServer], isHarmful: Bool) -> String? {
+        guard let server = servers.first else { return nil }
+        switch fault {
+        case .healLinks, .killAndStart: return nil
+        case .restart: return server.process.hasProcess ? "\(server.name) is running" : nil
+        case .resume: return server.process.isServing ? "\(server.name) is running" : nil
+        case .transfer where server.id == currentLeader: return "\(server.name) leads already"
+        case .kill, .stop, .pause, .suspend, .disconnect, .transfer:
+            return servers.first { !$0.process.hasProcess }.map { "\($0.name) is down" }
+        case .wrongClock(_, let seconds):
+            let current = wrongClock?.server === server ? wrongClock?.seconds : 0
+            return seconds == current ? "the clock of \(server.name) has that time already" : nil
+        default: return isHarmful ? nil : "it affects no link"
+        }
+    }
+
+    private func skip(_ reason: String) {
+        note(reason)
+        skipReason = skipReason ?? reason
     }
 
     func admit(_ change: ProcessFault, of server: NodeID) -> Bool { true }
@@ -30,7 +52,7 @@ extension TortureRun: ProcessDriver {
             try start([id])
         case .wrongClock(_, let seconds): try setClock(of: server, seconds: seconds)
         case .transfer:
-            if server.ask(["RAFT.TRANSFER_LEADER", id.word]) == nil { note("the transfer is not confirmed") }
+            if server.ask(["RAFT.TRANSFER_LEADER", id.word]) == nil { skip("the transfer is not confirmed") }
         case .replace: try replace(server)
         default: preconditionFailure("torture has no fault '\(fault)'")
         }
@@ -53,6 +75,6 @@ extension TortureRun: ProcessDriver {
     private func damage(_ server: TortureServer, with damage: LogDamage) throws {
         crash([server])
         let disk = try PosixDisk(directory: server.plan.directory, createIfMissing: false)
-        if try !damage.inflict(on: disk) { note("the log of \(server.name) has nothing to damage") }
+        if try !damage.inflict(on: disk) { skip("the log of \(server.name) has nothing to damage") }
     }
 }

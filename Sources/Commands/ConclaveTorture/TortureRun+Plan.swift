@@ -23,8 +23,11 @@ extension TortureRun {
     func follow(_ plan: [PlanLine], _ clients: TortureClients) throws {
         for line in plan {
             try wait(until: line.time, clients)
-            if interrupts.first.isUp { break }
-            try inject([line.fault], as: TortureKind(line.fault), clients)
+            skipReason = interrupts.first.isUp ? "the run was interrupted" : nil
+            if skipReason == nil { try inject([line.fault], as: TortureKind(line.fault), clients) }
+            if let skipReason {
+                skipped.append("'\(Int(line.time / .milliseconds(1))) ms \(line.fault.unambiguousText)': \(skipReason)")
+            }
         }
         try wait(until: end, clients)
         try recover(clients)

@@ -32,6 +32,10 @@ final class TortureRun {
     var wrongClock: (server: TortureServer, seconds: Int)?
     /// The last server that got a flipped bit in its log, unless the cluster has recovered since.
     var damaged: TortureServer?
+    /// Why the current fault has not taken place.
+    var skipReason: String?
+    /// The lines of a written plan that have not taken place, each with its reason.
+    var skipped: [String] = []
     /// The lines that were printed while the run lasted.
     private(set) var timeline = ""
     private(set) var findings: [Finding] = []

@@ -50,13 +50,20 @@ extension [Finding] {
     package var verdict: Verdict { map(\.verdict).max() ?? .undecided }
 
     /// The verdict and its reasons, the worst first.
-    package var report: String {
+    package var report: String { report(skipped: []) }
+
+    /// - Parameter skipped: a text for each line of a plan that did not take place. The first 20 are shown.
+    func report(skipped: [String]) -> String {
+        let shown = skipped.prefix(20)
+        var skips = shown.map { "  ?     skipped \($0)\n" }.joined()
+        if shown.count < skipped.count { skips += "  ?     and \(skipped.count - shown.count) more\n" }
+        let caveat = verdict == .passed && !skipped.isEmpty ? ", but not all of the plan took place" : ""
         let reasons = sorted { $0.verdict > $1.verdict }.map { finding in
             let mark = finding.verdict == .passed ? "ok" : finding.verdict == .undecided ? "?" : "FAIL"
             let lines = finding.text.split(separator: "\n").map { $0.count > 200 ? "\($0.prefix(200))…" : "\($0)" }
             return "  \(padded(mark, to: 6))\(lines.joined(separator: "\n        "))\n"
         }
-        return "verdict: \(verdict.title)\n" + reasons.joined()
+        return "verdict: \(verdict.title)\(caveat)\n" + reasons.joined() + skips
     }
 }
 
