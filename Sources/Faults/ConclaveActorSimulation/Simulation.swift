@@ -193,6 +193,8 @@ public final class Simulation: Sendable {
     public func note(_ text: String) { world.note(.note, machine: 0, text) }
 
     /// Fails the run: the function that runs the simulation throws `SimulationError.violation` with this message.
+    ///
+    /// After the last such function, only `explore` reports the failure. Elsewhere, throw an error instead.
     public func fail(_ complaint: String) { world.fail(.violation(complaint)) }
 
     /// Creates an independent generator, for example for a client. Other draws do not change its numbers.

@@ -44,7 +44,9 @@ struct HarnessGuideTests {
     }
 
     @Test func thePrinterHasOneOwner() async throws {
-        try await ProcessCluster.run(program, servers: 3) { cluster in
+        try await ProcessCluster.run(program, servers: 3) { options in
+            options.overlapsFaults = true
+        } body: { cluster in
             let history = HistoryRecorder<PrinterModel>()
             let clock = { @Sendable in cluster.microseconds }
             cluster.injectFaults(for: .seconds(4))
