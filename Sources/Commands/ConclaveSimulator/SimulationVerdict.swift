@@ -4,7 +4,7 @@ import ConclaveSimulation
 ///
 /// Scripts add up each number that precedes a word of `SimulationTally.line`. So here the numbers follow their words.
 struct SimulationVerdict {
-    /// Further skipped faults are only counted.
+    /// Further skipped or late faults are only counted.
     private static let lineLimit = 20
 
     private let hasPlan: Bool
@@ -13,12 +13,13 @@ struct SimulationVerdict {
     private var runs = 0
     private var calls = 0
     private var answered = 0
-    /// The runs in which no call was answered.
+    /// The runs in which no call was answered before the last repair.
     private var silentRuns = 0
     private var skippedCount = 0
     private var faultCounts: [String: Int] = [:]
     /// Only for a plan.
     private var skipped: [SkippedFault: Int] = [:]
+    private var lateSteps: Set<FaultPlan.Step> = []
 
     /// - Parameter hasPlan: whether the user has chosen the faults.
     init(_ workload: WorkloadKind, hasPlan: Bool) {
@@ -30,19 +31,21 @@ struct SimulationVerdict {
         runs += 1
         calls += report.operations
         answered += report.answered
-        if report.answered == 0 { silentRuns += 1 }
+        if !report.hasServedClients { silentRuns += 1 }
         skippedCount += report.skipped.count
         faultCounts.merge(report.faultCounts, uniquingKeysWith: +)
+        lateSteps.formUnion(report.lateSteps)
         if hasPlan { for fault in Set(report.skipped) { skipped[fault, default: 0] += 1 } }
     }
 
     /// For a run without a failure.
     var text: String {
         guard runs > 0 else { return "verdict: UNDECIDED\n  ?     no seed was finished\n" }
-        var text = "verdict: PASSED" + (skipped.isEmpty ? "" : ", but not all of the plan took place") + "\n"
+        var text = "verdict: PASSED" + (caveats.isEmpty ? "" : ", but " + caveats.joined(separator: ", and ")) + "\n"
         text += "  ok    Raft's invariants and the workload's checks held, and the cluster worked after the repair\n"
         let answers = countsAnswers ? "; answered: \(grouped(answered))" : ""
-        text += "  ok    seeds: \(grouped(runs)); operations: \(grouped(calls))\(answers)\n"
+        text +=
+            "  \(silentRuns < runs ? "ok" : "? ")    seeds: \(grouped(runs)); operations: \(grouped(calls))\(answers)\n"
         if !hasPlan, !faultCounts.isEmpty {
             let counts = faultCounts.sorted { $0.key < $1.key }.map { "\($0.key) \(grouped($0.value))" }
             text += "  ok    took place: \(counts.joined(separator: "; "))\n"
@@ -51,16 +54,27 @@ struct SimulationVerdict {
         return text + skips
     }
 
-    /// One line for each skipped fault of a plan, or else their number.
+    private var caveats: [String] {
+        var caveats: [String] = []
+        if !skipped.isEmpty { caveats.append("not all of the plan took place") }
+        if !lateSteps.isEmpty { caveats.append("the clients stopped before the plan ended") }
+        if silentRuns == runs { caveats.append("no operation was answered before the last repair") }
+        return caveats
+    }
+
+    /// One line for each skipped or late fault of a plan, or else their number.
     var skips: String {
         guard hasPlan else {
             return skippedCount == 0
                 ? "" : "  ?     skipped as impossible or not survivable: \(grouped(skippedCount))\n"
         }
-        let lines = skipped.map { fault, count in
-            let step = "\(Int(fault.step.time / .milliseconds(1))) ms \(fault.step.fault)"
+        func quoted(_ step: FaultPlan.Step) -> String { "'\(Int(step.time / .milliseconds(1))) ms \(step.fault)'" }
+        var lines = skipped.map { fault, count in
             let share = runs == 1 ? "" : " (runs: \(grouped(count)) of \(grouped(runs)))"
-            return (fault.step.time, "  ?     skipped '\(step)': \(fault.reason)\(share)\n")
+            return (fault.step.time, "  ?     skipped \(quoted(fault.step)): \(fault.reason)\(share)\n")
+        }
+        lines += lateSteps.map {
+            ($0.time, "  ?     \(quoted($0)) came after the clients stopped; make the run longer\n")
         }
         let rest = lines.count > Self.lineLimit ? "  ?     and \(grouped(lines.count - Self.lineLimit)) more\n" : ""
         return lines.sorted { $0 < $1 }.prefix(Self.lineLimit).map(\.1).joined() + rest

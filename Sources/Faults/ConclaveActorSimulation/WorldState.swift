@@ -421,6 +421,29 @@ extension WorldState {
 
     mutating func occupyWorkers(of machine: Int, until moment: UInt64) { machines[machine].workersBusyUntil = moment }
 
+    func isPaused(_ machine: Int) -> Bool { (machines[machine].pausedUntil ?? 0) > clock }
+
+    /// The nanoseconds until pauses, busy workers and disks release the work that waits now, or that arrives now.
+    var remainingDelay: UInt64 {
+        let waiting = Set(waitingForDisk.map { $0.0 })
+        var end = max(clock, events.first { waiting.contains($0.order) }?.deadline ?? 0)
+        for machine in machines {
+            end = max(end, machine.pausedUntil ?? 0, machine.workersBusyUntil)
+            end = max(end, machine.diskHangsUntil, clock + machine.diskDelay)
+        }
+        return end - clock
+    }
+
+    mutating func endDelays() {
+        for machine in machines.indices {
+            machines[machine].workersBusyUntil = 0
+            machines[machine].diskHangsUntil = 0
+            machines[machine].diskDelay = 0
+            resume(machine)
+        }
+        for (_, runnable) in exchange(&waitingForDisk, with: []) { makeReady(runnable) }
+    }
+
     // MARK: The trace
 
     mutating func signAndRecord(_ kind: SimulationTrace.Kind, machine: Int, _ detail: String) {

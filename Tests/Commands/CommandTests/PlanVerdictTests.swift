@@ -35,6 +35,61 @@ import Testing
         #expect(silent.signature == report.signature && silent.story.isEmpty)
     }
 
+    private func verdict(on plan: String, _ workload: WorkloadKind = .register) throws -> String {
+        var verdict = SimulationVerdict(workload, hasPlan: true)
+        verdict.add(try run(plan, workload, tellsStory: false))
+        return verdict.text
+    }
+
+    @Test(
+        "a delay that outlasts the last repair is no failure",
+        arguments: [
+            "1 s slow 1 3 1 h\n1 s slow 2 3 1 h\n2 s heal", "1 s slow-disk 2 2 min\n2 s repair", "1 s slow-disk 2 24 h",
+            "2 s hang-disk 2 20 s", "1 s busy-workers 1 1 h\n1 s busy-workers 2 1 h", "1 s pause 1 24 h",
+            "2 s network 50000000-60000000 us drop 0 duplicate 0 reorder 0 straggle 0",
+        ],
+        [WorkloadKind.register, .store]
+    )
+    func longDelay(plan: String, workload: WorkloadKind) throws {
+        #expect(try verdict(on: plan, workload).hasPrefix("verdict: PASSED\n"))
+    }
+
+    @Test("a delay that outlasts a check is no failure", arguments: ["slow 1 3 1 h", "slow-disk 2 1 h"])
+    func longDelayBeforeCheck(fault: String) throws {
+        #expect(try verdict(on: "1 s \(fault)\n2 s check", .durable).hasPrefix("verdict: PASSED\n"))
+    }
+
+    @Test("the time to recover counts from the end of a short delay")
+    func shortDelay() throws {
+        var options = RaftRunOptions()
+        options.faultPhase = .seconds(2)
+        options.livenessBound = .seconds(1)
+        options.plan = try FaultPlan(text: "1 s hang-disk 1 8 s\n1 s hang-disk 2 8 s")
+        #expect(try RaftSimulation.run(seed: 1, options).virtualTime > .seconds(9))
+    }
+
+    @Test("a pass without an answered operation says so", arguments: [WorkloadKind.register, .store])
+    func noAnswer(workload: WorkloadKind) throws {
+        let text = try verdict(on: "0 s kill 1\n0 s kill 2\n0 s kill 3", workload)
+        #expect(text.hasPrefix("verdict: PASSED, but no operation was answered before the last repair\n"))
+        #expect(text.contains("?     seeds: 1;"))
+    }
+
+    @Test("a pass names each fault that came after the clients stopped")
+    func lateFault() throws {
+        let plan = "1 s kill 2\n4 s kill 1"
+        let text = try verdict(on: plan)
+        #expect(text.hasPrefix("verdict: PASSED, but the clients stopped before the plan ended\n"))
+        #expect(text.contains("'4000 ms kill 1' came after") && !text.contains("kill 2"))
+        #expect(try verdict(on: plan, .actors).hasPrefix("verdict: PASSED\n"))
+    }
+
+    @Test("resuming a running server is skipped")
+    func needlessResume() throws {
+        let plan = "1 s resume 1\n1 s pause 2\n1 s kill 3\n2 s resume 2\n2 s resume 3"
+        #expect(try run(plan, .register, tellsStory: false).skipped.map(\.reason) == ["server-1 is running"])
+    }
+
     @Test("damage that hit no data counts as a crash")
     func missedDamage() throws {
         let rot = try FaultPlan(text: "1 s rot 1").steps[0].fault

@@ -41,7 +41,7 @@ extension ActorWorkload {
             try? simulation.advance(by: .seconds(1))
         }
         var options = options
-        // A pause may outlast its repair by 30 s.
+        options.maximumDelayAfterRepair = .seconds(30)
         options.livenessBound = options.settlingBound
         // The next fault should often hit while actors move.
         options.operatorDelay = .milliseconds(5) ... .milliseconds(60)

@@ -23,6 +23,7 @@ extension FaultTarget {
             record.obstacle = nil
             return record.count + record.orders
         }
+        let wasRunning = servers.first.flatMap(host).map { $0.isUp && $0.machine?.isPaused == false } ?? false
         let text = inject(fault)
         let (hasEffect, obstacle) = site.withRecord { ($0.count + $0.orders > before, $0.obstacle) }
         guard servers.count == fault.places.count else { return (.skipped("no server is running"), text) }
@@ -56,6 +57,7 @@ extension FaultTarget {
                 counted("operators begin to work on it", unless: "there is no such server")
             case .swap: counted("operators begin to work on it", unless: "both places mean \(server)")
             case .demote: counted("operators begin to work on it", unless: "a server lacks acknowledged data")
+            case .resume where wasRunning: .skipped("\(server) is running")
             case .restart: text.map(FaultOutcome.happened) ?? .skipped("\(server) is running")
             case .blackout: text.map(FaultOutcome.happened) ?? .skipped("no server is running")
             default: text.map(FaultOutcome.happened) ?? .skipped("\(server) is down")

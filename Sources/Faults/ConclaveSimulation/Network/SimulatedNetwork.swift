@@ -182,6 +182,23 @@ package final class SimulatedNetwork: Sendable {
         }
     }
 
+    /// For how long frames in transit still delay the later frames of some link. Healing does not shorten that.
+    var remainingDelay: Duration {
+        let now = world.now
+        let last = state.withLock { state in state.allLinks.map { state[$0].lastArrival }.max() }
+        return .nanoseconds(max(now, last ?? 0) - now)
+    }
+
+    /// Closes the connections that have frames in transit, so that later frames do not wait for those.
+    func endDelays() {
+        let now = world.now
+        for link in state.withLock({ state in state.allLinks.filter { state[$0].lastArrival > now } }) {
+            state.withLock { $0[link].lastArrival = now }
+            end(link)
+            end(link.back)
+        }
+    }
+
     /// Called when a cut link loses a frame. Closes the connection if it is still silent after `linkPatience`.
     private func stall(_ link: Link, _ connection: Int) {
         let now = world.now

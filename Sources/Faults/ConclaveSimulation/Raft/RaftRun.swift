@@ -24,6 +24,8 @@ package struct RaftRunOptions: Sendable {
     package var plan: FaultPlan?
     /// How long clients work under faults, in virtual time; 30 s by default.
     package var faultPhase = Duration.seconds(30)
+    /// How long a delay may outlast the repair before a check. Seeds draw no longer one.
+    package var maximumDelayAfterRepair = FaultKnobs().hangDisk.upperBound
     /// After all faults are repaired, a write must be acknowledged within this time; 10 s by default.
     package var livenessBound = Duration.seconds(10)
     /// Time allowed for log repairs and operator tasks after the write of `livenessBound`; 60 s by default.
@@ -85,6 +87,10 @@ package struct RaftRunReport: Sendable {
     /// How often each fault or repair of the plan took place, by its first word.
     package var faultCounts: [String: Int] = [:]
     package var skipped: [SkippedFault] = []
+    /// The steps that took place when the clients had stopped.
+    package var lateSteps: [FaultPlan.Step] = []
+    /// Whether an operation was answered before the last repair. `answered` can include the checks after it.
+    package var hasServedClients = true
     /// Empty without `RaftRunOptions.tellsStory`.
     package var story: [String] = []
 }

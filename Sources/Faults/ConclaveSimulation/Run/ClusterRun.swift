@@ -17,12 +17,13 @@ struct ClusterRun<Cluster: OperatedCluster, Load: RunLoad>: Sendable {
         // Each check adds to the plan's time.
         let deadline = options.faultPhase + RaftRunOptions.overtime * (2 + plan.steps.count { $0.fault == .check })
         let random = simulation.makeRandom()
+        let hasServedClients: Bool
         do {
-            try simulation.run(deadline: deadline) {
+            hasServedClients = try simulation.run(deadline: deadline) {
                 try await withThrowingTaskGroup(of: Void.self) { operators in
                     operators.addTask { await operate(random) }
                     defer { operators.cancelAll() }
-                    try await follow(plan)
+                    return try await follow(plan)
                 }
             }
             try load.finish()
@@ -34,10 +35,11 @@ struct ClusterRun<Cluster: OperatedCluster, Load: RunLoad>: Sendable {
             }
             throw failure
         }
-        return report
+        return report(on: plan, hasServedClients: hasServedClients)
     }
 
-    private func follow(_ plan: FaultPlan) async throws {
+    /// - Returns: whether an operation was answered before the last repair.
+    private func follow(_ plan: FaultPlan) async throws -> Bool {
         async let clients: Void = load.runClients()
         var time = Duration.zero
         for step in plan.steps {
@@ -51,11 +53,15 @@ struct ClusterRun<Cluster: OperatedCluster, Load: RunLoad>: Sendable {
         }
         let end = max(options.faultPhase, time)
         await load.work(before: FaultPlan.Step(time: end, fault: .check), gap: end - time)
+        let hasServedClients = load.calls.answered > 0
+        // Clients may be waiting for a paused server.
+        endLongDelays()
         await clients
         tellLogs()
         story.tell("> the clients stop, and all faults are repaired")
         try await recover()
         tellLogs()
+        return hasServedClients
     }
 
     private func operate(_ random: SimulationRandom) async {
@@ -77,15 +83,31 @@ struct ClusterRun<Cluster: OperatedCluster, Load: RunLoad>: Sendable {
 
     // MARK: Recovery
 
+    private var remainingDelay: Duration {
+        cluster.networks.map(\.remainingDelay).reduce(simulation.remainingMachineDelay, max)
+    }
+
+    /// A plan can delay a frame or a server for a day, and waiting that long would take too much real time.
+    private func endLongDelays() {
+        guard remainingDelay > options.maximumDelayAfterRepair else { return }
+        story.tell("> the remaining delays of links, disks and servers end early")
+        simulation.endMachineDelays()
+        for network in cluster.networks { network.endDelays() }
+        cluster.heal()
+    }
+
     /// Repairs all faults. Then a write, operator tasks, log repairs and the load's checks must succeed in time.
     private func recover() async throws {
+        endLongDelays()
         cluster.heal()
+        // A fault lasts until all that it has delayed is released.
+        let faultsEnd = simulation.time + remainingDelay
         let soon = options.livenessBound
         let later = options.settlingBound
-        try await require(within: soon) {
+        try await require(within: soon, after: faultsEnd) {
             await load.isWritable() ? nil : "no write was acknowledged within \(soon) after the faults healed"
         }
-        try await require(within: later) {
+        try await require(within: later, after: faultsEnd) {
             guard cluster.areOperatorsDone else {
                 return "operators were not done within \(later) after the faults healed"
             }
@@ -93,17 +115,19 @@ struct ClusterRun<Cluster: OperatedCluster, Load: RunLoad>: Sendable {
             return damaged.map { "server \($0) was not repaired within \(later)" }
         }
         let goal = cluster.places.compactMap { cluster.server($0)?.status.current.commitIndex }.max() ?? .zero
-        try await require(within: soon) { lag(behind: goal) }
-        try await require(within: later) {
+        try await require(within: soon, after: faultsEnd) { lag(behind: goal) }
+        try await require(within: later, after: faultsEnd) {
             do { try await load.verify() } catch { return "after the repair: \(error)" }
             return nil
         }
         try await load.probe()
     }
 
-    /// Repeats a check until it returns no finding.
-    private func require(within bound: Duration, _ check: () async -> String?) async throws(Unsettled) {
-        let end = simulation.time + bound
+    /// Repeats a check until it returns no finding. The bound counts from `start`, or from now if that is later.
+    private func require(within bound: Duration, after start: Duration, _ check: () async -> String?)
+        async throws(Unsettled)
+    {
+        let end = max(start, simulation.time) + bound
         while let finding = await check() {
             try Unsettled.unless(simulation.time < end, finding)
             await load.waitForRecovery()
@@ -121,7 +145,14 @@ struct ClusterRun<Cluster: OperatedCluster, Load: RunLoad>: Sendable {
         return nil
     }
 
-    private var report: RaftRunReport {
+    private func lateSteps(of plan: FaultPlan) -> [FaultPlan.Step] {
+        // The load of an actor cluster continues until the last step.
+        if options.workload.kind.isActorCluster { return [] }
+        let skipped = Set(story.skipped.map(\.step))
+        return plan.steps.filter { $0.time >= options.faultPhase && !skipped.contains($0) }
+    }
+
+    private func report(on plan: FaultPlan, hasServedClients: Bool) -> RaftRunReport {
         let site = cluster.site
         let record = site.withRecord { $0 }
         let calls = load.calls
@@ -144,6 +175,8 @@ struct ClusterRun<Cluster: OperatedCluster, Load: RunLoad>: Sendable {
             replacedSnapshots: record.replacedSnapshots,
             faultCounts: story.faultCounts,
             skipped: story.skipped,
+            lateSteps: lateSteps(of: plan),
+            hasServedClients: hasServedClients,
             story: story.lines
         )
     }
