@@ -93,7 +93,7 @@ let package = Package(
         .target(
             name: "ConclaveKeyValue",
             dependencies: [
-                "Conclave", "ConclaveBytes", "ConclaveCollections", "ConclaveFaultSites", "ConclaveNet", "ConclaveRaft",
+                "Conclave", "ConclaveBytes", "ConclaveCollections", "ConclaveNet", "ConclaveRaft",
                 "ConclaveSystem", "RaftCore",
             ],
             path: "Sources/Store/KeyValue"

@@ -1,6 +1,5 @@
 public import Conclave
 import ConclaveClusterState
-import ConclaveFaultSites
 import Synchronization
 
 extension ActorCluster {
@@ -72,8 +71,7 @@ extension ActorCluster {
                 throw ClusterError(.limit, "a server runs at most \(DurableLimit.kinds) kinds of jobs")
             }
             let json = JobJSON(kind, limitBytes: registry.options.jobLimitBytes)
-            let early = PlantedBug.earlyJob.fires ? code : nil
-            kinds.append(RunningJobKind(name: name, input: Input.self, json: json, code: early))
+            kinds.append(RunningJobKind(name: name, input: Input.self, json: json))
         }
         // Spawned after the cluster's actors, so that a shutdown stops it first.
         let (supervisor, _) = try ActorOrigin.library.marking {

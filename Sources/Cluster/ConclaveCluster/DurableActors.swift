@@ -16,7 +16,7 @@ struct DurableActors: Sendable {
         buffer.standby = .none
         let noticeSender = try context.spawn("durable-notices", options: buffer) { NoticeSender(local: parts.local) }
         let admission = CallAdmission(parts.local, parts.registry)
-        let owner = try context.spawn("durable", options: options) {
+        let makeOwner: @Sendable () -> DurableOwner = {
             DurableOwner(
                 parts.local,
                 parts.standing,
@@ -26,6 +26,13 @@ struct DurableActors: Sendable {
                 noticeSender: noticeSender
             )
         }
+        let bug = parts.registry.options.hooks?.messageBug
+        let owner =
+            if let bug {
+                try context.spawn("durable", options: options) { bug.wrap(makeOwner()) }
+            } else {
+                try context.spawn("durable", options: options, makeOwner)
+            }
         let router = try context.spawn("durable-router", options: options) {
             DurableRouter(
                 parts.local,
@@ -49,7 +56,7 @@ struct DurableActors: Sendable {
             try await owner.ask(timeout: $0) { .announceShutdown($0) }
         }
         self.owner = owner
-        self.router = router
+        self.router = bug?.wrap(router) ?? router
         self.admission = admission
     }
 

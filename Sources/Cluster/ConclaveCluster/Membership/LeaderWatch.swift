@@ -1,5 +1,4 @@
 import ConclaveClusterState
-import ConclaveFaultSites
 import RaftCore
 
 /// Decides which memberships the leader suspends and evicts. A pure value; times are this server's nanoseconds.
@@ -56,7 +55,7 @@ struct LeaderWatch {
             let since = suspendedAt[membership.epoch] ?? now
             seen[membership.epoch] = since
             let wait = membership.leaseNanoseconds + LeaseTimes(lease: membership.leaseNanoseconds).margin
-            if now >= since + wait || PlantedBug.earlyEviction.fires {
+            if now >= since + wait {
                 due.append(membership.epoch)
             } else {
                 next = min(next ?? .max, since + wait)

@@ -1,6 +1,5 @@
 import Conclave
 import ConclaveClusterState
-import ConclaveFaultSites
 
 /// Converts older states, and stores them as an import with a `Repair.Guard`, which fails if one of them has changed.
 struct MigrationBatches: Sendable {
@@ -155,7 +154,7 @@ struct MigrationBatches: Sendable {
             growth += change.new.bytes.count - change.old.bytes.count
         }
         let request = try Repair.Request("conclave.migration/\(counter)/\(basis.value)/\(kind.bytes.revision)", for: [])
-        let planned = PlantedBug.blindMigration.fires ? nil : Repair.Guard(basis: basis.value)
+        let planned = Repair.Guard(basis: basis.value)
         return Repair(request: request, change: .importPart(part), mayGrow: growth > 0, planned: planned)
     }
 

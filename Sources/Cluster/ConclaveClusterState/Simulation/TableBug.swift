@@ -6,7 +6,10 @@ package struct TableBug: Sendable {
 
     /// Nil unless such a bug is planted on the calling thread.
     package static var planted: TableBug? {
-        let bugs: [PlantedBug] = [.noEpochCheck, .ownClock, .timerFirst, .lostCheckpoint, .stickyRetry, .secondOutcome]
+        let bugs: [PlantedBug] = [
+            .noEpochCheck, .ownClock, .timerFirst, .lostCheckpoint, .stickyRetry, .secondOutcome, .unfairJobs,
+            .missedDeletion, .staleIndex, .blindMigration,
+        ]
         return bugs.first(where: \.fires).map { TableBug(bug: $0) }
     }
 
@@ -20,13 +23,18 @@ package struct TableBug: Sendable {
     ) throws(UnreadableClusterData) -> ClusterAnswer {
         var command = command
         var reported: [JobRecord] = []
+        var paused: [ActorKey] = []
         switch command {
         case .commit(let batch) where bug == .noEpochCheck: command = .commit(try table.withCurrentEpochs(batch))
         case .commit(let batch) where bug == .ownClock: try batch.forEachCommit { table.makeTimersDue(for: $0) }
         case .jobs(var batch):
             if bug == .lostCheckpoint { batch.reports.removeAll { $0.result == .running } }
             reported = batch.reports.compactMap { table.jobs[ActorKey(kind: batch.kind, key: $0.key)] }
+            if bug == .unfairJobs { paused = table.jobs.pauseJobsOfLaterStarters(of: batch.kind) }
             command = .jobs(batch)
+        case .repair(var repair) where bug == .blindMigration:
+            if repair.request.id.text.hasPrefix("conclave.migration/") { repair.planned = nil }
+            command = .repair(repair)
         default: break
         }
         let answer = try table.apply(command, at: stamp, ownership, &output)
@@ -34,6 +42,9 @@ package struct TableBug: Sendable {
         case .timerFirst: for wake in output.wakes { table.forgetTimesOfSends(to: wake.actor) }
         case .stickyRetry: for record in reported { table.jobs.forgetFailedServers(of: record.job.id) }
         case .secondOutcome: for record in reported { table.jobs.revive(record) }
+        case .unfairJobs: for id in paused { table.jobs.change(id) { if $0.state == .paused { $0.state = .waiting } } }
+        case .missedDeletion: table.feeds.forgetDeletions()
+        case .staleIndex: output.replacements = output.replacements.map(\.withoutDifference)
         default: break
         }
         return answer
@@ -73,7 +84,34 @@ extension DurableTable {
     }
 }
 
+extension DurableTable.Replacement {
+    /// Claims that a changed state had its new value before.
+    fileprivate var withoutDifference: Self { old == nil || new == nil ? self : Self(actor: actor, old: new, new: new) }
+}
+
+extension FeedTable {
+    /// Keeps `droppedThrough`, so that no reader learns of the loss.
+    fileprivate mutating func forgetDeletions() {
+        for (kind, feed) in kinds where feed.deletionBytes > 0 {
+            kinds[kind] = Feed(id: feed.id, changedAt: feed.changedAt, droppedThrough: feed.droppedThrough)
+            kinds[kind]?.gaps = feed.gaps
+        }
+    }
+}
+
 extension JobTable {
+    /// Of the jobs that any runner may claim, leaves only those of the oldest one's starter. Returns the others.
+    fileprivate mutating func pauseJobsOfLaterStarters(of kind: ClusterName) -> [ActorKey] {
+        let waiting = records.values.flatMap(\.values).filter { $0.job.id.kind == kind && $0.state == .waiting }
+        let claimable = waiting.filter { record in
+            record.needsSlot && record.preference == nil && record.separation == .none && record.unreadableFor.isEmpty
+        }
+        let jobs = claimable.map(\.job).sorted { $0.number < $1.number }
+        let later = jobs.filter { $0.starter != jobs[0].starter }.map(\.id)
+        for id in later { change(id) { $0.state = .paused } }
+        return later
+    }
+
     fileprivate mutating func forgetFailedServers(of id: ActorKey) {
         guard case .delayed = self[id]?.state else { return }
         change(id) {

@@ -1,6 +1,7 @@
 package import Conclave
 package import ConclaveActorSimulation
 package import ConclaveKeyValue
+internal import ConclavePlantedBugs
 package import ConclaveRaft
 package import ConclaveSimulation
 package import RaftCore
@@ -62,6 +63,7 @@ package final class StoreWorkload: ClusterWorkload {
         )
         let service = KeyValueService(server, information: information)
         try service.start(in: system)
+        if PlantedBug.skipsMessages.fires { board.hideSkippedEvents() }
         state.withLock { $0.services[id] = service }
     }
 

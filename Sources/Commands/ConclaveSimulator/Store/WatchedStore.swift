@@ -43,6 +43,12 @@ final class WatchedStore: StoreProbe {
 
     // MARK: Planted bugs
 
+    /// The machine gives no answer if the first key is overdue.
+    func willAnswer(_ query: [KeyValueRead], with answers: [RESPReply]) -> [RESPReply] {
+        guard answers.isEmpty, case .get? = query.first, PlantedBug.expiresByOwnClock.fires else { return answers }
+        return [.null]
+    }
+
     private func plant(_ bug: PlantedBug, in steps: [KeyValueWrite], at time: UnixMilliseconds, _ store: KeyValueStore)
         -> [KeyValueWrite]
     {

@@ -49,6 +49,7 @@ struct ActorWorld<Program: Sendable>: Sendable {
             }
             if simulation.world.isExplored { hooks.witness = StoryWitness(world: simulation.world) }
             hooks.tableBug = .planted
+            hooks.messageBug = .planted
         }
         surprises = Surprises(simulation, lease: options.lease)
         surprises?.install(in: &options.durable)
@@ -164,6 +165,7 @@ final class ActorHost<Program: Sendable>: Sendable {
             process: world.site.draw { $0.next() },
             in: machine.system
         )
+        try options.durable.hooks?.messageBug?.start(on: cluster)
         machine.server = ActorServerView(cluster, raft)
         let task = Task(executorPreference: machine.system.taskExecutor) { [weak self, setUp = world.setUp] in
             guard !Task.isCancelled else { return }

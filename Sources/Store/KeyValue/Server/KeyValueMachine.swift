@@ -1,4 +1,3 @@
-import ConclaveFaultSites
 package import ConclaveRaft
 import Dispatch
 import Synchronization
@@ -94,7 +93,7 @@ package struct KeyValueMachine: StateMachine, CommandStamper {
         try read { try reader.take($0) }
         store = try reader.finish()
         board.probe?.restored(store)
-        if !PlantedBug.skipsMessages.fires { board.listener?.eventsWereSkipped() }
+        board.listener?.eventsWereSkipped()
         board.publish(store)
     }
 
@@ -137,10 +136,7 @@ package struct KeyValueMachine: StateMachine, CommandStamper {
         let now = store.pairs.deadlines.count == 0 ? nil : board.clock.now
         store.prefetch(for: query)
         for read in query {
-            if let now, store.dependsOnExpiry(read, now: now) {
-                if PlantedBug.expiresByOwnClock.fires, answers.isEmpty, case .get = read { return [.null] }
-                break
-            }
+            if let now, store.dependsOnExpiry(read, now: now) { break }
             let answer = store.answer(read, now: now ?? 0)
             let memoryBytes = answer.memoryBytes
             let isTooLong = memoryBytes > ClientLimits.replyBytes && !answer.holds(atMost: ClientLimits.replyBytes)
@@ -148,7 +144,7 @@ package struct KeyValueMachine: StateMachine, CommandStamper {
             sizeBytes += memoryBytes + store.effortBytes(of: read)
             if sizeBytes >= Self.answerBytes { break }
         }
-        return answers
+        return board.probe?.willAnswer(query, with: answers) ?? answers
     }
 
     private static let answerBytes = 1 << 20

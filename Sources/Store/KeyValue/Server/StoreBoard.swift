@@ -50,7 +50,7 @@ package final class StoreBoard: Sendable {
 
     var listener: (any StoreListener)? { state.withLock { $0.listener } }
 
-    /// Call this at most once.
+    /// A store keeps its first listener, so a later one must forward to that.
     func listen(_ listener: any StoreListener) { state.withLock { $0.listener = listener } }
 
     /// Returns the first deadline, and whether the log's time has passed it. Wakes `expirer` if an earlier one appears.

@@ -24,7 +24,5 @@ struct RunningJobKind: Sendable {
     let name: ClusterName
     let input: any (Codable & Sendable).Type
     let json: JobJSON
-    /// Only for `PlantedBug.earlyJob`. The work may refer to the cluster, which must not keep it for ever.
-    let code: JobCode?
     var supervisor: ActorRef<Never>?
 }

@@ -1,5 +1,4 @@
 import ConclaveClusterState
-import ConclaveFaultSites
 import Synchronization
 
 extension Turn {
@@ -28,7 +27,6 @@ extension Turn {
         let trace = cluster?.registry.options.instrument?.boundedTrace ?? ""
         let job = StoredJob(try id.stored, bytes: bytes, trace: Array(trace.utf8), cancellation: cancellation ?? [])
         try add(.startJob(job))
-        if PlantedBug.earlyJob.fires { cluster?.startBeforeCommit(job) }
         return id
     }
 

@@ -1,6 +1,5 @@
 import Conclave
 import ConclaveClusterState
-import ConclaveFaultSites
 import ConclaveRaft
 
 // Connects `OwnerCore` to the replica, the log, the runners and the clocks.
@@ -17,7 +16,7 @@ extension DurableOwner {
             let owner = context.myself
             let query = DurableQuery { owner.send(.checked(check.number, check.results(in: $0))) }
             // The replica of a server that runs alone has each command that was ever answered.
-            if local.runsAlone || PlantedBug.uncheckedRead.fires { return replica.read(query) }
+            if local.runsAlone { return replica.read(query) }
             replica.raft.read(QueryCompletion<ClusterMachine>(.durable(query)) { _ in })
         case .offer(let kind, let memberEpoch, let fields):
             let owner = context.myself
@@ -93,14 +92,12 @@ extension LocalReplica {
 }
 
 extension KindRegistry {
-    var enforcedRetention: RequestRetention? { PlantedBug.lateCall.fires ? nil : requestRetention }
-
     func ownerSettings(on local: LocalServer) -> OwnerSettings {
         OwnerSettings(
             own: local.own,
             times: local.times,
-            isOnlyReplica: local.runsAlone || PlantedBug.askFirst.fires,
-            retention: enforcedRetention,
+            isOnlyReplica: local.runsAlone,
+            retention: requestRetention,
             gateLimit: options.gateLimit,
             inboxLimit: options.inboxLimit,
             idleTicks: options.idleTicks

@@ -107,9 +107,10 @@ struct DurableOwner: Behavior {
         case .wakes(let wakes): core.noteWakes(wakes)
         case .loaded(let actors): for (slot, loaded) in actors { core.loaded(slot, loaded, at: time) }
         case .rooms(let rooms): core.endWaits(rooms, at: time.now)
-        case .ran(let runner, let runnerState): if let result = runners.finished(runner, runnerState) { ran(result) }
+        case .ran(let runner, let runnerState):
+            if let result = runners.finished(runner, runnerState) { core.ran(result, at: time.now) }
         case .runnerEnded(let runnerState, let reason):
-            if let result = runners.ended(runnerState, reason) { ran(result) }
+            if let result = runners.ended(runnerState, reason) { core.ran(result, at: time.now) }
         case .proposed(let lane, let result): core.proposed(lane: lane, result, at: time.now)
         case .checked(let number, let results): core.checked(number, results, at: time.now)
         case .remote(let event): if case .lost(let server, _) = event { core.connectionLost(to: server) }
@@ -176,12 +177,6 @@ struct DurableOwner: Behavior {
     private mutating func readClocks() {
         time = replica.ownerTime
         if PlantedBug.ownClock.fires { useOwnClock() }
-    }
-
-    private mutating func ran(_ result: TurnBatch.Result) {
-        if PlantedBug.earlyReply.fires { replyBeforeCommit(result.turns) }
-        if PlantedBug.sendOutsideCommit.fires { return ranWithSeparateSends(result) }
-        core.ran(result, at: time.now)
     }
 
     private mutating func performEffects(_ context: borrowing Context<Message>) {

@@ -7,7 +7,7 @@ struct OwnerSettings {
     let own: ServerProcess
     let times: LeaseTimes
     /// Whether the server runs alone. No caller then learns of a send before the owner, so the log need not check.
-    let isOnlyReplica: Bool
+    var isOnlyReplica: Bool
     /// Nil if no call is too old for its request id.
     var retention: RequestRetention?
     /// See `DurableOptions` for these three.

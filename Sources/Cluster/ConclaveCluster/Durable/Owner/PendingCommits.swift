@@ -37,7 +37,7 @@ struct PendingCommits {
     private var toCommit: ArraySlice<Gates.Slot> = []
     private var toCheck: [Gates.Slot] = []
     private var lanes = [Batch?](repeating: nil, count: DurableLimit.lanes)
-    private var checks: [(check: ReadCheck, askedAt: Nanoseconds)] = []
+    private(set) var checks: [(check: ReadCheck, askedAt: Nanoseconds)] = []
     private var lastNumber: UInt64 = 0
 
     init(_ settings: OwnerSettings) { self.settings = settings }

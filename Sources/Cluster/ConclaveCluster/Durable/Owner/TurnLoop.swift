@@ -166,8 +166,7 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         if let saved { held.steps.append(.save(saved)) }
         if turn.isDeleted { held.steps.append(.delete) }
         if let request = held.call?.request {
-            let deadline =
-                cluster.registry.enforcedRetention?.commitDeadline(of: request, at: cluster.replica.ownerTime) ?? 0
+            let deadline = cluster.registry.requestRetention.commitDeadline(of: request, at: cluster.replica.ownerTime)
             held.steps.append(.remember(request.id, answer: outcome.stored, digest: request.digest, deadline: deadline))
         }
         held.outcome = outcome

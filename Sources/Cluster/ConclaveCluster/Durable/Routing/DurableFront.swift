@@ -1,6 +1,5 @@
 import Conclave
 import ConclaveClusterState
-import ConclaveFaultSites
 import ConclaveRemote
 
 /// The actor behind the reference that `host` returns. Encodes each message and passes it to the router.
@@ -88,7 +87,7 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
 
     /// When the last of the asks times out, and how long that is from now.
     private func expiry(of replies: [any CallerReply]) -> (at: Nanoseconds, remaining: Nanoseconds) {
-        guard !replies.isEmpty, !PlantedBug.lateCall.fires else { return (.max, .max) }
+        guard !replies.isEmpty else { return (.max, .max) }
         let remaining = replies.reduce(0) { max($0, Nanoseconds($1.remainingTime)) }
         return (remaining < Call.longestTime ? local.now + remaining : .max, remaining)
     }

@@ -1,6 +1,5 @@
 import Conclave
 import ConclaveClusterState
-import ConclaveFaultSites
 import ConclaveRemote
 import RaftCore
 
@@ -165,7 +164,7 @@ struct DurableRouter: Behavior {
     }
 
     private func isAbandoned(_ pending: PendingCall) -> Bool {
-        !pending.replies.isEmpty && pending.isAbandoned(at: local.now) && !PlantedBug.lateCall.fires
+        !pending.replies.isEmpty && pending.isAbandoned(at: local.now)
     }
 
     // MARK: Effects

@@ -11,8 +11,8 @@ struct PendingCall: Sendable {
         case sendWhenRoom, offer
     }
 
-    let call: Call
-    let replies: [any CallerReply]
+    var call: Call
+    var replies: [any CallerReply]
     let type: Any.Type
     let share: CallBudget.Share
     /// A caller of `sendWhenRoom` waits until it is released. An offered call keeps its reservation here.

@@ -18,4 +18,5 @@ package struct DurableHooks: Sendable {
     package var countedBytes: (@Sendable (Int) -> Int)?
     package var witness: (any DurableWitness)?
     package var tableBug: TableBug?
+    package var messageBug: MessageBug?
 }

@@ -1,5 +1,3 @@
-import ConclaveFaultSites
-
 /// The limits of feeds. Only simulations change them, for all servers alike.
 package struct FeedLimits: Sendable {
     /// How long the record of a deletion stays: 40 days. A change needs a new `StoredVersion`.
@@ -81,7 +79,6 @@ package struct Feed: Sendable {
         gaps.end(before: stamp)
         changedAt = stamp
         if let old = change.old { removeRecent(actor.key, at: old.turnAt) } else { removeDeletion(of: actor) }
-        if change.new == nil, PlantedBug.missedDeletion.fires { return }
         addRecent(KeyChange(place: Timed(time: stamp, value: actor.key), state: change.new), limits)
         guard change.new == nil else { return }
         addDeletion(of: actor, at: stamp)

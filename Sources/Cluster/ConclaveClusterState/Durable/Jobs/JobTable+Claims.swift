@@ -1,4 +1,3 @@
-import ConclaveFaultSites
 import RaftCore
 
 // Which process gets which job, and what its reports do. A process gets claims only in its own commands, which prove
@@ -42,7 +41,7 @@ extension JobTable {
             guard let job = due.min(by: { $0.standing < $1.standing })?.job else { return }
             if let record = self[job.id] { kinds[kind]?.endTurnOfOtherRetries(after: record, counter: &counter) }
             let token = next()
-            change(job.id, endsTurn: !PlantedBug.unfairJobs.fires) {
+            change(job.id, endsTurn: true) {
                 $0.state = .running(JobClaim(holder: process, token: token, grantedAt: now, takesSlot: $0.needsSlot))
                 if $0.needsSlot { $0.attempts += 1 }
                 if !$0.history.hungOn.isEmpty { $0.history.hungOn.removeAll { !runners.map(\.process).contains($0) } }

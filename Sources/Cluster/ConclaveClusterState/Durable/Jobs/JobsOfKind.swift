@@ -1,4 +1,3 @@
-import ConclaveFaultSites
 import RaftCore
 
 /// The runners of one kind of job, and the indexes from which they get their jobs. A pure value.
@@ -120,7 +119,6 @@ package struct JobsOfKind: Sendable {
     }
 
     mutating func addRunning(_ change: Int, of starter: ActorKey) {
-        if PlantedBug.unfairJobs.fires { return }
         let count = (running[starter] ?? 0) + change
         running[starter] = count > 0 ? count : nil
         var index = queues.startIndex

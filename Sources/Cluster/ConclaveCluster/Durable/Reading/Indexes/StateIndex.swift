@@ -1,5 +1,4 @@
 import ConclaveClusterState
-import ConclaveFaultSites
 
 /// One index of one server. A value that runs no code of the program.
 ///
@@ -67,7 +66,7 @@ struct StateIndex: Sendable {
         if change.new == nil { noteEntries(0, of: key) }
         if load?.shard == shard { load?.changedKeys.insert(key) }
         if let old = change.old, !removePending(key, in: shard), !removeRemembered(key) {
-            if let new = change.new, definition.haveEqualFields(old, new) || PlantedBug.staleIndex.fires { return }
+            if let new = change.new, definition.haveEqualFields(old, new) { return }
             for entry in (try? definition.storedEntries(of: (key, old)).get()) ?? [] { remove(entry) }
         }
         if let new = change.new {
