@@ -116,12 +116,12 @@ package struct FaultDriver: Sendable {
         return true
     }
 
-    /// Schedules a later part of a surprise. The story has told the surprise, and gets no further line.
-    package func completeSurprise(at time: UInt64, _ change: @escaping @Sendable () -> Void) {
+    /// Schedules a later part of a surprise. The story gets `text` as its only line, or none.
+    package func completeSurprise(at time: UInt64, telling text: String?, _ change: @escaping @Sendable () -> Void) {
         world.at(time) {
             tell {
                 change()
-                return nil
+                return text
             }
         }
     }

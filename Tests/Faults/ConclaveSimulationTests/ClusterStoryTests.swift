@@ -68,6 +68,25 @@ private struct Submitter: AsyncBehavior {
         }
     }
 
+    @Test("the end of an aimed partition is told, because it also ends other faults")
+    func aimedRepair() throws {
+        for seed in 0..<20 as Range<UInt64> {
+            var configuration = Simulation.Configuration()
+            configuration.traceCapacity = 100_000
+            let simulation = Simulation(seed: seed, configuration)
+            let cluster = try SimulatedCluster(simulation, nodes: 3) { _ in JobList() }
+            cluster.injectFaults(for: .seconds(3))
+            // Faults may fail a command.
+            try simulation.run { for _ in 0..<20 { _ = try? await cluster.submit("job", to: NodeID(1)) } }
+            try simulation.advance(by: .seconds(3))
+            let text = "\(simulation.trace)"
+            let partitions = text.ranges(of: "is cut off for").count
+            #expect(text.ranges(of: "all links of node-").count == partitions)
+            if partitions > 0 { return }
+        }
+        Issue.record("no seed has aimed a partition at the leader")
+    }
+
     @Test("a message keeps its line breaks, and the report its length")
     func lineBreaks() {
         #expect(report { $0.fail("one\ntwo\n") }.hasPrefix("Run 1 failed: one\n  | two\n"))

@@ -60,7 +60,9 @@ final class AimedFaults<Machine: StateMachine>: Sendable {
         let others = cluster.nodes.filter { $0 != leader }
         let cuts = [Fault.isolate(leader)] + others.map { .disconnect(leader, $0) }
         inject(cuts + (pauses ? [.pause(leader, length)] : []), after: .zero, in: period)
-        inject(others.map { .healLinks(leader, $0) }, after: length, in: period)
+        // This also ends other faults of these links, so the story must tell it.
+        let repair = "all links of \(cluster.name(leader)) heal"
+        inject(others.map { .healLinks(leader, $0) }, after: length, in: period, telling: repair)
     }
 
     /// Called when a node has applied a command of its own client. May kill the node.
@@ -77,8 +79,8 @@ final class AimedFaults<Machine: StateMachine>: Sendable {
     private var currentPeriod: Period? { state.withLock { $0.period }.flatMap { world.now < $0.end ? $0 : nil } }
 
     /// A fault cannot begin within the step that offers it.
-    private func inject(_ faults: [Fault], after delay: Duration, in period: Period) {
-        period.driver.completeSurprise(at: world.now + delay.nanoseconds) {
+    private func inject(_ faults: [Fault], after delay: Duration, in period: Period, telling text: String? = nil) {
+        period.driver.completeSurprise(at: world.now + delay.nanoseconds, telling: text) {
             guard let cluster = period.cluster else { return }
             for fault in faults {
                 // The test may have killed the node meanwhile.
