@@ -84,6 +84,8 @@ private func runOptions(_ options: SimulateOptions, _ plan: FaultPlan?) -> RaftR
     run.faultPhase = .milliseconds(Int64(60_000 * options.minutes))
     run.plan = plan
     run.hasWrongClocks = true
+    // The times of a written plan assume the default timeouts.
+    run.drawsSettings = plan == nil && !options.workload.isActorCluster
     run.isRepeated = options.isRepeated
     return run
 }

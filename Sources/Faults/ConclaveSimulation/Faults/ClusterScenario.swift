@@ -17,6 +17,8 @@ package struct ClusterScenario: Hashable, Sendable {
     package var nodes: Int
     package var faultPhase: Duration
     package var clients: Int
+    /// See `RaftRunOptions.drawsSettings`. The text then has `settings=seed`.
+    package var drawsSettings: Bool
     /// The text names it unless it is `register`.
     package var workload: WorkloadKind
     /// The name of the bug planted in the servers.
@@ -30,6 +32,7 @@ package struct ClusterScenario: Hashable, Sendable {
         nodes = options.nodes
         faultPhase = options.faultPhase
         clients = options.clients
+        drawsSettings = options.drawsSettings
         workload = options.workload.kind
         self.planted = planted
         plan = options.plan ?? RaftSimulation.plan(seed: seed, options)
@@ -42,6 +45,7 @@ package struct ClusterScenario: Hashable, Sendable {
         options.nodes = nodes
         options.faultPhase = faultPhase
         options.clients = clients
+        options.drawsSettings = drawsSettings
         options.plan = plan
         return options
     }
@@ -53,6 +57,7 @@ extension ClusterScenario: CustomStringConvertible {
     package var description: String {
         var text = verdict.map { "# \($0)\n" } ?? ""
         text += "> cluster \(nodes) seed=\(seed) milliseconds=\(faultPhase.milliseconds)"
+        if drawsSettings { text += " settings=seed" }
         text += (clients == RaftRunOptions().clients ? "" : " clients=\(clients)") + "\n"
         if workload != .register { text += "> workload \(workload.rawValue)\n" }
         if let planted { text += "> plant \(planted)\n" }
@@ -140,6 +145,9 @@ extension ClusterScenario: CustomStringConvertible {
             case "seed": seed = try number(in: 0...UInt64.max)
             case "milliseconds": faultPhase = .milliseconds(try number(in: 0...86_400_000))
             case "clients": clients = Int(try number(in: 1...100))
+            case "settings":
+                guard value == "seed" else { throw TextError(line: line, "write settings=seed, or leave it out") }
+                drawsSettings = true
             default: throw TextError(line: line, "'> cluster' has no setting '\(name.excerpt)'")
             }
         }

@@ -35,7 +35,10 @@ package struct RaftRunOptions: Sendable {
     /// The number of clients, each with one open call; 4 by default. Every second one uses a session.
     package var clients = 4
     package var keys = 3
-    /// Clock drift that lease reads tolerate, in percent. Nil, the default, disables leases.
+    /// Whether the seed chooses the read mode, the times (with `linkPatience`) and the limits of Raft, as in a search.
+    /// Actor clusters ignore it.
+    package var drawsSettings = false
+    /// Clock drift that lease reads tolerate, in percent. With nil, the default, only `drawsSettings` enables leases.
     package var leaseDriftPercent: Int?
     /// How fast each server's clock runs relative to true time, in ppm, by place; 0 if missing.
     package var clocksPartsPerMillion: [Int] = []

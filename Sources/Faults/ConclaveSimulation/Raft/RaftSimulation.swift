@@ -61,7 +61,7 @@ extension ClusterWorkload {
         let nodes = (1...options.nodes).map { NodeID(UInt64($0)) }
         var knobs = FaultKnobs(options.profile, using: &random)
         // Leases need clocks within the promised drift. `options.clocksPartsPerMillion` sets their rates instead.
-        if options.leaseDriftPercent != nil {
+        if options.nodeOptions(seed: seed).leaseReadDriftPercent != nil {
             knobs.weights[.clockRate] = 0
             knobs.weights[.clockJump] = 0
         }

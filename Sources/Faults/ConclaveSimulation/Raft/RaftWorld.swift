@@ -25,9 +25,10 @@ final class RaftWorld<Workload: ClusterWorkload>: Sendable {
 
     /// The caller injects the faults of `plan`.
     init(_ simulation: Simulation, _ options: RaftRunOptions, plan: FaultPlan) throws {
+        var nodeOptions = options.nodeOptions(seed: simulation.seed)
         site = ClusterSite(
             simulation,
-            linkPatience: options.linkPatience,
+            linkPatience: options.drawsSettings ? nodeOptions.consensus.linkPatience : options.linkPatience,
             faultInjection: options.faultInjection,
             wrapDisk: options.wrapDisk
         )
@@ -42,9 +43,6 @@ final class RaftWorld<Workload: ClusterWorkload>: Sendable {
                 clocks: clocks
             )
         )
-        var nodeOptions = RaftNodeOptions.simulated
-        nodeOptions.leaseReadDriftPercent = options.leaseDriftPercent
-        nodeOptions.scaleSnapshots(seed: simulation.seed, entries: 40, growingFrom: 10, entryBytes: 4)
         Workload.configure(&nodeOptions)
         self.nodeOptions = nodeOptions
         let ids = site.withRecord { $0.found(servers: options.nodes) }
