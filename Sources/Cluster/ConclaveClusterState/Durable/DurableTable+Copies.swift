@@ -2,10 +2,8 @@
 extension DurableTable {
     struct Sharing: Sendable {
         fileprivate var states = SharedValues()
-        fileprivate var inboxes = SharedValues()
-        fileprivate var requests = SharedValues()
-        /// A changed inbox still shares its messages. This has the bytes of those that were not removed yet.
-        fileprivate var messageBytes: [ActorKey: Int] = [:]
+        var inboxes = SharedValues()
+        var requests = SharedValues()
 
         var isShared: Bool { states.isShared }
     }
@@ -20,7 +18,6 @@ extension DurableTable {
         sharing.states.setShared(isShared)
         sharing.inboxes.setShared(isShared)
         sharing.requests.setShared(isShared)
-        sharing.messageBytes = [:]
         jobs.sharing.setShared(isShared)
     }
 
@@ -42,25 +39,25 @@ extension DurableTable {
             + jobs.sharing.sharedBytes(of: started, { _ in 0 }, shardBytes: jobs.tableBytes)
     }
 
-    /// `sizeBytes` already includes a copy of each dictionary of states.
-    mutating func release(_ old: StoredState?, of actor: ActorKey) {
-        sharing.states.release(actor, bytes: MemoryCost.array(old?.bytes.count ?? 0), shardBytes: 0)
+    /// `sizeBytes` includes the copy's slot for each state, until the state is deleted.
+    mutating func release(_ old: StoredState?, of actor: ActorKey, isDeleted: Bool) {
+        let slotBytes = isDeleted && old != nil ? MemoryCost.slot(StoredState.self, for: actor.key) : 0
+        sharing.states.release(actor, bytes: MemoryCost.array(old?.bytes.count ?? 0) + slotBytes, shardBytes: 0)
     }
 
-    mutating func releaseRequests(of actor: ActorKey) {
-        sharing.requests.release(actor, bytes: requestBytes(of: actor), shardBytes: requestBytes(in: actor.shard))
+    /// Call this before the requests of an actor change. Returns the bytes of their answers.
+    mutating func releaseRequests(of actor: ActorKey) -> Int {
+        let answerBytes = requests(of: actor)?.answerBytes ?? 0
+        if sharing.requests.release(actor, bytes: requestBytes(of: actor), shardBytes: requestBytes(in: actor.shard)) {
+            sharing.requests.elementBytes[actor] = answerBytes
+        }
+        return answerBytes
     }
 
     mutating func releaseInbox(of actor: ActorKey) {
         guard sharing.inboxes.release(actor, bytes: inboxBytes(of: actor), shardBytes: inboxBytes(in: actor.shard))
         else { return }
-        sharing.messageBytes[actor] = inbox(of: actor)?.messageBytes
-    }
-
-    mutating func releaseMessages(of actor: ActorKey, bytes: Int) {
-        guard bytes > 0, let sharedBytes = sharing.messageBytes[actor] else { return }
-        sharing.inboxes.replacedBytes += min(bytes, sharedBytes)
-        sharing.messageBytes[actor] = bytes < sharedBytes ? sharedBytes - bytes : nil
+        sharing.inboxes.elementBytes[actor] = inbox(of: actor)?.messageBytes
     }
 
     private func inboxBytes(of actor: ActorKey) -> Int { inbox(of: actor)?.arrayBytes ?? 0 }

@@ -61,10 +61,13 @@ extension DurableTable {
             let hasSurplus = log.count == RequestLog.keptCount + 1
             return (log.memoryBytes(of: actor.key) - before, before == 0, wentBack || hasSurplus)
         }
-        if sharing.isShared { releaseRequests(of: actor) }
+        let answerBytes = sharing.isShared ? releaseRequests(of: actor) : nil
         let (bytes, isFirst, mayExpireEarlier) = add(
             to: &shards[actor.shard, default: Content()].requests[actor.key, default: RequestLog()]
         )
+        if let answerBytes, let keptBytes = requests(of: actor)?.answerBytes {
+            sharing.requests.releaseElements(of: actor, bytes: answerBytes + answer.count - keptBytes)
+        }
         sizeBytes += bytes
         if isFirst { expiries.oldest.add(actor, at: entry.time) }
         if isFirst || mayExpireEarlier { noteExpiry(of: actor) }
@@ -186,10 +189,11 @@ extension DurableTable {
     /// Takes the log out of its dictionary, so that the change does not copy it. Returns nil without a log.
     private mutating func changeRequests<Result>(of actor: ActorKey, _ change: (inout RequestLog) -> Result) -> Result?
     {
-        if sharing.isShared { releaseRequests(of: actor) }
+        let answerBytes = sharing.isShared ? releaseRequests(of: actor) : nil
         guard var log = shards[actor.shard]?.requests.removeValue(forKey: actor.key) else { return nil }
         sizeBytes -= log.memoryBytes(of: actor.key)
         let result = change(&log)
+        if let answerBytes { sharing.requests.releaseElements(of: actor, bytes: answerBytes - log.answerBytes) }
         sizeBytes += log.memoryBytes(of: actor.key)
         expiries.oldest.remove(actor)
         guard let first = log.firstTime else {

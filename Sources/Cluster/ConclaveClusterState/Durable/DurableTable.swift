@@ -447,7 +447,7 @@ package struct DurableTable: Sendable {
             return slots + MemoryCost.array(state.bytes.count)
         }
         let old = exchange(&shards[actor.shard, default: Content()].states[actor.key], with: state)
-        if sharing.isShared { release(old, of: actor) }
+        if sharing.isShared { release(old, of: actor, isDeleted: state == nil) }
         sizeBytes += memoryBytes(state) - memoryBytes(old)
         sizes.followState(of: actor, from: old?.bytes.count, to: state?.bytes.count)
         if state == nil { shards[actor.shard]?.states.shrinkIfSparse() }
@@ -464,7 +464,7 @@ package struct DurableTable: Sendable {
         let count = inbox.count
         let messageBytes = inbox.messageBytes
         let result = change(&inbox)
-        if sharing.isShared { releaseMessages(of: actor, bytes: messageBytes - inbox.messageBytes) }
+        if sharing.isShared { sharing.inboxes.releaseElements(of: actor, bytes: messageBytes - inbox.messageBytes) }
         sizes.followInbox(of: actor, from: count, to: inbox.count)
         if inbox.mail.count != mailCount {
             shards[actor.shard, default: Content()].mailCount += inbox.mail.count - mailCount

@@ -73,9 +73,12 @@ package struct RequestLog: Sendable {
 
     /// What a change copies if another value shares this log.
     var arrayBytes: Int {
-        let answerBytes = answers.count * MemoryCost.element((Int, [UInt8]).self)
-        return 3 * MemoryCost.array(1) + records.bytes.count + 2 * tags.count + 8 * slots.count + answerBytes
+        let elementBytes = answers.count * MemoryCost.element((Int, [UInt8]).self)
+        return 3 * MemoryCost.array(1) + records.bytes.count + 2 * tags.count + 8 * slots.count + elementBytes
     }
+
+    /// What a changed log may still share.
+    var answerBytes: Int { answers.reduce(0) { $0 + $1.answer.count } }
 
     /// An id has about 20 further bytes in `records` and `tags`, and three of `slots`.
     private static func memoryBytes(id: ClusterName) -> Int { (id.count + 20) * 3 / 2 + 24 }

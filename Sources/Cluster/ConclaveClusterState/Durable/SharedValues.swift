@@ -4,12 +4,17 @@
 struct SharedValues: Sendable {
     /// The keys that have changed since the latest copy; nil without a copy. A hash takes a third of a key's memory.
     private var changed: [ShardID: Set<Int>]?
+    /// A changed value may still share its elements, such as messages. These are the bytes of those that remain.
+    var elementBytes: [ActorKey: Int] = [:]
     /// See `CopyCounting.replacedBytes`.
     var replacedBytes = 0
 
     var isShared: Bool { changed != nil }
 
-    mutating func setShared(_ isShared: Bool) { changed = isShared ? [:] : nil }
+    mutating func setShared(_ isShared: Bool) {
+        changed = isShared ? [:] : nil
+        elementBytes = [:]
+    }
 
     /// Call this before a key is added, changed or removed. Returns whether that is its first change.
     @discardableResult
@@ -19,6 +24,13 @@ struct SharedValues: Sendable {
         guard changed?[actor.shard, default: []].insert(actor.key.hashValue).inserted == true else { return false }
         replacedBytes += bytes
         return true
+    }
+
+    /// Call this after elements were removed from a released value.
+    mutating func releaseElements(of actor: ActorKey, bytes: Int) {
+        guard bytes > 0, let sharedBytes = elementBytes[actor] else { return }
+        replacedBytes += min(bytes, sharedBytes)
+        elementBytes[actor] = bytes < sharedBytes ? sharedBytes - bytes : nil
     }
 
     /// What `release` would count for these keys.

@@ -191,7 +191,7 @@ struct Applier<Machine: StateMachine>: Behavior {
         case .copyState(let target): copyState(to: target, context.myself)
         case .resume: preconditionFailure("the applier was resumed without a pause")
         case .awaitRestore:
-            guard copies?.delaysRestore(resume: Self.resumption(of: context.myself)) != true else {
+            if urgentIndex <= applied, copies?.delaysRestore(resume: Self.resumption(of: context.myself)) == true {
                 return pause(before: .awaitRestore)
             }
             restoresDue = 1

@@ -161,7 +161,8 @@ import Testing
         table.setShared(true)
         let announced = try table.copiedBytes(by: batch)
         try commit([("busy", step(-2)), ("busy", step(-3))], to: &table)
-        #expect(announced > 20_000 && table.replacedBytes == announced)
+        let droppedAnswerBytes = sends ? 0 : 2
+        #expect(announced > 20_000 && table.replacedBytes == announced + droppedAnswerBytes)
         #expect(try table.copiedBytes(by: batch) == 0)
     }
 
