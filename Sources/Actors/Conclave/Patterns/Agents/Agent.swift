@@ -151,7 +151,7 @@ extension Agent {
         return try await request(.ask(action), timeout: timeout)
     }
 
-    @inlinable
+    @inlinable @inline(__always)
     func submit(_ action: consuming AgentAction<State>) {
         if ref == nil { return refuse() }
         if ThreadState.current.pointee.sends.held != nil { return hold(action) }

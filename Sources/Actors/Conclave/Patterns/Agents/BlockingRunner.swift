@@ -4,12 +4,18 @@ struct BlockingAction<State: Sendable>: Sendable {
     let reply: Reply<BlockingResult<State>>
 }
 
+/// A class, so that the layout of an `AgentAction` does not depend on `State`.
 @usableFromInline
-struct BlockingResult<State: Sendable>: @unchecked Sendable {
+final class BlockingResult<State: Sendable>: @unchecked Sendable {
     // SAFETY: the runner no longer uses `sends` when it replies.
     let state: State
     /// The agent releases them, after the state can be read.
     let sends: HeldSends
+
+    init(state: State, sends: HeldSends) {
+        self.state = state
+        self.sends = sends
+    }
 }
 
 /// Runs one blocking action at a time on a thread of its own, and returns the state to the agent, which is its parent.
