@@ -47,18 +47,15 @@ extension DispatchScheduler {
         let suspects = lock.withLock { seats.filter(\.isInJob).map { (seat: $0, batches: $0.batches) } }
         if suspects.isEmpty { return }
         Self.watchQueue.asyncAfter(deadline: .now() + Self.longRun) { [weak self] in
-            for (seat, batches) in suspects { self?.replace(seat, ifStillIn: batches) }
+            for (seat, batches) in suspects { self?.replaceInJob(seat, ifStillIn: batches) }
         }
     }
 
-    private func replace(_ seat: Seat, ifStillIn batch: UInt32) {
+    private func replaceInJob(_ seat: Seat, ifStillIn batch: UInt32) {
         var isReplaced = false
         lock.withLock {
             guard seating[seat.index] == .running else { return }
-            seat.thread?.observe { _ in
-                guard seat.batches == batch else { return }
-                isReplaced = replace(seat) { $0.replace(seat.index, reserve: ThreadBudget.take) }
-            }
+            replace(seat, ifStillIn: batch) { isReplaced = $1 }
             if isReplaced { shareItems(of: seat.worker) }
         }
         guard isReplaced, isWorkQueued else { return }
@@ -92,7 +89,7 @@ extension Seat {
     /// Read under the scheduler's lock.
     fileprivate var isInJob: Bool { thread?.pointee.running.load(ordering: .relaxed) == ThreadState.job }
 
-    fileprivate var batches: UInt32 { worker.pointee.batches.load(ordering: .relaxed) }
+    var batches: UInt32 { worker.pointee.batches.load(ordering: .relaxed) }
 
     fileprivate var swiftActorCaller: Unmanaged<ActorCell>? { worker.pointee.swiftActorCaller.load(ordering: .relaxed) }
 

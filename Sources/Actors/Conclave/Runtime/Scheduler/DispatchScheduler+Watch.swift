@@ -114,17 +114,11 @@ extension DispatchScheduler {
             let occupancy = seating[seat.index]
             // Relaxed: only tells whether the thread runs anything.
             if occupancy == .running, let thread = seat.thread, thread.pointee.running.load(ordering: .relaxed) != 0 {
-                let batches = seat.worker.pointee.batches.load(ordering: .relaxed)
+                let batches = seat.batches
                 guard watch.detector.isStuck(seat.index, batches: batches, othersAreStuck: othersAreStuck) else {
                     continue
                 }
-                // Under the lock, so that the thread cannot give its seat back in the meantime.
-                thread.observe { actor in
-                    // The worker may have started another batch in the meantime.
-                    guard seat.worker.pointee.batches.load(ordering: .relaxed) == batches else { return }
-                    let actor = actor ?? seat.observedSwiftActorCaller
-                    found.append((actor, replace(seat) { $0.replace(seat.index, reserve: ThreadBudget.take) }))
-                }
+                replace(seat, ifStillIn: batches) { found.append(($0 ?? seat.observedSwiftActorCaller, $1)) }
             } else if occupancy != .stuck {
                 watch.detector.forget(seat.index)
             }
@@ -143,6 +137,16 @@ extension DispatchScheduler {
         if rescued || !found.isEmpty || isPollingDue.load(ordering: .relaxed) { notifyOfWork() }
         for (actor, isReplaced) in found { onBlocked(BlockedWorker(running: actor, isReplaced: isReplaced)) }
         return !found.isEmpty
+    }
+
+    /// Tries to replace a worker that has not left `batch`, and calls `report` while its thread is observed.
+    ///
+    /// The caller holds the lock, so that the thread cannot give its seat back in the meantime.
+    func replace(_ seat: Seat, ifStillIn batch: UInt32, report: (ActorCell?, _ isReplaced: Bool) -> Void) {
+        seat.thread?.observe { actor in
+            guard seat.batches == batch else { return }
+            report(actor, replace(seat) { $0.replace(seat.index, reserve: ThreadBudget.take) })
+        }
     }
 
     /// Lets another worker take this one's place, unless `change` refuses. The caller holds the lock.
