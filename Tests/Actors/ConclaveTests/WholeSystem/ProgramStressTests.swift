@@ -39,7 +39,7 @@ import Testing
             let instrument = record.program.carriesValues ? record : nil
             let system = ActorSystem(
                 "program",
-                workers: 1 + Int(seed % 3),
+                workers: [1, 2, 3, 16][Int(seed % 4)],
                 instrument: instrument,
                 failureOutput: .none
             )
