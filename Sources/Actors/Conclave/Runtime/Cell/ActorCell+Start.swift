@@ -13,6 +13,7 @@ extension ActorCell {
         let running = thread.pointee.running.load(ordering: .relaxed)
         let incarnation = incarnation
         var frame = StartFrame(incarnation: incarnation, outer: thread.pointee.spawns.innermost, running: running)
+        thread.pointee.worker?.recordSpawn()
         // If an agent's action is spawning this actor, the actor's sends must not be held with the agent's.
         let held = thread.pointee.sends.held
         thread.pointee.sends.held = nil

@@ -34,7 +34,7 @@ extension DispatchScheduler {
         // Relaxed: hints, and only this thread fills its next-slot.
         if hasPoller.load(ordering: .relaxed) {
             lookForEvents(worker)
-            if worker.pointee.nextSlot.load(ordering: .relaxed) != 0 || !worker.pointee.runQueue.isEmpty { return true }
+            if worker.pointee.nextSlot.load(ordering: .relaxed) != 0 || worker.pointee.hasQueuedItems { return true }
         }
         guard spinSlot.open() else { return hasSharedWork }
         for _ in 0..<Self.checksPerYield where !spinSlot.isFilled && !hasSharedWork { conclave_cpu_relax() }

@@ -62,12 +62,14 @@ extension DispatchScheduler {
                 if RunnableCell(header).runBatch() {
                     // Admit waiting work now: with long batches, the periodic check comes too late.
                     if !isUrgent { urgent = takeShared() }
+                    worker.flushSpawnStack()
                     admitWaiting(worker)
                     worker.queue(bits: item.bits)
                 }
             } else if let slot = item.takeSlot() {
                 if let header = slot.redeem(), RunnableCell(header).runBatch() {
                     if !isUrgent { urgent = takeShared() }
+                    worker.flushSpawnStack()
                     admitWaiting(worker)
                     if let ticket = slot.offer(header) { worker.queue(bits: ticket.bits) }
                 }
@@ -130,10 +132,10 @@ extension DispatchScheduler {
                 return item
             }
             nextSlotRuns = 0
-            return worker.pointee.runQueue.pop() ?? takeShared()
+            return worker.takeQueued() ?? takeShared()
         }
         nextSlotRuns = 0
-        return worker.pointee.runQueue.pop() ?? worker.takeNext() ?? takeShared()
+        return worker.takeOldest() ?? worker.takeNext() ?? takeShared()
     }
 
     /// Searches every queue a few times. Afterwards the caller counts as searching, whatever the result.
@@ -161,6 +163,7 @@ extension DispatchScheduler {
         for offset in 1..<max(count, 1) {
             let victim = workers[(thief.pointee.index + offset) % count]
             if let item = thief.pointee.runQueue.steal(from: victim.pointee.runQueue) { return item }
+            if let item = victim.pointee.spawnStack.pop() { return item }
         }
         return nil
     }

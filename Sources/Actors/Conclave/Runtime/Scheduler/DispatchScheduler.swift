@@ -48,10 +48,12 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     private let seatLimit: Int
     /// The maximum number of threads that run actors at a time. Exceeded briefly when a blocked handler resumes.
     let workerCount: Int
-    /// The number of workers that search for work. While it is above 0, no other worker needs waking.
-    let searching = Atomic<Int>(0)
     /// A copy of `seating.awake`, as a hint for the fast path.
     let awake = Atomic<Int>(0)
+    /// Each search writes `searching`, while busy workers read the fields above.
+    private let padding = CacheLine.Padding()
+    /// The number of workers that search for work. While it is above 0, no other worker needs waking.
+    let searching = Atomic<Int>(0)
 
     /// - Parameters:
     ///   - patience: how long a handler may hold its worker before the worker is replaced and reported. Nil: forever.
@@ -133,7 +135,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     @discardableResult
     func shareItems(of worker: WorkerPointer) -> Bool {
         var hasMoved = false
-        while let item = worker.pointee.runQueue.pop() {
+        while let item = worker.pointee.runQueue.pop() ?? worker.pointee.spawnStack.pop() {
             inject(item)
             hasMoved = true
         }
@@ -198,7 +200,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         // Sequentially consistent (see `notifyOfWork`): a thread that queues work later sees the caller's decrement.
         atomicMemoryFence(ordering: .sequentiallyConsistent)
         if hasSharedWork || isPollingDue.load(ordering: .relaxed) { return true }
-        return (0..<seatCount.load(ordering: .acquiring)).contains { !workers[$0].pointee.runQueue.isEmpty }
+        return (0..<seatCount.load(ordering: .acquiring)).contains { workers[$0].pointee.hasQueuedItems }
     }
 
     // MARK: Actors with a thread of their own

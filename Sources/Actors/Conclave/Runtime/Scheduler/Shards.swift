@@ -3,6 +3,11 @@ internal import Synchronization
 enum CacheLine {
     /// Processors fetch cache lines in pairs. Values that are this far apart cause no contention.
     static var pairBytes: Int { 128 }
+
+    /// A stored property of this type keeps the properties before it `pairBytes` away from those after it.
+    struct Padding {
+        private let bytes = SIMD16<UInt64>()
+    }
 }
 
 /// Values on separate cache lines, so that threads can use them without contention. Any thread may use any of them.

@@ -12,7 +12,6 @@ struct WorkerState: ~Copyable {
     @usableFromInline let batches = Atomic<UInt32>(0)
     /// Whether the thread must check in with the scheduler after its batch: it may have been replaced.
     @usableFromInline let needsCheckIn = Atomic<Bool>(false)
-    let runQueue = RunQueue()
     /// How many items batch `wakingBatch` has added to the run queue. Only the worker's own thread accesses it. Atomic
     /// because changing a plain field is an access to the whole struct, which other threads read.
     let wakeCount = Atomic<Int>(0)
@@ -21,6 +20,10 @@ struct WorkerState: ~Copyable {
     let swiftActorCaller = Atomic<Unmanaged<ActorCell>?>(nil)
     /// The last batch whose woken actors avoid the next-slot: see `avoidNextSlot`. Atomic like `wakeCount`.
     @usableFromInline let floodingBatch = Atomic<UInt32>(0)
+    /// The last batch that has spawned an actor. Atomic like `wakeCount`.
+    let spawningBatch = Atomic<UInt32>(0)
+    /// Until this time the spawn stack overtakes the run queue. 0 if the stack is not in use. Atomic like `wakeCount`.
+    let depthFirstEnd = Atomic<UInt64>(0)
     /// The worker's scheduler. Not retained: a scheduler outlives its workers' threads.
     private let owner: Unmanaged<DispatchScheduler>
     @usableFromInline let schedulerID: UInt
@@ -28,12 +31,20 @@ struct WorkerState: ~Copyable {
     /// Whether other threads may empty the next-slot at any time, because no heavy fence can rule out a race.
     let isRescuedAnytime = !DispatchScheduler.canObserveThreads
     let resumeQueues = ResumeQueues()
+    /// Idle workers scan the queues below, while each batch writes the fields above.
+    private let padding = CacheLine.Padding()
+    let runQueue = RunQueue()
+    /// Items that run depth first: see `Worker+DepthFirst.swift`. Invariant: empty if `depthFirstEnd` is 0.
+    let spawnStack = RunQueue()
 
     init(index: Int, scheduler: DispatchScheduler) {
         self.index = index
         owner = Unmanaged.passUnretained(scheduler)
         schedulerID = UInt(bitPattern: ObjectIdentifier(scheduler))
     }
+
+    /// Whether another worker could steal an item.
+    var hasQueuedItems: Bool { !runQueue.isEmpty || !spawnStack.isEmpty }
 
     var scheduler: DispatchScheduler { owner.takeUnretainedValue() }
 
@@ -82,6 +93,7 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
 
     /// Runs an actor after all others that wait for this worker. Called by the worker's own thread.
     func wakeLast(bits: UInt) {
+        flushSpawnStack()
         // Relaxed: only this thread fills the slot.
         let isAlone = pointee.nextSlot.load(ordering: .relaxed) == 0 && pointee.runQueue.isEmpty
         if isAlone { wakeNext(bits: bits) } else { queue(bits: bits) }
@@ -90,7 +102,8 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
     @usableFromInline @inline(never)
     func displaceNext(by woken: UInt) {
         let displaced = pointee.nextSlot.exchange(woken, ordering: .acquiringAndReleasing)
-        if displaced != 0 { queue(bits: displaced) }
+        guard displaced != 0 else { return }
+        if hasSpawned { queueDepthFirst(WorkItem(bits: displaced)) } else { queue(bits: displaced) }
     }
 
     /// Adds an item to the end of the run queue and wakes an idle worker. Called by the worker's own thread.
@@ -104,8 +117,8 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
         pointee.withScheduler { $0.notifyOfWork() }
     }
 
-    /// Counts an item that the current batch has added to the run queue. Relaxed: see `wakeCount`.
-    private func noteWake() {
+    /// Counts an item that the current batch has queued. Relaxed: see `wakeCount`.
+    func noteWake() {
         let batch = pointee.batches.load(ordering: .relaxed)
         let isFirst = batch != pointee.wakingBatch.load(ordering: .relaxed)
         if isFirst { pointee.wakingBatch.store(batch, ordering: .relaxed) }
@@ -160,87 +173,5 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
         guard pointee.nextSlot.load(ordering: .relaxed) != 0 else { return nil }
         let bits = pointee.nextSlot.exchange(0, ordering: .acquiring)
         return bits == 0 ? nil : WorkItem(bits: bits)
-    }
-}
-
-/// A bounded ring. Its owner adds and takes items in order. Other workers steal half of them at a time.
-///
-/// The scheme is that of Go's scheduler (runtime/proc.go, runqput and runqgrab). `head` moves only by compare-exchange,
-/// so a thief fails and retries if the items that it copied were taken or overwritten.
-struct RunQueue: ~Copyable {
-    static let capacity: UInt32 = 256
-
-    private let head = Atomic<UInt32>(0)
-    private let tail = Atomic<UInt32>(0)
-    private let slots: UnsafeMutablePointer<Atomic<UInt>>
-
-    init() {
-        slots = .allocate(capacity: Int(Self.capacity))
-        for slot in 0..<Int(Self.capacity) { (slots + slot).initialize(to: Atomic(0)) }
-    }
-
-    deinit { slots.deallocate() }
-
-    private func slot(_ position: UInt32) -> UnsafeMutablePointer<Atomic<UInt>> {
-        slots + Int(position % Self.capacity)
-    }
-
-    var isEmpty: Bool { head.load(ordering: .acquiring) == tail.load(ordering: .acquiring) }
-
-    /// For the owner only. Relaxed: other threads can only make more room.
-    var hasRoom: Bool { tail.load(ordering: .relaxed) &- head.load(ordering: .relaxed) < Self.capacity }
-
-    /// Adds an item. Returns false if the ring is full. Called by the owner only.
-    func push(_ item: WorkItem) -> Bool {
-        let end = tail.load(ordering: .relaxed)
-        guard end &- head.load(ordering: .acquiring) < Self.capacity else { return false }
-        slot(end).pointee.store(item.bits, ordering: .relaxed)
-        // Releasing: a thief that sees the new tail also sees the slot and what the item's last holder wrote.
-        tail.store(end &+ 1, ordering: .releasing)
-        return true
-    }
-
-    /// Takes the oldest item. Any thread may call this.
-    func pop() -> WorkItem? {
-        var start = head.load(ordering: .acquiring)
-        // Acquiring: see `push`. Reload `tail` on each retry, because `start` may have passed its old value.
-        while start != tail.load(ordering: .acquiring) {
-            let bits = slot(start).pointee.load(ordering: .relaxed)
-            let (taken, now) = head.compareExchange(
-                expected: start,
-                desired: start &+ 1,
-                ordering: .acquiringAndReleasing
-            )
-            if taken { return WorkItem(bits: bits) }
-            start = now
-        }
-        return nil
-    }
-
-    /// Moves half of `victim`'s items here and returns one. Called by the owner while this queue is empty.
-    func steal(from victim: borrowing RunQueue) -> WorkItem? {
-        let ownEnd = tail.load(ordering: .relaxed)
-        while true {
-            let start = victim.head.load(ordering: .acquiring)
-            let end = victim.tail.load(ordering: .acquiring)
-            let available = end &- start
-            if available == 0 { return nil }
-            let count = available - available / 2
-            if count > Self.capacity / 2 { continue }  // head and tail were read at different times
-            for position in 0..<count {
-                let bits = victim.slot(start &+ position).pointee.load(ordering: .relaxed)
-                slot(ownEnd &+ position).pointee.store(bits, ordering: .relaxed)
-            }
-            let moved = victim.head.compareExchange(
-                expected: start,
-                desired: start &+ count,
-                ordering: .acquiringAndReleasing
-            ).exchanged
-            if moved {
-                let last = slot(ownEnd &+ (count - 1)).pointee.load(ordering: .relaxed)
-                tail.store(ownEnd &+ (count - 1), ordering: .releasing)
-                return WorkItem(bits: last)
-            }
-        }
     }
 }

@@ -1,0 +1,59 @@
+// Runs a tree of actors depth first, so that few of its actors are alive at a time.
+//
+// Only the worker's own thread calls these methods, so their accesses are relaxed.
+
+internal import ConclavePlatform
+internal import Synchronization
+
+extension UnsafeMutablePointer where Pointee == WorkerState {
+    /// If a batch queues more items than this, they all run in order.
+    private static var fanOutLimit: Int { 16 }
+
+    func recordSpawn() { pointee.spawningBatch.store(pointee.batches.load(ordering: .relaxed), ordering: .relaxed) }
+
+    /// Whether the current batch has spawned an actor.
+    var hasSpawned: Bool { pointee.spawningBatch.load(ordering: .relaxed) == pointee.batches.load(ordering: .relaxed) }
+
+    /// Like `queue`, for a batch that has spawned an actor.
+    @inline(never)
+    func queueDepthFirst(_ item: WorkItem) {
+        conclave_enter_section()  // see `queue`
+        defer { conclave_leave_section() }
+        noteWake()
+        if pointee.depthFirstEnd.load(ordering: .relaxed) == 0 {
+            pointee.depthFirstEnd.store(MonotonicClock.now + BatchLimit.nanoseconds, ordering: .relaxed)
+        }
+        if pointee.wakeCount.load(ordering: .relaxed) > Self.fanOutLimit || !pointee.spawnStack.push(item) {
+            flushSpawnStack()
+            push(item)
+        }
+        pointee.withScheduler { $0.notifyOfWork() }
+    }
+
+    /// Takes the newest item of the spawn stack until its time is up, and otherwise the oldest of the run queue.
+    @inline(__always)
+    func takeQueued() -> WorkItem? {
+        let end = pointee.depthFirstEnd.load(ordering: .relaxed)
+        if end == 0 { return pointee.runQueue.pop() }
+        if MonotonicClock.now < end, let item = pointee.spawnStack.popNewest() { return item }
+        return takeOldest()
+    }
+
+    /// Gives the run queue its turn. Nothing else renews the time of the spawn stack.
+    @inline(never)
+    func takeOldest() -> WorkItem? {
+        flushSpawnStack()
+        pointee.depthFirstEnd.store(0, ordering: .relaxed)
+        return pointee.runQueue.pop()
+    }
+
+    /// Moves the items of the spawn stack to the end of the run queue, oldest first.
+    func flushSpawnStack() {
+        if pointee.spawnStack.isEmpty { return }
+        conclave_enter_section()  // see `queue`
+        defer { conclave_leave_section() }
+        while let item = pointee.spawnStack.pop() { push(item) }
+        // A worker that parked meanwhile may have missed an item that was between the two queues.
+        pointee.withScheduler { $0.notifyOfWork() }
+    }
+}
