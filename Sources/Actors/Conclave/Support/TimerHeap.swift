@@ -3,7 +3,8 @@ class TimerEntry: @unchecked Sendable {
     // SAFETY: the variables are only accessed by the collection that holds the entry, under its owner's lock. So they
     // need no exclusivity checks.
     @exclusivity(unchecked) final var deadline: UInt64 = 0
-    @exclusivity(unchecked) fileprivate final var position: Int?
+    /// Only 32 bits, because each keyed actor has an entry.
+    @exclusivity(unchecked) fileprivate final var position: UInt32?
     /// See `RecentTimers`.
     @exclusivity(unchecked) final var recentSlot: UInt8 = 0
 
@@ -30,6 +31,7 @@ struct TimerHeap {
     mutating func insert(_ entry: TimerEntry, deadline: UInt64) {
         precondition(entry.position == nil, "a timer entry was inserted twice")
         entry.deadline = deadline
+        entry.position = UInt32(entries.count)
         entries.append(entry)
         siftUp(entries.count - 1)
     }
@@ -37,14 +39,12 @@ struct TimerHeap {
     /// Returns false if the entry is not in the heap, because it has fired or was removed.
     @discardableResult
     mutating func remove(_ entry: TimerEntry) -> Bool {
-        guard let position = entry.position else { return false }
+        guard let position = entry.position.map({ Int($0) }) else { return false }
+        precondition(position < entries.count, "a timer entry is in another heap")
+        swap(position, entries.count - 1)
+        entries.removeLast()
         entry.position = nil
-        let last = entries.removeLast()
-        if last !== entry {
-            place(last, at: position)
-            siftUp(position)
-            siftDown(last.position.unsafelyUnwrapped)
-        }
+        if position < entries.count { siftDown(siftUp(position)) }
         if entries.capacity > 1024, entries.count < entries.capacity / 8 { entries = entries.map(\.self) }
         return true
     }
@@ -55,34 +55,39 @@ struct TimerHeap {
         return first
     }
 
-    private mutating func place(_ entry: TimerEntry, at position: Int) {
-        entries[position] = entry
-        entry.position = position
+    /// Unlike an assignment, this changes no reference count.
+    @inline(__always)
+    private mutating func swap(_ first: Int, _ second: Int) {
+        entries.withUnsafeMutableBufferPointer { entries in
+            // SAFETY: the callers pass positions of entries.
+            entries.swapAt(first, second)
+            entries[first].position = UInt32(first)
+            entries[second].position = UInt32(second)
+        }
     }
 
-    private mutating func siftUp(_ start: Int) {
+    /// Returns the entry's new position.
+    @discardableResult
+    private mutating func siftUp(_ start: Int) -> Int {
         var position = start
-        let entry = entries[position]
         while position > 0 {
             let parent = (position - 1) / 2
-            if entries[parent].deadline <= entry.deadline { break }
-            place(entries[parent], at: position)
+            if entries[parent].deadline <= entries[position].deadline { break }
+            swap(parent, position)
             position = parent
         }
-        place(entry, at: position)
+        return position
     }
 
     private mutating func siftDown(_ start: Int) {
         var position = start
-        let entry = entries[position]
         while true {
             var child = 2 * position + 1
             if child >= entries.count { break }
             if child + 1 < entries.count, entries[child + 1].deadline < entries[child].deadline { child += 1 }
-            if entry.deadline <= entries[child].deadline { break }
-            place(entries[child], at: position)
+            if entries[position].deadline <= entries[child].deadline { break }
+            swap(child, position)
             position = child
         }
-        place(entry, at: position)
     }
 }
