@@ -74,7 +74,7 @@ extension Context {
         _ message: @escaping (Result<Value, any Error>) -> Message
     ) -> PendingAsk {
         let writer = PipedAsk.writer(message)
-        let promise = PipedAsk(
+        let promise = PipedAsk.open(
             from: incarnation,
             asking: target.cell,
             holds: holds,
@@ -94,7 +94,7 @@ extension Context {
 /// An actor's ask, for `Context.cancel`.
 public struct PendingAsk: @unchecked Sendable {
     // SAFETY: only the asker's own context uses the promise.
-    let promise: PipedAsk
+    @usableFromInline let promise: PipedAsk
 
-    @usableFromInline init(promise: PipedAsk) { self.promise = promise }
+    @inlinable init(promise: PipedAsk) { self.promise = promise }
 }

@@ -7,8 +7,8 @@ internal import Synchronization
 @usableFromInline
 class AskPromise: TimerEntry, @unchecked Sendable {
     // SAFETY: `phase` is atomic and lets only one thread call `conclude`. `request` is set before the request can
-    // wait, and before another thread reads it. The asker takes `outcome` after `conclude`. The rest is constant,
-    // atomic or locked.
+    // wait, and before another thread reads it. The asker takes `outcome` after `conclude`. The rest is atomic,
+    // locked, or constant from `open` until `reset`.
 
     private enum Phase {
         /// Not settled, and no task is suspended.
@@ -21,15 +21,20 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         static var concluded: UInt8 { 3 }
     }
     private final let phase = Atomic<UInt8>(Phase.open)
-    final let timerShard: UInt8
-    /// The system of `asked` had keyed actors when the ask began.
-    final let beganFollowed: Bool
-    /// The actor that was asked. This reference keeps the system and its timers alive.
-    final let asked: ActorCell
+    @exclusivity(unchecked) private(set) final var timerShard: UInt8 = 0
+    /// The system had keyed actors when the ask began.
+    @exclusivity(unchecked) private(set) final var beganFollowed = false
+    /// When the ask began, on the clock of `OpenAsks`. 0 unless `beganFollowed`.
+    @exclusivity(unchecked) private(set) final var beginTick: UInt64 = 0
+    /// That of `asked`, which keeps it alive.
+    final let system: Unmanaged<ActorSystem>
+    /// Retained from `open` until `reset`. Each use of a strong variable would retain the actor again, and its senders
+    /// compete for that count.
+    @exclusivity(unchecked) private final var askedReference: Unmanaged<ActorCell>?
 
     /// Nil unless the ask involves a keyed actor.
-    @usableFromInline final let keyed: KeyedAsk?
-    /// The ticket in a line of `OpenAsks`, whose lock guards it until `deinit`. 0 if the ask has joined none.
+    @exclusivity(unchecked) @usableFromInline private(set) final var keyed: KeyedAsk?
+    /// The ticket in a line of `OpenAsks`, whose lock guards it until `releaseParts`. 0 if the ask has joined none.
     @exclusivity(unchecked) final var place: UInt64 = 0
 
     /// The request, if it may have to wait for room in a bounded mailbox.
@@ -41,24 +46,72 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     /// Stored by the thread that settles the ask, before it calls `conclude`.
     @exclusivity(unchecked) final var outcome: AskOutcome?
 
-    /// Retains the actor only once, because its senders compete for its reference count.
+    /// The caller must call `open`.
+    init(in system: Unmanaged<ActorSystem>) { self.system = system }
+
     init(asking actor: borrowing ActorCell, isFollowed: Bool = true) {
-        let header = actor.header.pointee.isMapped ? actor.resolved.header : actor.header
-        let system = actor.owningSystem
-        let isFollowed = isFollowed && system._withUnsafeGuaranteedRef { $0.openAsks.areFollowed }
-        keyed = system._withUnsafeGuaranteedRef {
-            isFollowed ? $0.openAsks.makeKeyedAsk(isAddressed: header.pointee.keyedRole == .parent) : nil
-        }
-        beganFollowed = isFollowed
-        timerShard = system._withUnsafeGuaranteedRef { $0.timers.shardOfCaller }
-        asked = actor.resolved
+        system = actor.owningSystem
         super.init()
-        if isFollowed, keyed == nil { system._withUnsafeGuaranteedRef { $0.openAsks.add(self) } }
+        open(asking: actor, isFollowed: isFollowed)
     }
 
-    deinit {
-        if place != 0 { asked.owningSystem._withUnsafeGuaranteedRef { $0.openAsks.remove(self) } }
+    deinit { releaseParts() }
+
+    /// Begins an ask of an actor of `system`.
+    @inline(__always)
+    final func open(asking actor: borrowing ActorCell, isFollowed: Bool) {
+        let header = actor.header.pointee.isMapped ? actor.resolved.header : actor.header
+        askedReference = header.pointee.cellReference.retain()
+        system._withUnsafeGuaranteedRef { system in
+            timerShard = system.timers.shardOfCaller
+            beganFollowed = isFollowed && system.openAsks.areFollowed
+            guard beganFollowed else { return }
+            beginTick = system.openAsks.now
+            keyed = system.openAsks.makeKeyedAsk(at: beginTick, isAddressed: header.pointee.keyedRole == .parent)
+            if keyed == nil { system.openAsks.add(self) }
+        }
+    }
+
+    /// Prepares another `open`. The caller has taken the outcome, and has the only reference.
+    @inline(__always)
+    final func reset() {
+        // Acquiring: other threads have finished with the ask before they released their references.
+        atomicMemoryFence(ordering: .acquiring)
+        _ = phase.load(ordering: .acquiring)  // see `finishAccess`
+        releaseParts()
+        place = 0
+        beginTick = 0
+        deadline = 0
+        if keyed != nil { keyed = nil }
+        if request != nil { request = nil }
+        // Relaxed: the next request publishes the ask.
+        failureNotice.store(nil, ordering: .relaxed)
+        phase.store(Phase.open, ordering: .relaxed)
+    }
+
+    @inline(__always)
+    private final func releaseParts() {
+        if place != 0 { system._withUnsafeGuaranteedRef { $0.openAsks.remove(self) } }
         failureNotice.load(ordering: .acquiring)?.release()
+        askedReference.take()?.release()
+    }
+
+    /// Orders the accesses of a thread that may not settle the ask before `reset`. The reference count does that too,
+    /// but the thread sanitizer cannot see it.
+    final func finishAccess() { phase.wrappingAdd(0, ordering: .releasing) }
+
+    /// The actor that was asked.
+    final var asked: ActorCell { askedReference.unsafelyUnwrapped.takeUnretainedValue() }
+
+    /// Like `asked`, without retaining it.
+    @inline(__always)
+    final func withAsked<Result>(_ body: (ActorCell) -> Result) -> Result {
+        askedReference.unsafelyUnwrapped._withUnsafeGuaranteedRef(body)
+    }
+
+    /// The time of the timers, for an ask that has just begun. In real time, `open` may have read that clock already.
+    final var startTime: UInt64 {
+        system._withUnsafeGuaranteedRef { beganFollowed && $0.timers.isReal ? beginTick : $0.timers.now }
     }
 
     /// Delivers `outcome`. Called once.
@@ -134,7 +187,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     @discardableResult
     final func startTimer(_ timeout: Duration, since start: UInt64? = nil) -> Bool {
         SimulatedEffect.note(.asks(ObjectIdentifier(self)))
-        return asked.owningSystem._withUnsafeGuaranteedRef { system in
+        return system._withUnsafeGuaranteedRef { system in
             let deadline = (start ?? system.timers.now).addingWithoutOverflow(timeout.nanoseconds)
             defer { if !beganFollowed, system.openAsks.areFollowed { system.openAsks.add(self) } }
             return system.timers.addTimeout(self, deadline: deadline, in: timerShard)
@@ -142,11 +195,11 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     }
 
     /// Lets the request wait for room, if the overflow rule is `suspendSender`. Call it before `startTimer`.
-    final func allowWaiting() { if asked.lane?.overflow == .suspendSender { request = RoomWaiter(nil) } }
+    final func allowWaiting() { if withAsked({ $0.lane?.overflow == .suspendSender }) { request = RoomWaiter(nil) } }
 
     @usableFromInline
     final func send(_ node: NodePointer) {
-        guard let request, !ThreadState.current.isDiscarding else { return asked.send(node) }
+        guard let request, !ThreadState.current.isDiscarding else { return withAsked { $0.send(node) } }
         request.message = node
         // The result reaches the asker through its reply token.
         asked.addOrWait(request)
@@ -154,29 +207,30 @@ class AskPromise: TimerEntry, @unchecked Sendable {
 
     /// Called when the ask has ended. Destroys the request and returns true if it still waits for room.
     @discardableResult
-    final func withdrawRequest() -> Bool { request.map(asked.withdraw) ?? false }
+    final func withdrawRequest() -> Bool { request.map { asked.withdraw($0) } ?? false }
 
     /// The time until the timeout; zero once the ask is settled.
     final var remainingTime: Duration {
         guard isWanted else { return .zero }
-        let deadline = asked.owningSystem._withUnsafeGuaranteedRef { $0.timers.deadline(of: self, in: timerShard) }
+        defer { finishAccess() }
+        let deadline = system._withUnsafeGuaranteedRef { $0.timers.deadline(of: self, in: timerShard) }
         guard let deadline else { return (self as? AwaitedAsk)?.timeoutBeforeTimer ?? .zero }
         return .nanoseconds(deadline - min(deadline, asked.now))
     }
 
     /// Best called by the asker, so that the shard of its timer stays with its processor.
     final func cancelTimer() {
-        asked.owningSystem._withUnsafeGuaranteedRef { $0.timers.cancelTimeout(self, in: timerShard) }
+        system._withUnsafeGuaranteedRef { $0.timers.cancelTimeout(self, in: timerShard) }
     }
 
     /// Called before a reply that may contain a token.
     @usableFromInline
-    final func noteSend() { ThreadState.current.noteSend(in: asked.owningSystem) }
+    final func noteSend() { ThreadState.current.noteSend(in: system) }
 
     @usableFromInline
     final func noteLateReply() {
         SimulatedEffect.note(.findsAskOver(ObjectIdentifier(self)))
-        asked.owningSystem._withUnsafeGuaranteedRef { $0.noteLateReply() }
+        system._withUnsafeGuaranteedRef { $0.noteLateReply() }
     }
 
     /// Like `isPending`, for the holder of the reply.
@@ -197,7 +251,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
                 ordering: .acquiringAndReleasing
             )
             if done {
-                if let keyed { asked.owningSystem._withUnsafeGuaranteedRef { $0.openAsks.close(keyed) } }
+                if let keyed { system._withUnsafeGuaranteedRef { $0.openAsks.close(keyed) } }
                 return before == Phase.awaited
             }
             before = now
@@ -268,15 +322,17 @@ extension AskPromise {
         override func noteSend() {
             hasSeenSend.store(true, ordering: .relaxed)
             if let keyed = ask.keyed { ask.asked.system.openAsks.loosen(keyed) }
+            ask.finishAccess()
         }
     }
 
     /// Runs the closure that makes the request. Returns true if it may have passed the token on.
     @usableFromInline
     final func watchRequest(_ body: () -> Void) -> Bool {
-        let system = keyed?.isAddressed == true ? asked.owningSystem : nil
-        system?._withUnsafeGuaranteedRef { $0.taskWatches.add(1) }
-        defer { system?._withUnsafeGuaranteedRef { $0.taskWatches.add(-1) } }
+        let system = keyed?.isAddressed == true ? system : nil
+        let shard = timerShard
+        system?._withUnsafeGuaranteedRef { $0.taskWatches.add(1, in: shard) }
+        defer { system?._withUnsafeGuaranteedRef { $0.taskWatches.add(-1, in: shard) } }
         var witness = RequestWitness(self)
         SendWitness.watch(with: &witness, body)
         return witness.hasSeenSend.load(ordering: .relaxed)

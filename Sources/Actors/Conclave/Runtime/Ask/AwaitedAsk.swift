@@ -63,10 +63,10 @@ class AwaitedAsk: AskPromise, @unchecked Sendable {
     ///     handler, the timer and `allowWaiting` are in place by then.
     @usableFromInline @inline(never)
     nonisolated(nonsending) final func wait(isSent: Bool, _ send: (AwaitedAsk) -> Void) async {
-        let start = asked.now
+        let start = isSent ? asked.now : startTime
         let spins = !isSent && !isFromActor && maySpin(at: start)
         // Read before the send, because this request may make the actor wait. Relaxed: a hint.
-        let wasWaiting = !isFromActor && asked.takesOnlySystemMail.load(ordering: .relaxed)
+        let wasWaiting = !isFromActor && withAsked { $0.takesOnlySystemMail.load(ordering: .relaxed) }
         if spins {
             send(self)
             if spin(since: start) { return }

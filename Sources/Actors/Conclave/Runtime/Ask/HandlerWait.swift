@@ -40,7 +40,9 @@ final class HandlerWait: AwaitedAsk, @unchecked Sendable {
 
     /// Sends the request, unless it closes a cycle. A supervisor that forwards it checks that instead.
     @usableFromInline
-    func sendUnlessInCycle(_ request: NodePointer) { if !request.dropIfInCycle(at: asked) { send(request) } }
+    func sendUnlessInCycle(_ request: NodePointer) {
+        if !withAsked({ request.dropIfInCycle(at: $0) }) { send(request) }
+    }
 
     /// Called before the target's handler gets the request, or if the token may not be in the request.
     @usableFromInline
@@ -66,6 +68,8 @@ final class HandlerWait: AwaitedAsk, @unchecked Sendable {
             // Sequentially consistent: see `hasWaits`.
             asker.hasWaits.store(true, ordering: .sequentiallyConsistent)
         }
+        // Most targets await nothing. Sequentially consistent: see `hasWaits`.
+        guard cell.hasWaits.load(ordering: .sequentiallyConsistent) else { return false }
         guard needsTarget, cell === asker || (!isInChildTask && followHandlers(from: cell) { _ in }),
             let cycle = claimCycle(at: cell)
         else { return false }

@@ -38,10 +38,12 @@ extension ActorCell {
     /// Safe on any thread that knows of a task of this actor. `relations` is set before that task, and never changes.
     @inline(__always)
     func withWaits<Result>(_ body: (inout HandlerWaits) -> Result) -> Result {
-        guard let relations else { preconditionFailure("an actor without a task awaits an ask") }
-        relations.waitsLock.lock()
-        defer { relations.waitsLock.unlock() }
-        return body(&relations.waits)
+        precondition(relations != nil, "an actor without a task awaits an ask")
+        return withRelations { relations in
+            relations.waitsLock.lock()
+            defer { relations.waitsLock.unlock() }
+            return body(&relations.waits)
+        }
     }
 
     /// Safe on any thread. Nil if the actor awaits no ask.

@@ -1,21 +1,25 @@
 /// An ask by an actor. The reply becomes a message to that actor.
 ///
+/// An actor reuses an ask whose result it has received, but only if it has the last reference. So no `Reply`, timer or
+/// `PendingAsk` of an earlier ask can reach a later one.
+///
 /// Not generic, because looking up generic metadata would take a third of an ask's time.
 @usableFromInline
 final class PipedAsk: AskPromise, @unchecked Sendable {
-    // SAFETY: only the asking actor uses `writer` and the links of its list, until `deinit`. The rest is constant.
+    // SAFETY: only the asking actor uses `writer` and the links of its list, until `deinit`. The thread that
+    // settles the ask takes `answer`. The rest changes only while no other thread knows the ask.
 
     /// Takes the value out of the outcome, and writes the asker's message.
     @usableFromInline typealias Writer = OwnedWriter<AskOutcome>
 
     private let asker: ActorCell
-    /// The asking incarnation was already over, so the ask has no effect on the actor. Only `init` sets it.
+    /// The asking incarnation was already over, so the ask has no effect on the actor. Only `open` sets it.
     @exclusivity(unchecked) private var isAbandoned = false
     /// The asker receives no message before the answer, which therefore travels as system mail.
-    private let holdsMailbox: Bool
-    @exclusivity(unchecked) private var writer: Writer
+    @exclusivity(unchecked) private var holdsMailbox = false
+    @exclusivity(unchecked) private var writer = Writer()
     /// The type of the reply, to destroy one that is not received.
-    private let valueType: Any.Type
+    @exclusivity(unchecked) private var valueType: Any.Type = Void.self
     /// Whether the asker still wants the result.
     @exclusivity(unchecked) private var isListed = false
     /// The ask holds the mailbox, and the asker has taken its answer from the system mail.
@@ -23,33 +27,46 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
     @exclusivity(unchecked) private var newer: Unmanaged<PipedAsk>?
     @exclusivity(unchecked) private var older: Unmanaged<PipedAsk>?
     /// The asker's, for the handler of the reply.
-    private let baggage: Baggage?
+    @exclusivity(unchecked) private var baggage: Baggage?
+    /// That of the previous use, until this one is settled.
+    @exclusivity(unchecked) private var answer: Answer?
 
+    private init(from asker: ActorCell, in system: Unmanaged<ActorSystem>) {
+        self.asker = asker
+        super.init(in: system)
+    }
+
+    /// Returns an ask without a timer.
+    ///
     /// - Parameter isFollowed: false if no keyed actor can get the token.
     @usableFromInline
-    init(
+    static func open(
         from incarnation: IncarnationPointer,
-        asking asked: borrowing ActorCell,
+        asking asked: ActorCell,
         holds: Bool,
         isFollowed: Bool = true,
         valueType: Any.Type,
-        writer: Writer
-    ) {
-        asker = incarnation.pointee.cell
-        holdsMailbox = holds
-        self.valueType = valueType
-        self.writer = writer
-        baggage = asker.packBaggage()
-        super.init(asking: asked, isFollowed: isFollowed)
-        allowWaiting()
+        writer: __owned Writer
+    ) -> PipedAsk {
+        let system = asked.owningSystem
+        var spare: PipedAsk?
+        incarnation.call { cell in cell.withRelations { spare = $0.asks.takeSpare(in: system) } }
+        let ask = spare.take() ?? PipedAsk(from: incarnation.pointee.cell, in: system)
+        ask.holdsMailbox = holds
+        ask.valueType = valueType
+        ask.writer = writer
+        if incarnation.pointee.header.pointee.isInstrumented { ask.baggage = ask.asker.packBaggage() }
+        ask.open(asking: asked, isFollowed: isFollowed)
+        ask.allowWaiting()
         let result: Void? = incarnation.call { cell in
             // The result of an ask in `stopping` is never received. Such an ask is a last request, and must not be
             // cancelled as soon as it is sent.
             if cell.life.phase == .ending { return }
             if holds { cell.beginHold() }
-            cell.require().asks.insert(self)
+            cell.withRelations { $0.asks.insert(ask) }
         }
-        if result == nil { isAbandoned = true }
+        if result == nil { ask.isAbandoned = true }
+        return ask
     }
 
     @inlinable @inline(__always)
@@ -64,20 +81,21 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
     /// Returns false if the ask has already failed, and the caller must not send a request.
     @usableFromInline
     func begin(timeout: Duration) -> Bool {
-        guard asked !== asker else {
+        guard withAsked({ $0 !== asker }) else {
             fail(.selfCall)
             return false
         }
-        startTimer(timeout)
+        startTimer(timeout, since: startTime)
         if !isPending { cancelTimer() }  // the handler was abandoned meanwhile
         return true
     }
 
     override func conclude(isAwaited: Bool) {
         withdrawRequest()
-        let answer = Answer(self)
+        let answer = answer.take() ?? Answer()
+        answer.reference = .passRetained(self)
         if isAbandoned { return }  // the answer is destroyed
-        if holdsMailbox { asker.header.post(.answer(answer)) } else { asker.deliver(answer) }
+        if holdsMailbox { asker.deliverHeld(answer) } else { asker.deliver(answer) }
     }
 
     func isAsked(by cell: ActorCell) -> Bool { asker === cell }
@@ -99,14 +117,25 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
     @discardableResult
     private func unlist() -> Bool {
         guard isListed else { return false }
-        let relations = asker.require()
-        relations.asks.remove(self)
-        relations.resourceOwner?.resultArrived()
-        if holdsMailbox, let left = relations.answersBeforeStop {
+        asker.withRelations { relations in
+            relations.asks.remove(self)
+            relations.resourceOwner?.resultArrived()
+            guard holdsMailbox, let left = relations.answersBeforeStop else { return }
             relations.answersBeforeStop = left - 1
             asker.incarnation.pointee.needsAttention = true
         }
         return true
+    }
+
+    /// Releases all that the last use has retained. The caller has the only reference.
+    @inline(__always)
+    private func reset(keeping answer: Answer) {
+        reset()
+        writer.release()
+        if baggage != nil { baggage = nil }
+        hasArrived = false
+        newer = nil
+        self.answer = answer
     }
 
     /// The asks of one incarnation, which it retains. They are linked to each other, so that no change allocates.
@@ -116,12 +145,22 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
         /// How many of the asks hold the mailbox.
         private(set) var holdingCount = 0
         /// How many of those have their answer, which waits to be received.
-        fileprivate var arrivedCount = 0
+        fileprivate(set) var arrivedCount = 0
+        /// An ask for the next use. It retains the actor.
+        fileprivate(set) var spare: PipedAsk?
 
         /// Whether an ask that holds the mailbox has no answer yet.
         var blocksMailbox: Bool { arrivedCount < holdingCount }
         var isEmpty: Bool { first == nil }
         var newest: PipedAsk? { first?.takeUnretainedValue() }
+
+        mutating func releaseSpare() { spare = nil }
+
+        @inline(__always)
+        fileprivate mutating func takeSpare(in system: Unmanaged<ActorSystem>) -> PipedAsk? {
+            guard let ask = spare.take(), ask.system.toOpaque() == system.toOpaque() else { return nil }
+            return ask
+        }
 
         fileprivate mutating func insert(_ ask: PipedAsk) {
             ask.isListed = true
@@ -146,31 +185,48 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
 
     /// Owns the timer, and the outcome until the asker receives it.
     final class Answer: Signal {
-        private let ask: PipedAsk
-
-        init(_ ask: PipedAsk) { self.ask = ask }
+        /// SAFETY: retained from `conclude` until `finish` or `deinit`. Nil while the ask owns this answer.
+        @exclusivity(unchecked) fileprivate var reference: Unmanaged<PipedAsk>?
 
         deinit {
+            guard let ask = reference?.takeRetainedValue() else { return }
             ask.cancelTimer()
             guard case .success(let node) = ask.outcome.take() else { return }
             func destroy<Value>(_ type: Value.Type) { _ = NodePool.take(type, node) }
             destroy(ask.valueType)
         }
 
-        /// For an ask that holds the mailbox. Returns false if the asker no longer wants the result.
-        func noteArrival() -> Bool {
-            guard ask.isListed else { return false }
-            ask.hasArrived = true
-            ask.asker.require().asks.arrivedCount += 1
-            return true
+        @inline(__always)
+        private func withAsk<Result>(_ body: (PipedAsk) -> Result) -> Result {
+            reference.unsafelyUnwrapped._withUnsafeGuaranteedRef(body)
         }
 
-        override var baggage: Baggage? { ask.baggage }
+        /// For an ask that holds the mailbox. Returns false if the asker no longer wants the result.
+        func noteArrival() -> Bool {
+            withAsk { ask in
+                guard ask.isListed else { return false }
+                ask.hasArrived = true
+                ask.asker.withRelations { $0.asks.arrivedCount += 1 }
+                return true
+            }
+        }
+
+        override var baggage: Baggage? { withAsk { $0.baggage } }
 
         override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool {
-            guard ask.unlist(), let write = ask.writer.write, let outcome = ask.outcome.take() else { return false }
-            write(outcome, destination)
-            return true
+            withAsk { ask in
+                guard ask.unlist(), let write = ask.writer.write, let outcome = ask.outcome.take() else { return false }
+                write(outcome, destination)
+                return true
+            }
+        }
+
+        override func finish(in incarnation: IncarnationPointer) {
+            withAsk { $0.cancelTimer() }
+            var ask = reference.take()?.takeRetainedValue()
+            guard isKnownUniquelyReferenced(&ask) else { return }
+            ask?.reset(keeping: self)
+            incarnation.call { cell in cell.withRelations { swap(&$0.asks.spare, &ask) } }
         }
     }
 }

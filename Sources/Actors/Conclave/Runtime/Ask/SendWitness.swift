@@ -1,5 +1,3 @@
-public import Synchronization
-
 /// Notices if some code may pass a reply token on: it sends, replies, spawns, or starts background work or a task.
 ///
 /// Threads, detached tasks and shared memory escape it. A subclass decides what follows.
@@ -38,30 +36,6 @@ class SendWitness: @unchecked Sendable {
     }
 }
 
-/// Whether the tasks that send to a system must look for an inherited witness, which costs more than the send.
-///
-/// When watched code ends, it notices the tasks that still exist. A task that has ended before leaves no trace, so it
-/// must report its own sends. Watched code counts here while such a report matters.
-@usableFromInline
-struct TaskWatches: ~Copyable, @unchecked Sendable {
-    // SAFETY: `count` points to the atomic in `memory`.
-    private let memory: Shards<Atomic<Int>>
-    @usableFromInline let count: UnsafeMutablePointer<Atomic<Int>>
-
-    init() {
-        let memory = Shards(count: 1) { Atomic(0) }
-        count = memory[0]
-        self.memory = memory
-    }
-
-    /// Acquiring: if the watch is over, the caller sees what its witness has done.
-    @inlinable @inline(__always)
-    var isActive: Bool { count.pointee.load(ordering: .acquiring) != 0 }
-
-    /// Releasing: see `isActive`.
-    func add(_ difference: Int) { count.pointee.add(difference, ordering: .releasing) }
-}
-
 /// What follows the sends of the code on one thread.
 @usableFromInline
 struct ReplyWatch {
@@ -69,6 +43,8 @@ struct ReplyWatch {
     @usableFromInline var cause: KeyedAsk?
     /// Not retained: `SendWitness.watch` owns it.
     @usableFromInline var witness: Unmanaged<SendWitness>?
+    /// How often `TaskWatches` has found an empty shard on this thread. It wraps around.
+    var emptyShardCount: UInt8 = 0
 }
 
 extension UnsafeMutablePointer where Pointee == ThreadState {

@@ -34,7 +34,7 @@ extension ActorCell {
     ///
     /// - Parameter usual: their error if the incarnation continues.
     func failDroppedAsks(with usual: AskError = .unanswered) {
-        guard let relations, !relations.droppedAsks.isEmpty else { return }
+        guard relations?.droppedAsks.isEmpty == false, let relations else { return }
         let failure: AskError =
             if let exitReason = exitReason {
                 .stopped(by: exitReason)
@@ -83,8 +83,7 @@ extension ActorCell {
                     return parkForSystemMail() ? .isDone : .goesOn
                 }
                 guard returnToMailbox() else { continue }
-                relations?.waitWatch?.end()
-                restoreAnswers()
+                endWait()
                 // A handler's task ends here. To queue the actor only to find its mailbox empty would wake a worker.
                 let isIdle =
                     isAsynchronous && !incarnation.pointee.owesBatchEnd && header.becomeIdleIfEmpty(ThreadState.current)
@@ -157,7 +156,7 @@ extension ActorCell {
 
     private func attendToHandler() {
         incarnation.pointee.needsAttention = false
-        if let relations {
+        if let relations, relations.needsAttention {
             failDroppedAsks()
             restoreUnstashed()
             restoreSentAhead()
@@ -271,6 +270,7 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
         let before = thread.replaceCurrent(with: nil)
         defer { thread.pointee.current = before }
         if finishIfAbandoned() { return false }
+        if pointee.header.pointee.cellReference._withUnsafeGuaranteedRef({ $0.parkForHold() }) { return false }
         return withExtendedLifetime(pointee.cell) { cell in
             let attended = cell.attend(in: self)
             if attended == .isAbandoned { _ = finishIfAbandoned() }

@@ -204,6 +204,13 @@ final class ActorCell: @unchecked Sendable {
         return made
     }
 
+    /// Like `require`, without retaining the result. SAFETY: `relations` never changes once it is set.
+    @inline(__always)
+    func withRelations<Result>(_ body: (CellRelations) -> Result) -> Result {
+        if relations == nil { _ = require() }
+        return Unmanaged.passUnretained(relations.unsafelyUnwrapped)._withUnsafeGuaranteedRef(body)
+    }
+
     func makeOwnQueue() { require().ownQueue = DispatchQueue(label: "conclave.\(name ?? "actor")") }
 
     var ownQueue: DispatchQueue {

@@ -198,6 +198,7 @@ extension AsyncBehavior {
             guard let message = signal.takeMessage(Message.self) else { return nil }
             probe.willReceive(header)
             baggage = signal.baggage
+            signal.finish(in: header.pointee.incarnation)
             return message
         }
     }

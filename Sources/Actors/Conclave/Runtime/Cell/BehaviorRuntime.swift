@@ -291,6 +291,7 @@ extension Behavior {
             try probe.handle(context.header) {
                 try behavior.pointee.receive(message.take().unsafelyUnwrapped, context, with: signal.baggage)
             }
+            signal.finish(in: context.incarnation)
         } else if context.header.takeLastBatchEnd() {
             endBatch(behavior, context, ThreadState.current)
         }

@@ -80,6 +80,12 @@ final class CellRelations {
         !activities.timers.isEmpty || !activities.work.isEmpty || !asks.isEmpty || !stash.isEmpty || !unstashed.isEmpty
     }
 
+    /// Whether `ActorCell.attend` has something to do here after a handler.
+    var needsAttention: Bool {
+        !droppedAsks.isEmpty || !unstashed.isEmpty || !sentAhead.isEmpty || !unreadMail.isEmpty
+            || answersBeforeStop != nil
+    }
+
     /// Also releases their messages now, so that a reply token in one fails with the reason for this end.
     func endActivities() {
         activities.idleTimer?.cancel()
@@ -93,6 +99,7 @@ final class CellRelations {
             watch.releaseMessage()
         }
         while let ask = asks.newest { ask.withdraw(isChosen: false) }
+        asks.releaseSpare()
         exitTrap = nil
         answersBeforeStop = nil
         agentFailure = nil

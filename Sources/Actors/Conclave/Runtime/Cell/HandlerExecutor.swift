@@ -106,14 +106,17 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
     @usableFromInline
     func beginHandler(_ body: sending @escaping () async -> Void) {
         let cell = pointee.cell
-        cell.beginTask(on: cell.require().handlerExecutor ?? HandlerExecutor(self), body)
+        cell.beginTask(on: cell.relations?.handlerExecutor ?? HandlerExecutor(self), body)
     }
 
     /// Called by the handler's task at its end, in its turn and outside of the actor's code.
     @usableFromInline
     func endHandler() {
         pointee.isAwaiting = false
-        if !pointee.isAbandoned { pointee.cell.relations?.handler = nil }
+        if pointee.isAbandoned { return }
+        pointee.header.pointee.cellReference._withUnsafeGuaranteedRef { cell in
+            cell.withRelations { $0.handler = nil }
+        }
     }
 }
 
@@ -125,13 +128,12 @@ extension ActorCell {
         incarnation.pointee.hasTasks = true
         incarnation.pointee.awaitCount &+= 1
         let number = incarnation.pointee.awaitCount
-        let relations = require()
-        relations.handlerExecutor = executor
+        withRelations { if $0.handlerExecutor !== executor { $0.handlerExecutor = executor } }
         executor.taskNumber.store(number, ordering: .relaxed)
         let keeper = lane?.keeper
         // The task retains the actor, because the parent may release the actor first. The task is detached, so that it
         // inherits nothing from a task that has lent this thread.
-        relations.handler = Task.detached(executorPreference: executor) {
+        let task = Task.detached(executorPreference: executor) {
             let mark = HandlerTask.Mark(executor, number: number)
             if let keeper {
                 await HandlerTask.mark.withValue(mark) { await keeper.runTask(of: self, body) }
@@ -141,6 +143,7 @@ extension ActorCell {
             _ = executor.taskNumber.compareExchange(expected: number, desired: 0, ordering: .relaxed)
             withExtendedLifetime(self) {}
         }
+        withRelations { $0.handler = task }
     }
 
     /// Returns nil in a simulation.

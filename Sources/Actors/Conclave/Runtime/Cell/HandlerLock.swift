@@ -6,7 +6,8 @@ internal import Synchronization
 /// holds the lock during a handler. Destructors, subscribers and the start of an ended child in a group's restart do
 /// run under it, and may call again or trap. So the lock knows its owner.
 struct HandlerLock {
-    fileprivate let relations: CellRelations
+    /// SAFETY: not retained. Each user of the lock keeps the actor alive.
+    fileprivate let relations: Unmanaged<CellRelations>
 
     /// Returns false if `thread` already has the lock.
     @discardableResult
@@ -20,9 +21,10 @@ struct HandlerLock {
     func tryAcquire(_ thread: ThreadPointer) -> Bool {
         // Acquiring: this thread sees what the last owner wrote.
         let owner = UInt(bitPattern: thread)
-        guard relations.lockOwner.compareExchange(expected: 0, desired: owner, ordering: .acquiring).exchanged else {
-            return false
+        let isAcquired = relations._withUnsafeGuaranteedRef {
+            $0.lockOwner.compareExchange(expected: 0, desired: owner, ordering: .acquiring).exchanged
         }
+        guard isAcquired else { return false }
         thread.pointee.job.lockCount = thread.pointee.job.lockCount + 1
         return true
     }
@@ -33,13 +35,13 @@ struct HandlerLock {
         guard isHeld(by: thread) else { return false }
         thread.pointee.job.lockCount = thread.pointee.job.lockCount - 1
         // Releasing: see `tryAcquire`.
-        relations.lockOwner.store(0, ordering: .releasing)
+        relations._withUnsafeGuaranteedRef { $0.lockOwner.store(0, ordering: .releasing) }
         return true
     }
 
     /// Relaxed: only `thread` stores its own address.
     private func isHeld(by thread: ThreadPointer) -> Bool {
-        relations.lockOwner.load(ordering: .relaxed) == UInt(bitPattern: thread)
+        relations._withUnsafeGuaranteedRef { $0.lockOwner.load(ordering: .relaxed) } == UInt(bitPattern: thread)
     }
 }
 
@@ -48,7 +50,7 @@ extension ActorCell {
     @inline(__always)
     var handlerLock: HandlerLock {
         guard let relations else { preconditionFailure("an actor without a task needs no lock") }
-        return HandlerLock(relations: relations)
+        return HandlerLock(relations: .passUnretained(relations))
     }
 
     /// Takes the lock for the holder of the scheduling right, if the incarnation has a task. Returns true in that case.

@@ -3,7 +3,7 @@
 extension Context {
     /// Holds the mailbox, without a time limit, until the returned token is called or dropped.
     func holdMailbox<Value>(then message: @escaping (Result<Value, any Error>) -> Message) -> Reply<Value> {
-        let ask = PipedAsk(
+        let ask = PipedAsk.open(
             from: incarnation,
             asking: cell,
             holds: true,
@@ -32,6 +32,50 @@ extension ActorCell {
         incarnation.pointee.awaitCount &+= 1
         incarnation.pointee.needsAttention = true
         incarnation.pauseIdleTimer()
+    }
+
+    /// Parks the actor if its handler has begun a hold, and has left nothing else for `attend` to do. Returns false if
+    /// the caller keeps the scheduling right.
+    @inline(__always)
+    func parkForHold() -> Bool {
+        let incarnation = incarnation
+        // `isAwaiting` comes first, because a task may change the others: see `HandlerLock`.
+        guard !incarnation.pointee.isAwaiting, !incarnation.pointee.hasTasks, relations?.asks.blocksMailbox == true,
+            life.phase == .running, !life.mustEnd, !header.hasSystemMail, withRelations({ !$0.needsAttention })
+        else { return false }
+        incarnation.pointee.needsAttention = false
+        watchWait()
+        return parkForSystemMail()
+    }
+
+    /// Delivers the answer to an ask that holds the mailbox. Safe on any thread.
+    ///
+    /// If the actor is parked, the caller ends the hold, which saves the actor a turn. A simulation keeps that turn,
+    /// because system mail can arrive before it.
+    func deliverHeld(_ answer: PipedAsk.Answer) {
+        guard owningSystem._withUnsafeGuaranteedRef({ $0.realScheduler != nil }), header.unpark() else {
+            return header.post(.answer(answer))
+        }
+        let incarnation = incarnation
+        if !incarnation.pointee.isAwaiting, !incarnation.pointee.needsAttention, life.phase == .running,
+            withRelations({ $0.asks.holdingCount - $0.asks.arrivedCount == 1 }), answer.noteArrival()
+        {
+            withRelations { $0.heldAnswers.append(answer.makeNode(ThreadState.current)) }
+            _ = returnToMailbox()  // a batch looks for system mail first
+            endWait()
+        } else {
+            header.push(.answer(answer))
+        }
+        header.schedule(ThreadState.current)
+    }
+
+    /// Called when an actor that may have waited receives messages again.
+    func endWait() {
+        guard relations != nil else { return }
+        withRelations { relations in
+            relations.waitWatch?.noteEndOfWait()
+            putInFront(&relations.heldAnswers)
+        }
     }
 
     /// Takes the answer to an ask that holds the mailbox. A late one is not received.

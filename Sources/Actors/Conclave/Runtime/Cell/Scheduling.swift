@@ -159,6 +159,12 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
             failureOrdering: .relaxed
         ).exchanged
     }
+
+    /// Takes the scheduling right of a parked actor, which the caller keeps alive. Returns false if it is not parked.
+    func unpark() -> Bool {
+        // Acquiring: see `park`.
+        pointee.systemLane.compareExchange(expected: CellHeader.parked, desired: 0, ordering: .acquiring).exchanged
+    }
 }
 
 extension UnsafeMutablePointer where Pointee == CellHeader {

@@ -8,14 +8,14 @@ struct OpenAsks: ~Copyable, @unchecked Sendable {
 
     /// Not private: other files inline the destruction of `OpenAsks`, and the compiler then crashes.
     struct Line {
-        /// Oldest first. An ask leaves in its `deinit`, which usually runs on the thread that made it.
+        /// Oldest first. An ask leaves when it is freed or reset, usually on the thread that made it.
         var asks = WaitingLine<(begin: UInt64, ask: Unmanaged<AskPromise>)>()
         /// Keeps the lines of different threads in different cache lines.
         let gap = (0, 0, 0, 0, 0, 0, 0, 0)
 
         /// Removes the settled asks from the front, and returns when the next one began.
         mutating func trim() -> UInt64? {
-            // SAFETY: the `deinit` of an ask waits for the lock of its line.
+            // SAFETY: an ask takes the lock of its line before it is freed or reset.
             while let first = asks.places.first?.waiter {
                 if first.ask._withUnsafeGuaranteedRef({ $0.isPending }) { return first.begin }
                 _ = asks.popFirst()
@@ -24,8 +24,16 @@ struct OpenAsks: ~Copyable, @unchecked Sendable {
         }
     }
 
+    enum Mode: UInt8, AtomicRepresentable {
+        case off
+        /// Ticks are readings of the monotonic clock, so keys share no counter.
+        case realTime
+        /// Ticks come from `clock`, because virtual time does not advance between handlers.
+        case virtualTime
+    }
+
     /// Relaxed: a timer is added under the same lock as `follow` takes. So either that finds it, or its ask sees this.
-    private let isFollowing = Atomic(false)
+    private let mode = Atomic(Mode.off)
     /// A logical clock, which only keys advance. Relaxed: a key that has an ask's token ticks after that ask read it.
     private let clock = Shards(count: 1) { Atomic<UInt64>(0) }
     /// One for each shard of timers. The last one has the asks that began before `follow`.
@@ -33,11 +41,15 @@ struct OpenAsks: ~Copyable, @unchecked Sendable {
     /// The loose `KeyedAsk`s. They need a heap, because they do not become loose in the order in which they began.
     private let keyed = Guarded(TimerHeap())
 
-    var areFollowed: Bool { isFollowing.load(ordering: .relaxed) }
-    var now: UInt64 { clock[0].pointee.load(ordering: .relaxed) }
+    var areFollowed: Bool { mode.load(ordering: .relaxed) != .off }
+    private var isInRealTime: Bool { mode.load(ordering: .relaxed) == .realTime }
+    var now: UInt64 { isInRealTime ? MonotonicClock.now : clock[0].pointee.load(ordering: .relaxed) }
 
-    /// Returns a time. All asks so far began at it or before, and all further ones begin after it.
-    func tick() -> UInt64 { clock[0].pointee.wrappingAdd(1, ordering: .relaxed).oldValue }
+    /// Returns a time. All asks so far began at it or before. Further ones begin after it, unless the monotonic clock
+    /// has not advanced, which only delays a stop.
+    func tick() -> UInt64 {
+        isInRealTime ? MonotonicClock.now : clock[0].pointee.wrappingAdd(1, ordering: .relaxed).oldValue
+    }
 
     /// When the oldest open ask began whose token may be anywhere, or `.max`.
     var oldestLoose: UInt64 {
@@ -47,16 +59,21 @@ struct OpenAsks: ~Copyable, @unchecked Sendable {
     }
 
     func follow(_ timers: TimerService) {
-        if isFollowing.exchange(true, ordering: .relaxed) { return }
-        for case let ask as AskPromise in timers.all where !ask.beganFollowed { add(ask) }
+        if mode.exchange(timers.isReal ? .realTime : .virtualTime, ordering: .relaxed) != .off { return }
+        for case let ask as AskPromise in timers.all {
+            if !ask.beganFollowed { add(ask) }
+            ask.finishAccess()
+        }
     }
 
     // MARK: Asks that involve no key
 
     /// Does nothing if the ask was added before.
+    ///
+    /// An ask may join behind a younger one. It has no token yet, so it is safe to count it from that later time.
     func add(_ ask: AskPromise) {
         line(of: ask).pointee.withLock { line in
-            if ask.place == 0 { ask.place = line.asks.join((ask.beganFollowed ? now : 0, .passUnretained(ask))) }
+            if ask.place == 0 { ask.place = line.asks.join((ask.beginTick, .passUnretained(ask))) }
         }
     }
 
@@ -74,10 +91,10 @@ struct OpenAsks: ~Copyable, @unchecked Sendable {
     /// For an ask by the calling code. Nil if it involves no key.
     ///
     /// - Parameter isAddressed: the request goes to a `KeyedActors`.
-    func makeKeyedAsk(isAddressed: Bool) -> KeyedAsk? {
+    func makeKeyedAsk(at begin: UInt64, isAddressed: Bool) -> KeyedAsk? {
         let origin = KeyedAsk.Origin.ofCaller
         guard isAddressed || origin != nil else { return nil }
-        let ask = KeyedAsk(begin: now, origin: origin)
+        let ask = KeyedAsk(begin: begin, origin: origin)
         if !isAddressed { loosen(ask) }
         return ask
     }

@@ -10,6 +10,8 @@ class ReplyHolder: MailboxKeeper, @unchecked Sendable {
 
     /// Changes when the actor's code is lost, whose watches then no longer count.
     @exclusivity(unchecked) private final var generation: UInt8 = 0
+    /// Where the actor counts in `TaskWatches`.
+    @exclusivity(unchecked) private final var shard: UInt8 = 0
     /// How many witnesses watch the actor's code now.
     @exclusivity(unchecked) private final var watches: UInt16 = 0
     /// Relaxed: the parent reads it after a message from the actor.
@@ -113,7 +115,11 @@ class ReplyHolder: MailboxKeeper, @unchecked Sendable {
         let before = watches > 0 && !asks.isEmpty
         let result = change()
         let after = watches > 0 && !asks.isEmpty
-        if after != before { system._withUnsafeGuaranteedRef { $0.taskWatches.add(after ? 1 : -1) } }
+        guard after != before else { return result }
+        system._withUnsafeGuaranteedRef { system in
+            if after { shard = system.timers.shardOfCaller }
+            system.taskWatches.add(after ? 1 : -1, in: shard)
+        }
         return result
     }
 }

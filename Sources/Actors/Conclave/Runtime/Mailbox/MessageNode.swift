@@ -60,6 +60,9 @@ class Signal {
         }
     }
 
+    /// Called after `makeMessage` has returned true, as the last use of the signal. A handler that throws may skip it.
+    @usableFromInline func finish(in incarnation: IncarnationPointer) {}
+
     /// Whether this is a closure for `run`.
     @usableFromInline var isCode: Bool { false }
 

@@ -11,6 +11,8 @@ struct OwnedWriter<Input> {
     /// Nil once it is released.
     @usableFromInline var write: MessageWriter<Input>?
 
+    init() {}
+
     @inlinable init(_ write: @escaping MessageWriter<Input>) { self.write = write }
 
     /// Avoids recursive release, because the closure may own another owner of a writer.

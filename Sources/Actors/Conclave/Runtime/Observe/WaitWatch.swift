@@ -1,3 +1,5 @@
+internal import Synchronization
+
 /// Measures how long a handler or hook awaits or an ask holds the mailbox, and warns if messages wait for it.
 ///
 /// The watchdog does the same for a handler that keeps its thread.
@@ -34,7 +36,17 @@ final class WaitWatch: TimerEntry, @unchecked Sendable {
         startTimer(deadline: start + Self.patience)
     }
 
-    /// Called when the actor no longer waits.
+    /// In real time, the timer stays while messages wait, because their handlers will probably wait too.
+    @inline(__always)
+    func noteEndOfWait() {
+        guard timerShard != nil else { return }
+        let head = cell.header.pointee.head.unsafelyUnwrapped
+        // Relaxed: a hint. A timer without a wait fires once, and has no effect.
+        let hasMail = head.pointee.kind != .hollow || head.pointee.next.load(ordering: .relaxed) != 0
+        if !hasMail || !cell.owningSystem._withUnsafeGuaranteedRef({ $0.timers.isReal }) { end() }
+    }
+
+    /// Cancels the timer.
     func end() {
         guard let shard = timerShard.take() else { return }
         cell.owningSystem._withUnsafeGuaranteedRef { $0.timers.cancelTimeout(self, in: shard) }
@@ -80,8 +92,10 @@ final class WaitWatch: TimerEntry, @unchecked Sendable {
 extension ActorCell {
     /// Called before an actor that `isWaitingInHandler` is parked.
     func watchWait() {
-        let relations = require()
-        if relations.waitWatch == nil { relations.waitWatch = WaitWatch(self) }
-        relations.waitWatch?.noteWait()
+        withRelations { relations in
+            if relations.waitWatch == nil { relations.waitWatch = WaitWatch(self) }
+            // SAFETY: `noteWait` does not change `waitWatch`.
+            Unmanaged.passUnretained(relations.waitWatch.unsafelyUnwrapped)._withUnsafeGuaranteedRef { $0.noteWait() }
+        }
     }
 }

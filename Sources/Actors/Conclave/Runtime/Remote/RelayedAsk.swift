@@ -66,7 +66,10 @@ extension Reply {
     }
 
     /// Whether this reply belongs to an ask of `actor` itself, and was not forwarded to it.
-    package func asks(_ actor: ActorHandle) -> Bool { token.promise.asked === actor.cell }
+    package func asks(_ actor: ActorHandle) -> Bool {
+        defer { token.promise.finishAccess() }
+        return token.promise.asked === actor.cell
+    }
 }
 
 /// Carries an error through the places that take only an `AskError`. The asker gets the error itself.
