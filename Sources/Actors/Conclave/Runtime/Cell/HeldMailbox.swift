@@ -51,14 +51,15 @@ extension ActorCell {
     /// Delivers the answer to an ask that holds the mailbox. Safe on any thread.
     ///
     /// If the actor is parked, the caller ends the hold, which saves the actor a turn. A simulation keeps that turn,
-    /// because system mail can arrive before it.
+    /// because system mail can arrive before it. So does an actor that must yield its worker.
     func deliverHeld(_ answer: PipedAsk.Answer) {
         guard owningSystem._withUnsafeGuaranteedRef({ $0.realScheduler != nil }), header.unpark() else {
             return header.post(.answer(answer))
         }
         let incarnation = incarnation
         if !incarnation.pointee.isAwaiting, !incarnation.pointee.needsAttention, life.phase == .running,
-            withRelations({ $0.asks.holdingCount - $0.asks.arrivedCount == 1 }), answer.noteArrival()
+            withRelations({ $0.asks.holdingCount - $0.asks.arrivedCount == 1 && $0.waitWatch?.claimYield() == false }),
+            answer.noteArrival()
         {
             withRelations { $0.heldAnswers.append(answer.makeNode(ThreadState.current)) }
             _ = returnToMailbox()  // a batch looks for system mail first

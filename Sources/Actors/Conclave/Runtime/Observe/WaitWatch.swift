@@ -15,6 +15,8 @@ final class WaitWatch: TimerEntry, @unchecked Sendable {
     @exclusivity(unchecked) private var number: Int?
     @exclusivity(unchecked) private var start: UInt64 = 0
     @exclusivity(unchecked) private var due: UInt64 = 0
+    /// When the last wait began for which `claimYield` returned true.
+    @exclusivity(unchecked) private var lastYield: UInt64 = 0
     /// Nil unless the timer was started.
     @exclusivity(unchecked) private var timerShard: UInt8?
 
@@ -34,6 +36,14 @@ final class WaitWatch: TimerEntry, @unchecked Sendable {
         if timerShard != nil, due <= start + Self.patience { return }
         end()
         startTimer(deadline: start + Self.patience)
+    }
+
+    /// Returns true if the actor must queue behind other actors after this wait: once in the time of a batch.
+    @inline(__always)
+    func claimYield() -> Bool {
+        guard start &- lastYield > BatchLimit.nanoseconds else { return false }
+        lastYield = start
+        return true
     }
 
     /// In real time, the timer stays while messages wait, because their handlers will probably wait too.

@@ -86,6 +86,23 @@ import Testing
         #expect(entries.prefix(4).contains("child"))
     }
 
+    @Test("a slow actor yields although its held asks keep the next-slot filled", .proves("mail-5"))
+    func slowAsker() async throws {
+        let entries = try await order(9) { journal, context in
+            let server = try context.spawn { Puppet() }
+            let other = try context.spawn { Puppet(journal) }
+            for turn in 0..<8 {
+                context.myself.act { context in
+                    journal.note("slow")
+                    Self.outlastBatch()
+                    if turn == 2 { other.send(.note("ready")) }
+                    context.ask(server, holdingMailbox: true, { .count($0) }, then: { _ in .act { _ in } })
+                }
+            }
+        }
+        #expect(entries.prefix(5).contains("ready"))
+    }
+
     @Test("a child runs while two others keep the next-slot filled", .proves("mail-5"))
     func busySiblings() async throws {
         @Sendable func bounce(from sender: ActorRef<Puppet.Message>, to receiver: ActorRef<Puppet.Message>) {
