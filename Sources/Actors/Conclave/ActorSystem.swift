@@ -114,7 +114,7 @@ public final class ActorSystem: @unchecked Sendable {
     ) {
         let scheduler = DispatchScheduler(
             workerCount: workers,
-            patience: watchdog,
+            watchdogTimeout: watchdog,
             trapIsolation: trapIsolation
         )
         self.init(

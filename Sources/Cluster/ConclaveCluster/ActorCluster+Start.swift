@@ -124,14 +124,14 @@ private struct OpenedServer: Sendable {
             node: options.id,
             incarnation: identity.incarnation
         )
-        handshake.timing.electionNanoseconds = options.remote.patience.nanoseconds / 2  // see `linkPatience`
+        handshake.timing.electionNanoseconds = options.remote.peerTimeout.nanoseconds / 2  // see `linkTimeout`
         var links = TCPTransport.Configuration(handshake: handshake, peers: [:])
         links.acceptsStrangers = true
         links.admits = { [status = node.server.status] in status.current.admitsActors(of: $0) }
         links.routes = actorRoutes
         // A server of release 0.2.0 states no timing, and expects an answer within 3 s.
-        links.patience = options.remote.patience
-        links.patienceOfUntimedPeers = .seconds(3)
+        links.peerTimeout = options.remote.peerTimeout
+        links.untimedPeerTimeout = .seconds(3)
         links.secret = options.secret
         links.oldSecret = options.oldSecret
         links.encryption = options.encryption

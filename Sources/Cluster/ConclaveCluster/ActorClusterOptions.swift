@@ -131,11 +131,11 @@ public struct ActorClusterOptions: Sendable {
         set { durable.instrument = newValue }
     }
 
-    /// Its `patience` follows the lease.
+    /// Its `peerTimeout` follows the lease.
     package var remote: RemoteOptions {
         get {
             var options = storedRemote
-            options.patience = min(max(lease, .seconds(2)), .seconds(120)) * 3 / 2
+            options.peerTimeout = min(max(lease, .seconds(2)), .seconds(120)) * 3 / 2
             return options
         }
         set { storedRemote = newValue }

@@ -74,15 +74,15 @@ private struct HandoverStep: AsyncBehavior {
 
     func stopping(_ reason: ExitReason, _ context: borrowing Context<Never>) async throws {
         // The asks fail at once if the membership actor has failed.
-        let patience = Duration.nanoseconds(parts.local.times.patience)
-        try? await membershipActor.ask(timeout: patience) { .flush($0) }
+        let timeout = Duration.nanoseconds(parts.local.times.operationTimeout)
+        try? await membershipActor.ask(timeout: timeout) { .flush($0) }
         // `GracefulStop` has its own deadlines.
         try? await membershipActor.ask(timeout: .seconds(86_400)) { .handOver($0) }
-        try? await membershipActor.ask(timeout: patience) { .flush($0) }
+        try? await membershipActor.ask(timeout: timeout) { .flush($0) }
         // The end of an association drops what waits for it.
-        let deadline = parts.local.now + parts.local.times.patience
+        let deadline = parts.local.now + parts.local.times.operationTimeout
         while parts.local.now < deadline, parts.links.remote.traffic.contains(where: { $0.queuedBytes > 0 }) {
-            do { try await parts.local.system.clock.sleep(for: patience / 100) } catch { return }
+            do { try await parts.local.system.clock.sleep(for: timeout / 100) } catch { return }
         }
     }
 }

@@ -16,7 +16,7 @@ package struct LeaseTimes: Sendable {
     /// For the drift of clocks, and for killed actors to end: 200 ms.
     package var margin: Nanoseconds { lease / 10 }
     /// The silence before a suspension, and the time limit for each step of a graceful stop: 1 s.
-    package var patience: Nanoseconds { lease / 2 }
+    package var operationTimeout: Nanoseconds { lease / 2 }
     /// The silence before a server loses its vote: 10 s. A restart usually takes less.
     package var absence: Nanoseconds { 5 * lease }
     /// 300 ms: the pause before a command that has had no effect is proposed again.

@@ -12,7 +12,7 @@ package struct RemoteOptions: Sendable {
     /// How often an idle association sends a frame, and how often a lost one is tried again.
     package var heartbeat = Duration.milliseconds(250)
     /// An association ends if the peer is silent for this long.
-    package var patience = Duration.seconds(3)
+    package var peerTimeout = Duration.seconds(3)
     package var errors = DeclaredErrors()
 
     package init() {}
@@ -33,7 +33,7 @@ package struct RemoteOptions: Sendable {
             ((1...1 << 40).contains(queueLimitBytes), "the queue limit must be 1 to \(1 << 40) bytes"),
             ((1...1 << 30).contains(openReplyLimit), "the limit on open replies must be 1 to \(1 << 30)"),
             (
-                heartbeat > .zero && heartbeat <= patience / 2,
+                heartbeat > .zero && heartbeat <= peerTimeout / 2,
                 "the heartbeat must be above 0, and at most half the patience"
             ),
         ]

@@ -30,7 +30,7 @@ package struct AdminOptions: Equatable {
     package var json = false
     /// Whether a backup may replace that of another cluster.
     package var isForced = false
-    var patience = Patience()
+    var timeouts = TimeoutOverrides()
     var defaultPorts: [UInt16] = [7001, 7002, 7003]
 
     package init(action: AdminAction) {

@@ -23,8 +23,8 @@ struct BackupSource: ~Copyable {
         connection = try Inquiry.connect(
             to: address,
             password: options.password,
-            patienceSeconds: Self.pingSeconds,
-            options.patience
+            timeoutSeconds: Self.pingSeconds,
+            options.timeouts
         )
         self.address = address
         self.options = options
@@ -54,8 +54,8 @@ struct BackupSource: ~Copyable {
             address,
             ["PING"],
             password: options.password,
-            patienceSeconds: pingSeconds,
-            options.patience
+            timeoutSeconds: pingSeconds,
+            options.timeouts
         )
         guard case .failure(let failure) = answer.result else { return true }
         return failure.code == .errorReply

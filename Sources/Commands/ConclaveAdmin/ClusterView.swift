@@ -25,13 +25,13 @@ struct ClusterView {
     /// The errors of the servers that are not shown to be in the largest cluster, by endpoint.
     ///
     /// - Parameter infos: the answers to RAFT.INFO or RAFT.HEALTH. Only servers with a reply are asked again.
-    static func errors(among infos: [Answer], _ options: AdminOptions, patienceSeconds: Int) -> [String: String] {
+    static func errors(among infos: [Answer], _ options: AdminOptions, timeoutSeconds: Int) -> [String: String] {
         let servers = infos.compactMap { answer -> (address: HostAddress, info: RESPReply)? in
             guard let info = answer.reply, let address = try? HostAddress(answer.endpoint) else { return nil }
             return (address, info)
         }
         guard servers.count > 1 else { return [:] }
-        let lists = Inquiry.askAll(servers.map(\.address), ["RAFT.NODE"], options, patienceSeconds: patienceSeconds)
+        let lists = Inquiry.askAll(servers.map(\.address), ["RAFT.NODE"], options, timeoutSeconds: timeoutSeconds)
         var errors: [String: String] = [:]
         var views: [ClusterView] = []
         for (server, list) in zip(servers, lists) {

@@ -43,27 +43,27 @@ package final class Inquiry: Sendable {
 
     private let words: [String]
     private let password: Secret?
-    private let patienceSeconds: Int
-    private let patience: Patience
+    private let timeoutSeconds: Int
+    private let timeouts: TimeoutOverrides
     private let start = DispatchTime.now()
     /// The deadlines of the servers whose answers `next` has not returned, by place.
     private let deadlines = Mutex<[Int: DispatchTime]>([:])
     private let arrived = DispatchSemaphore(value: 0)
     private let answers = Mutex<[(place: Int, answer: Answer)]>([])
 
-    /// `patienceSeconds` is the overall timeout, starting now.
-    init(_ words: [String], _ options: AdminOptions, patienceSeconds: Int) {
+    /// `timeoutSeconds` is the overall timeout, starting now.
+    init(_ words: [String], _ options: AdminOptions, timeoutSeconds: Int) {
         self.words = words
         password = options.password
-        self.patienceSeconds = patienceSeconds
-        patience = options.patience
+        self.timeoutSeconds = timeoutSeconds
+        timeouts = options.timeouts
     }
 
     /// Returns immediately.
     func ask(_ address: HostAddress, place: Int) {
-        deadlines.withLock { $0[place] = start + .seconds(patience.seconds(patienceSeconds, for: address)) }
+        deadlines.withLock { $0[place] = start + .seconds(timeouts.seconds(timeoutSeconds, for: address)) }
         DispatchQueue(label: "conclave.ask").async { [self] in
-            let answer = Self.ask(address, words, password: password, patienceSeconds: patienceSeconds, patience)
+            let answer = Self.ask(address, words, password: password, timeoutSeconds: timeoutSeconds, timeouts)
             answers.withLock { $0.append((place, answer)) }
             arrived.signal()
         }
@@ -80,28 +80,28 @@ package final class Inquiry: Sendable {
     }
 
     /// Asks all servers concurrently. Returns the answers in the order of `addresses`.
-    static func askAll(_ addresses: [HostAddress], _ words: [String], _ options: AdminOptions, patienceSeconds: Int)
+    static func askAll(_ addresses: [HostAddress], _ words: [String], _ options: AdminOptions, timeoutSeconds: Int)
         -> [Answer]
     {
-        let inquiry = Inquiry(words, options, patienceSeconds: patienceSeconds)
+        let inquiry = Inquiry(words, options, timeoutSeconds: timeoutSeconds)
         for (place, address) in addresses.enumerated() { inquiry.ask(address, place: place) }
         var answers: [Int: Answer] = [:]
         while answers.count < addresses.count, let next = inquiry.next() { answers[next.place] = next.answer }
         return addresses.enumerated().map { place, address in
-            let seconds = options.patience.seconds(patienceSeconds, for: address)
+            let seconds = options.timeouts.seconds(timeoutSeconds, for: address)
             return answers[place] ?? Answer(endpoint: "\(address)", result: .failure(.noAnswer(within: seconds)))
         }
     }
 
-    /// `patienceSeconds` applies to each later command.
-    static func connect(to address: HostAddress, password: Secret?, patienceSeconds: Int, _ patience: Patience)
+    /// `timeoutSeconds` applies to each later command.
+    static func connect(to address: HostAddress, password: Secret?, timeoutSeconds: Int, _ timeouts: TimeoutOverrides)
         throws(CommandFailure)
         -> RESPClient
     {
         var options = ClientOptions(host: address.host, port: address.port, resp3: true, password: password)
-        options.patienceSeconds = patience.seconds(min(patienceSeconds, greetingSeconds), for: address)
+        options.timeoutSeconds = timeouts.seconds(min(timeoutSeconds, greetingSeconds), for: address)
         var connection = try RESPClient.open(options)
-        connection.wait(atMost: patience.seconds(patienceSeconds, for: address))
+        connection.wait(atMost: timeouts.seconds(timeoutSeconds, for: address))
         return connection
     }
 
@@ -109,14 +109,14 @@ package final class Inquiry: Sendable {
         _ address: HostAddress,
         _ words: [String],
         password: Secret? = nil,
-        patienceSeconds: Int,
-        _ patience: Patience = Patience()
+        timeoutSeconds: Int,
+        _ timeouts: TimeoutOverrides = TimeoutOverrides()
     )
         -> Answer
     {
         var wasAsked = false
         do throws(CommandFailure) {
-            var connection = try connect(to: address, password: password, patienceSeconds: patienceSeconds, patience)
+            var connection = try connect(to: address, password: password, timeoutSeconds: timeoutSeconds, timeouts)
             wasAsked = true
             return Answer(endpoint: "\(address)", result: .success(try connection.ask(words)))
         } catch {

@@ -11,7 +11,7 @@ func requirePeerPorts(in words: [String], _ options: AdminOptions) throws(Comman
         // The loopback address of a cluster on another machine is not this machine's.
         guard let address = try? HostAddress(record.peerAddress),
             !address.isLoopback || options.firstEndpoints.allSatisfy(\.isLoopback),
-            servesClients(address, patienceSeconds: options.patience.seconds(1, for: address))
+            servesClients(address, timeoutSeconds: options.timeouts.seconds(1, for: address))
         else { continue }
         throw CommandFailure(
             code: .errorReply,
@@ -21,11 +21,11 @@ func requirePeerPorts(in words: [String], _ options: AdminOptions) throws(Comman
 }
 
 /// Sends no password. A peer port takes the request for the start of a greeting, and closes without an answer.
-private func servesClients(_ address: HostAddress, patienceSeconds: Int) -> Bool {
-    guard let socket = try? RESPClient.connect(host: address.host, port: address.port, patienceSeconds: patienceSeconds)
+private func servesClients(_ address: HostAddress, timeoutSeconds: Int) -> Bool {
+    guard let socket = try? RESPClient.connect(host: address.host, port: address.port, timeoutSeconds: timeoutSeconds)
     else { return false }
     defer { socket.close() }
-    try? socket.set(.blockingTimeout(seconds: patienceSeconds))
+    try? socket.set(.blockingTimeout(seconds: timeoutSeconds))
     try? socket.writeAll(Array("CONCLAVE\r\n".utf8))
     socket.shutDownOutput()
     var reply = [UInt8](repeating: 0, count: 64)

@@ -54,7 +54,7 @@ private func askAny(
     isGood: (RESPReply) -> Bool
 ) throws(CommandFailure) -> RESPReply {
     let addresses = options.firstEndpoints
-    let inquiry = Inquiry(words, options, patienceSeconds: questionSeconds)
+    let inquiry = Inquiry(words, options, timeoutSeconds: questionSeconds)
     var asked = 0
     var answered = 0
     var poor: RESPReply?
@@ -93,8 +93,8 @@ private func command(_ options: AdminOptions, _ words: [String]) throws(CommandF
             address,
             words,
             password: options.password,
-            patienceSeconds: orderSeconds,
-            options.patience
+            timeoutSeconds: orderSeconds,
+            options.timeouts
         )
         if let fault = answer.doubt {
             throw CommandFailure(
@@ -117,7 +117,7 @@ private func command(_ options: AdminOptions, _ words: [String]) throws(CommandF
 private func askAll(
     _ options: AdminOptions,
     _ words: [String],
-    patienceSeconds: Int = questionSeconds
+    timeoutSeconds: Int = questionSeconds
 ) throws(CommandFailure) -> [Answer] {
     var addresses = options.firstEndpoints
     var unseen: [Answer] = []
@@ -129,7 +129,7 @@ private func askAll(
             unseen = members.filter { $0.field("client_address")?.plainText?.isEmpty == true }.map(neverSeen)
         }
     }
-    let answers = Inquiry.askAll(addresses, words, options, patienceSeconds: patienceSeconds)
+    let answers = Inquiry.askAll(addresses, words, options, timeoutSeconds: timeoutSeconds)
     let failures = answers.compactMap { if case .failure(let failure) = $0.result { failure } else { nil } }
     if failures.count == answers.count, let first = failures.first { throw first }
     return answers + unseen
@@ -145,7 +145,7 @@ private func clientAddresses(of members: [RESPReply], _ options: AdminOptions) -
 private func serversOfOtherClusters(than members: [RESPReply], _ options: AdminOptions) -> [HostAddress] {
     let known = Set(clientAddresses(of: members, options))
     let others = options.firstEndpoints.filter { !known.contains($0) }
-    let answers = Inquiry.askAll(others, ["RAFT.NODE"], options, patienceSeconds: 1)
+    let answers = Inquiry.askAll(others, ["RAFT.NODE"], options, timeoutSeconds: 1)
     return zip(others, answers).compactMap { address, answer in
         // A server that waits to be added has no members.
         let theirs = answer.reply?.elements ?? []
@@ -171,12 +171,12 @@ private func neverSeen(_ member: RESPReply) -> Answer {
 private func insist(_ words: [String], _ options: AdminOptions, _ write: (String) -> Void) throws(CommandFailure)
     -> ExitCode
 {
-    let patience = Duration.seconds(options.patience.allSeconds ?? 60)
+    let catchUpTimeout = Duration.seconds(options.timeouts.allSeconds ?? 60)
     let start = ContinuousClock.now
     var hasSaidSo = false
     while true {
         do throws(CommandFailure) { return try order(words, options, write) } catch {
-            guard error.cause as? AdminRefusal == .notCaughtUp, ContinuousClock.now - start < patience else {
+            guard error.cause as? AdminRefusal == .notCaughtUp, ContinuousClock.now - start < catchUpTimeout else {
                 throw error
             }
         }
@@ -219,7 +219,7 @@ private func isAlreadyDone(_ words: [String], _ refusal: AdminRefusal?, _ option
 }
 
 private func takeSnapshots(_ options: AdminOptions, _ write: (String) -> Void) throws(CommandFailure) -> ExitCode {
-    let rows = try askAll(options, ["RAFT.SNAPSHOT"], patienceSeconds: snapshotSeconds).map { answer in
+    let rows = try askAll(options, ["RAFT.SNAPSHOT"], timeoutSeconds: snapshotSeconds).map { answer in
         [answer.endpoint, answer.fault == nil ? "done" : "failed", answer.fault ?? ""]
     }
     write(AdminTable(["endpoint", "snapshot", "errors"], rows).output(json: options.json))
@@ -230,7 +230,7 @@ private func takeSnapshots(_ options: AdminOptions, _ write: (String) -> Void) t
 
 func showStatus(_ options: AdminOptions, _ write: (String) -> Void) throws(CommandFailure) -> ExitCode {
     let answers = try askAll(options, ["RAFT.INFO"])
-    let strangers = ClusterView.errors(among: answers, options, patienceSeconds: questionSeconds)
+    let strangers = ClusterView.errors(among: answers, options, timeoutSeconds: questionSeconds)
     let showsEncryption = options.json || answers.contains { $0.reply.map(encryptionCells)?.first ?? "off" != "off" }
     let showsCatchUp = options.json || answers.contains { $0.reply.map(catchUpCell)?.isEmpty == false }
     let columns =
@@ -304,7 +304,7 @@ private func showHealth(_ options: AdminOptions, _ write: (String) -> Void) thro
         let infos = try askAll(options, ["RAFT.INFO"])
         for place in old { answers[place] = infos.first { $0.endpoint == answers[place].endpoint } ?? answers[place] }
     }
-    let strangers = ClusterView.errors(among: answers, options, patienceSeconds: questionSeconds)
+    let strangers = ClusterView.errors(among: answers, options, timeoutSeconds: questionSeconds)
     let replies = answers.compactMap(\.reply)
     let rows = answers.map { answer in
         let own = answer.fault ?? answer.reply.map { healthErrors(in: $0, among: replies) }
@@ -326,10 +326,10 @@ func healthErrors(in info: RESPReply, among replies: [RESPReply]) -> String {
 /// States can only be compared at the same index. While clients write, this takes several attempts.
 private func showHashes(_ options: AdminOptions, _ write: (String) -> Void) throws(CommandFailure) -> ExitCode {
     let tries = 50
-    var answers = try askAll(options, ["RAFT.HASH"], patienceSeconds: orderSeconds)
+    var answers = try askAll(options, ["RAFT.HASH"], timeoutSeconds: orderSeconds)
     let running = answers.filter { $0.reply != nil }.compactMap { try? HostAddress($0.endpoint) }
-    let infos = Inquiry.askAll(running, ["RAFT.INFO"], options, patienceSeconds: orderSeconds)
-    let strangers = ClusterView.errors(among: infos, options, patienceSeconds: orderSeconds)
+    let infos = Inquiry.askAll(running, ["RAFT.INFO"], options, timeoutSeconds: orderSeconds)
+    let strangers = ClusterView.errors(among: infos, options, timeoutSeconds: orderSeconds)
     for place in answers.indices {
         guard let error = strangers[answers[place].endpoint] else { continue }
         answers[place].result = .failure(CommandFailure(code: .errorReply, message: error))
@@ -338,7 +338,7 @@ private func showHashes(_ options: AdminOptions, _ write: (String) -> Void) thro
         let places = answers.indices.filter { answers[$0].reply != nil }
         let addresses = places.compactMap { try? HostAddress(answers[$0].endpoint) }
         guard addresses.count == places.count else { break }
-        let again = Inquiry.askAll(addresses, ["RAFT.HASH"], options, patienceSeconds: orderSeconds)
+        let again = Inquiry.askAll(addresses, ["RAFT.HASH"], options, timeoutSeconds: orderSeconds)
         for (place, answer) in zip(places, again) { answers[place] = answer }
     }
     let rows = answers.map { answer in

@@ -47,7 +47,7 @@ package struct HTTPConnection: ConnectionBehavior {
     /// Further connections are closed at once.
     package static let maximumConnections = 48
     /// The time limit for reading a request and sending its response. A stream has no limit.
-    private static let patience = Duration.seconds(10)
+    private static let requestTimeout = Duration.seconds(10)
     /// A proxy closes a held connection that stays silent.
     private static let keepAliveInterval = Duration.seconds(10)
 
@@ -87,7 +87,7 @@ package struct HTTPConnection: ConnectionBehavior {
 
     package mutating func started(_ context: borrowing Context<Message>) {
         connection.dropOutputAtShutdown()
-        context.after(Self.patience, send: .timedOut)
+        context.after(Self.requestTimeout, send: .timedOut)
         unproven.add(context.myself, from: connection.remoteAddress)
     }
 

@@ -11,8 +11,8 @@ import ConclaveHTTP
 /// Answers questions about a system and its cluster. It uses no socket, so it also runs in a simulation.
 struct InspectedProgram: Sendable {
     /// How long a request waits for a majority. Two such waits fit into the time limit of a connection.
-    private static let patience = Duration.seconds(3)
-    private static let scanPatience = Duration.seconds(9)
+    private static let requestTimeout = Duration.seconds(3)
+    private static let scanTimeout = Duration.seconds(9)
 
     let allowsChanges: Bool
     private let system: ActorSystem
@@ -44,7 +44,7 @@ struct InspectedProgram: Sendable {
         system.recorder.start()
         trees = try context.spawn("actors", options: .permanent) {
             SharedScan<ActorTree> { previous in
-                var census = await system.census(patience: .milliseconds(100), maximumActors: ActorTree.maximumActors) {
+                var census = await system.census(timeout: .milliseconds(100), maximumActors: ActorTree.maximumActors) {
                     // This task passes the workers' shared queue behind the questions so far. Otherwise the program's
                     // own work would wait there behind all questions, which busy workers take slowly.
                     await Task(executorPreference: system.taskExecutor) {}.value
@@ -57,7 +57,7 @@ struct InspectedProgram: Sendable {
             return
         }
         let scans = try context.spawn("durable", options: .permanent) {
-            SharedScan<DurableInspection> { _ in try await DurableInspection(of: cluster, timeout: Self.patience) }
+            SharedScan<DurableInspection> { _ in try await DurableInspection(of: cluster, timeout: Self.requestTimeout) }
         }
         let readable = try context.spawn("values", options: .permanent) {
             ReadableJSON(cluster, isSimulated: isSimulated)
@@ -105,7 +105,7 @@ struct InspectedProgram: Sendable {
         guard let durable else { throw HTTPRefusal.noCluster }
         // A shared result may be older than the loss of the majority.
         guard durable.cluster.status.hasMajority else { throw ClusterError.noMajority }
-        return try await durable.scans.ask(timeout: Self.scanPatience) { .get($0) }
+        return try await durable.scans.ask(timeout: Self.scanTimeout) { .get($0) }
     }
 
     private func answer(_ question: Question) async throws -> HTTPResponse {
@@ -116,7 +116,7 @@ struct InspectedProgram: Sendable {
             let kinds = status.cluster?.hasMajority == true ? try? await scan().kinds : nil
             return HTTPResponse(metrics: InspectorMetrics(status, kinds: kinds ?? []).text)
         case .actors(let selection):
-            let tree: ActorTree = try await trees.ask(timeout: Self.scanPatience) { .get($0) }
+            let tree: ActorTree = try await trees.ask(timeout: Self.scanTimeout) { .get($0) }
             guard selection.order != nil else { return .json(try tree.report(selection)) }
             return .json(try await searches.run { try tree.report(selection) })
         case .history: return .json(HistoryReport(of: system))
@@ -129,11 +129,11 @@ struct InspectedProgram: Sendable {
         case .keys(let kind, let prefix, let after, let limit):
             let keys = try await listings.run {
                 try await cluster.durableActors
-                    .keys(of: kind.stored(), prefix: prefix, after: after, limit: limit + 1, timeout: Self.patience)
+                    .keys(of: kind.stored(), prefix: prefix, after: after, limit: limit + 1, timeout: Self.requestTimeout)
             }
             return .json(ReportPage(rows: Array(keys.prefix(limit)), next: keys.count > limit ? keys[limit - 1] : nil))
         case .search(let search):
-            return .json(try await search.report(from: cluster.durableActors, scans: listings, timeout: Self.patience))
+            return .json(try await search.report(from: cluster.durableActors, scans: listings, timeout: Self.requestTimeout))
         case .key(let key, let kind, let cursor, let limit):
             return .json(
                 try await DurableInspection
@@ -144,7 +144,7 @@ struct InspectedProgram: Sendable {
                         after: cursor,
                         limit: limit,
                         readable: readable,
-                        timeout: Self.patience
+                        timeout: Self.requestTimeout
                     )
             )
         case .repair(let repair):
@@ -153,7 +153,7 @@ struct InspectedProgram: Sendable {
             return try await durable.repairs.response(to: repair)
         case .intervene(let intervention):
             defer { durable?.scans.send(.outdated) }
-            return .json(try await intervention.report(from: cluster, timeout: Self.patience))
+            return .json(try await intervention.report(from: cluster, timeout: Self.requestTimeout))
         }
     }
 }

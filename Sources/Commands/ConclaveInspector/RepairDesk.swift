@@ -13,7 +13,7 @@ import Synchronization
 /// Answers a `RepairQuestion`. Each request does a small part of a transfer, so that it ends within its time limit.
 final class RepairDesk: Sendable {
     /// For each step of a repair.
-    private static let patience = Duration.seconds(4)
+    private static let requestTimeout = Duration.seconds(4)
     /// The cluster collects as many.
     private static let importLimit = 4
 
@@ -60,7 +60,7 @@ final class RepairDesk: Sendable {
     }
 
     private func answer(_ question: RepairQuestion) async throws -> HTTPResponse {
-        let timeout = Self.patience
+        let timeout = Self.requestTimeout
         switch question {
         case .value(let key, let kind):
             let value = try await (kind.isJob ? repairs.job : repairs.state)(key, kind.name, timeout)
@@ -160,7 +160,7 @@ final class RepairDesk: Sendable {
             of: upload.kind,
             replacing: upload.replaces,
             requestID: options.request,
-            timeout: Self.patience
+            timeout: Self.requestTimeout
         )
     }
 }

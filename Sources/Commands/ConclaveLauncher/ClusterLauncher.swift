@@ -9,7 +9,7 @@ import RaftCore
 /// Each event comes with the time since a fixed instant.
 struct ClusterLauncher {
     /// How long servers may take to stop before they are killed, and then to exit after SIGKILL.
-    static let stopPatience = Duration.seconds(5)
+    static let stopTimeout = Duration.seconds(5)
     /// A second stop request within this time is ignored. Programs such as `timeout` signal both a process and its
     /// group, so one request can arrive twice.
     static let stopEcho = Duration.milliseconds(500)
@@ -95,8 +95,8 @@ struct ClusterLauncher {
         case .exited(let id, let status, let hasOtherVersion):
             return exited(index(of: id), status, isFinal: status.isPermanent && !hasOtherVersion, at: now)
         case .timerFired(.restart(let id)): return restart(index(of: id))
-        case .timerFired(.stopPatience): return stopPatienceEnded()
-        case .timerFired(.killPatience): return killPatienceEnded()
+        case .timerFired(.stopTimeout): return stopTimedOut()
+        case .timerFired(.killTimeout): return killTimedOut()
         case .stopRequested: return stopRequested(at: now)
         case .fault(let fault, let id): return phase == .serving ? inject(fault, index(of: id)) : []
         case .replacementRequested(let id): return phase == .serving ? beginReplacement(id) : []
@@ -318,7 +318,7 @@ struct ClusterLauncher {
                     servers[index].state = .stopped
                 }
             }
-            actions.append(.schedule(.stopPatience, after: Self.stopPatience))
+            actions.append(.schedule(.stopTimeout, after: Self.stopTimeout))
             return actions + exitWhenAllAreGone()
         case .stopping(let since):
             return now - since < Self.stopEcho ? [] : killTheRest()
@@ -327,20 +327,20 @@ struct ClusterLauncher {
         }
     }
 
-    private mutating func stopPatienceEnded() -> [LauncherAction] {
+    private mutating func stopTimedOut() -> [LauncherAction] {
         guard case .stopping = phase else { return [] }
         let slow = servers.filter { $0.state.pid != nil }.map { String($0.plan.id.rawValue) }.joined(separator: ", ")
-        let message = "killing servers that did not stop within \(Self.stopPatience.secondsText) s: \(slow)"
+        let message = "killing servers that did not stop within \(Self.stopTimeout.secondsText) s: \(slow)"
         return [.announce(.error(message))] + killTheRest()
     }
 
     private mutating func killTheRest() -> [LauncherAction] {
         phase = .killing
         return servers.compactMap(\.state.pid).map { .kill(pid: $0) }
-            + [.schedule(.killPatience, after: Self.stopPatience)]
+            + [.schedule(.killTimeout, after: Self.stopTimeout)]
     }
 
-    private mutating func killPatienceEnded() -> [LauncherAction] {
+    private mutating func killTimedOut() -> [LauncherAction] {
         guard phase == .killing else { return [] }
         phase = .over
         let left = servers.compactMap(\.state.pid).map(String.init).joined(separator: ", ")

@@ -44,8 +44,8 @@ struct FaultQueue {
     }
 
     /// Shorter than the limit of a connection.
-    private static let patience = Duration.seconds(8)
-    private static let patienceOfWaits = Duration.seconds(120)
+    private static let timeout = Duration.seconds(8)
+    private static let waitTimeout = Duration.seconds(120)
     private static let maximumRequests = 64
     /// Counted apart, because each holds one of the page's connections for long.
     private static let maximumWaits = 8
@@ -59,7 +59,7 @@ struct FaultQueue {
         let limit = request.waits ? Self.maximumWaits : Self.maximumRequests
         let open = requests.count { $0.waits == request.waits }
         guard open < limit || request.faults.first == .fault(.repair) else { return false }
-        let deadline = now + (request.waits ? Self.patienceOfWaits : Self.patience)
+        let deadline = now + (request.waits ? Self.waitTimeout : Self.timeout)
         requests.append(Request(faults: request.faults[...], waits: request.waits, deadline: deadline, answer: answer))
         return true
     }

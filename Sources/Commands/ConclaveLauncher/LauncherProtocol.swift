@@ -23,9 +23,9 @@ enum LauncherEvent: Equatable, Sendable {
 enum LauncherTimer: Hashable, Sendable {
     case restart(NodeID)
     /// The time for an orderly stop is over.
-    case stopPatience
+    case stopTimeout
     /// The time to exit after SIGKILL is over.
-    case killPatience
+    case killTimeout
 }
 
 /// What the shell must do, in this order.

@@ -8,7 +8,7 @@ import Synchronization
 /// Only the launcher holds the other end of the pipe, so the pipe closes even if the launcher is killed. Without a
 /// launcher, the server would keep its ports and would not be restarted after a crash.
 package enum StandardInputWatch {
-    private static let patience = DispatchTimeInterval.seconds(5)
+    private static let gracePeriod = DispatchTimeInterval.seconds(5)
     private static let handler = Mutex<(@Sendable (ReportRequest) -> Void)?>(nil)
 
     /// Requests that arrive before this call are discarded. If several arrive together, `handle` gets only the last.
@@ -23,7 +23,7 @@ package enum StandardInputWatch {
                 handler.withLock { $0 }?(request)
             }
             ProcessSignal.terminate.send(to: CurrentProcess.id)
-            DispatchQueue.global().asyncAfter(deadline: .now() + patience) {
+            DispatchQueue.global().asyncAfter(deadline: .now() + gracePeriod) {
                 CurrentProcess.endAtOnce(code: ExitCode.software.rawValue)
             }
         }

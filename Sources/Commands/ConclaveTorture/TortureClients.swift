@@ -11,7 +11,7 @@ import Synchronization
 ///
 /// Each client is a thread with a blocking socket, so that the record does not depend on the actors under test.
 final class TortureClients: Sendable {
-    private static let patienceSeconds = 3
+    private static let timeoutSeconds = 3
     /// The pause between two calls in seconds. It keeps the history at about 100 calls per second per client.
     private static let pause = 0.0...0.016
     private static let retrySeconds = 0.02
@@ -80,7 +80,7 @@ final class TortureClients: Sendable {
 
     /// Makes calls until one fails. The connection then closes, so that no late reply is mistaken for the next one.
     private func call(_ server: SocketAddress, as client: Int) throws(CommandFailure) {
-        var connection = try RESPClient.open(ClientOptions(port: server.port, patienceSeconds: Self.patienceSeconds))
+        var connection = try RESPClient.open(ClientOptions(port: server.port, timeoutSeconds: Self.timeoutSeconds))
         while !stopped.isUp {
             let call = state.withLock { $0.workload.begin(client: client, at: microseconds) }
             let result = record(try? connection.ask(call.command), to: call)

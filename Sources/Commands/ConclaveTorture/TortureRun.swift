@@ -161,12 +161,12 @@ final class TortureRun {
 
     /// Waits for a condition that must come true in a cluster without faults.
     func require(_ what: String, _ condition: () throws -> Bool) throws {
-        let patience = max(options.allowedGap, .seconds(30))
+        let timeout = max(options.allowedGap, .seconds(30))
         let start = ContinuousClock.now
         try watch()
         while try !condition() {
-            guard ContinuousClock.now - start < patience else {
-                throw Finding(.unavailable, "waited \(patience.hundredthsText) for \(what)")
+            guard ContinuousClock.now - start < timeout else {
+                throw Finding(.unavailable, "waited \(timeout.hundredthsText) for \(what)")
             }
             try poll()
         }

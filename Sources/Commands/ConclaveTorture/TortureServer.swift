@@ -62,7 +62,7 @@ final class TortureServer {
 
     /// Nil after an error or a timeout.
     @discardableResult
-    func ask(_ words: [String]) -> RESPReply? { Inquiry.ask(HostAddress(address), words, patienceSeconds: 3).reply }
+    func ask(_ words: [String]) -> RESPReply? { Inquiry.ask(HostAddress(address), words, timeoutSeconds: 3).reply }
 
     /// What the server says is wrong with it. Nil if it does not answer.
     var errors: [String]? { ask(["RAFT.INFO"])?.field("errors")?.elements.compactMap(\.plainText) }

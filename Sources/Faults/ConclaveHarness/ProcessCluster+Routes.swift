@@ -47,7 +47,7 @@ extension ProcessCluster {
         }
         var seen: Set<FaultProxy.Route> = []
         var missing: [FaultProxy.Route] = []
-        _ = try await poll(within: options.routePatience ?? options.patience) { () -> Bool? in
+        _ = try await poll(within: options.routeTimeout ?? options.patience) { () -> Bool? in
             let running = members.filter { $0.isServing && !$0.isRemoved }
             let toActors = Self.routes(among: running, to: \.actorPort).filter { withActors.contains($0.link.to) }
             seen.formUnion(look())

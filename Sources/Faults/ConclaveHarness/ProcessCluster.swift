@@ -44,7 +44,7 @@ public final class ProcessCluster: Sendable {
         /// Set it unless the program promises to survive only one fault at a time.
         public var overlapsFaults = false
         /// Replaces `patience` in the check of the routes, for tests.
-        var routePatience: Duration?
+        var routeTimeout: Duration?
         /// Replaces `patience` in the wait for a leader after random faults, for tests.
         var recoveryTimeout: Duration?
     }
@@ -333,10 +333,10 @@ public final class ProcessCluster: Sendable {
     }
 
     /// The operating system and other processes announce no changes, so this looks again and again.
-    func poll<Value>(within patience: Duration, _ look: () async throws -> Value?) async throws -> Value? {
+    func poll<Value>(within timeLimit: Duration, _ look: () async throws -> Value?) async throws -> Value? {
         let start = ContinuousClock.now
         while true {
-            let isLate = ContinuousClock.now - start > patience
+            let isLate = ContinuousClock.now - start > timeLimit
             let value = try await look()
             try check()
             if value != nil || isLate { return value }

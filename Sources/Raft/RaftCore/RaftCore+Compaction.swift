@@ -85,11 +85,11 @@ extension RaftCore {
 
     /// A transfer outlasts a short silence, such as that of a lost connection.
     private func isAwaited(_ peer: Progress) -> Bool {
-        now - peer.heardAt < Self.transferPatience * UInt64(timing.electionTicks.lowerBound)
+        now - peer.heardAt < Self.transferTimeout * UInt64(timing.electionTicks.lowerBound)
     }
 
     /// In minimum election timeouts: 6 s by default.
-    static var transferPatience: UInt64 { 20 }
+    static var transferTimeout: UInt64 { 20 }
 
     private mutating func compact(upTo end: LogIndex) {
         guard end > log.start.index else { return }

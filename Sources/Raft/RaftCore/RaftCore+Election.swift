@@ -109,12 +109,12 @@ extension RaftCore {
     mutating func startElection(isTransfer: Bool = false) {
         // The votes take as long as the pre-votes did. A transfer has no pre-votes, and no rival to retry against.
         let roundTrip = min(now - preVoteSince, UInt64(timing.electionTicks.lowerBound))
-        let patience = isTransfer ? random.ticks(in: timing.electionTicks) : retryTicks() + roundTrip
+        let timeout = isTransfer ? random.ticks(in: timing.electionTicks) : retryTicks() + roundTrip
         hardState.term = term.next
         hardState.vote = id
         hardStateChanged = true
         enter(RoleState(VoteTally(configuration), isPreVote: false))
-        timeoutAt = now + patience
+        timeoutAt = now + timeout
         broadcast(.voteRequest(last: log.last, isTransfer: isTransfer), afterPersist: true)
     }
 

@@ -81,11 +81,11 @@ extension RaftCore {
         guard role != .leader, index > configurations.currentIndex else { return }
         if role != .follower { becomeFollower(term: term, leader: nil) }
         following.knowsItWasRemoved = true
-        timeoutAt = now + Self.expelledPatience * UInt64(timing.electionTicks.upperBound)
+        timeoutAt = now + Self.expelledTimeout * UInt64(timing.electionTicks.upperBound)
     }
 
     /// Election timeouts until a server that was told of its removal campaigns again: by default a minute.
-    private static var expelledPatience: UInt64 { 100 }
+    private static var expelledTimeout: UInt64 { 100 }
 }
 
 // MARK: - Following the configuration

@@ -48,7 +48,7 @@ extension RaftCore {
 
     mutating func resendChunkIfOverdue(toPeerAt place: Int) {
         guard var transfer = leading.peers[place].transfer else { return }
-        if transfer.resend(now: now, patience: UInt64(timing.electionTicks.lowerBound)) { replicationDue = true }
+        if transfer.resend(now: now, timeout: UInt64(timing.electionTicks.lowerBound)) { replicationDue = true }
         leading.peers[place].transfer = transfer
     }
 

@@ -82,7 +82,7 @@ extension RaftCore {
     }
 
     /// Election timeouts after which a leader with a stalled disk assumes that silent voters could replace it.
-    private static var stallPatience: UInt64 { 10 }
+    private static var stallTimeout: UInt64 { 10 }
 
     /// Returns whether this leader's disk is stalled, and the other servers can do better (rule P36).
     ///
@@ -100,7 +100,7 @@ extension RaftCore {
             leading.diskProbe = appendOwn(.noop)
         }
         // A voter with a working disk may reach others that this leader does not.
-        guard oldestWriteAge ?? 0 >= Self.stallPatience * UInt64(timing.electionTicks.upperBound) else { return false }
+        guard oldestWriteAge ?? 0 >= Self.stallTimeout * UInt64(timing.electionTicks.upperBound) else { return false }
         let voters = peers.filter { $0.votes.contains(.voters) }
         let working = voters.count { isHeard($0) && $0.match >= handedToDisk && $0.match > persistedIndex }
         return working > 0 && working + voters.count { !isHeard($0) } > configuration.voters.count / 2

@@ -62,9 +62,9 @@ struct SnapshotTransfer: Sendable {
         waitingSince = now
     }
 
-    /// Makes the first open chunk due if the peer has made no progress for `patience` ticks. Returns whether it did.
-    mutating func resend(now: UInt64, patience: UInt64) -> Bool {
-        guard now - waitingSince >= patience else { return false }
+    /// Makes the first open chunk due if the peer has made no progress for `timeout` ticks. Returns whether it did.
+    mutating func resend(now: UInt64, timeout: UInt64) -> Bool {
+        guard now - waitingSince >= timeout else { return false }
         pause(now: now)
         isPaused = false
         return true

@@ -6,13 +6,13 @@ import Testing
 @Suite("Pieces, marks and the window of a link", .admitted(.alone))
 struct LinkSenderTests {
     private static let codec = FrameCodec().speaking(.v6)
-    private static let patience = Duration.milliseconds(600)
+    private static let peerTimeout = Duration.milliseconds(600)
 
     /// Both ends of a link, and between them a queue without a limit. Time passes in steps of 1 ms.
     private final class Path {
         var bytesPerStep: Int
         var roundTripSteps = 1
-        var sender = LinkSender(codec, patience: patience)
+        var sender = LinkSender(codec, peerTimeout: peerTimeout)
         var queue = SendBuffer()
         private(set) var frames: [[UInt8]] = []
         private(set) var steps = 0
@@ -112,7 +112,7 @@ struct LinkSenderTests {
     @Test("a peer of version 5 gets whole frames and no marks")
     func olderPeer() throws {
         let codec = FrameCodec().speaking(.v5)
-        var sender = LinkSender(codec, patience: Self.patience)
+        var sender = LinkSender(codec, peerTimeout: Self.peerTimeout)
         var buffer = SendBuffer()
         _ = sender.send([UInt8](repeating: 7, count: 100_000), to: &buffer, at: 0)
         _ = sender.sendUrgent([1], to: &buffer)
@@ -138,7 +138,7 @@ struct LinkSenderTests {
             _ = stream.append(random.bytes(random.below(16)))
             copy.append(stream.bytes)
             var receiver = LinkReceiver()
-            var sender = LinkSender(codec, patience: Self.patience)
+            var sender = LinkSender(codec, peerTimeout: Self.peerTimeout)
             do { _ = try receiver.read(&stream.queue, codec) { longest = max(longest, $0.count) } } catch {
                 refusals += 1
             }
@@ -149,7 +149,7 @@ struct LinkSenderTests {
 
     @Test("only a transfer that takes long is reported")
     func notices() {
-        var notice = ProgressNotice(patience: .nanoseconds(160))
+        var notice = ProgressNotice(peerTimeout: .nanoseconds(160))
         let moments: [(Bool, UInt64)] = [(true, 0), (false, 9), (false, 50), (true, 60), (true, 70), (true, 75)]
         let due = moments.map { notice.isDue(isTransferring: $0.0, at: $0.1) }
         #expect(due == [false, false, false, false, true, false])

@@ -86,7 +86,7 @@ struct AdminTests {
             let ports = try found.map { try HostAddress($0).port }
             let outcome = try await onOwnThread {
                 var options = AdminOptions(action: .health)
-                options.patience = .endless
+                options.timeouts = .endless
                 options.defaultPorts = ports
                 return try runAdmin(options) { _ in }
             }
@@ -272,7 +272,7 @@ struct AdminTests {
         defer { hanging.forEach { $0.shutdown() } }
         let endpoints = try hanging.map { "\(try #require($0.localAddress))" } + [good.address]
         let words = ["members", "--endpoints", endpoints.joined(separator: ",")]
-        let outcome = VerbOutcome.run(words, patience: TestSettings.measures ? Patience() : .endless)
+        let outcome = VerbOutcome.run(words, timeouts: TestSettings.measures ? TimeoutOverrides() : .endless)
         #expect(outcome.code == .success && good.heard.count == 1, "\(outcome)")
         // The last of them is asked in the first half of the timeout.
         #expect(headStart(of: 15) == .milliseconds(100))
@@ -307,17 +307,17 @@ struct AdminTests {
         defer { hanging.forEach { $0.shutdown() } }
         let dead = try hanging.map { "\(try #require($0.localAddress))" }
         // Only the servers that never answer have a timeout, so a pause of this process changes nothing.
-        var limited = Patience.endless
+        var limited = TimeoutOverrides.endless
         for socket in hanging { limited.secondsByServer[HostAddress(try #require(socket.localAddress))] = 1 }
-        let (patience, seconds) = TestSettings.measures ? (Patience(), 3) : (limited, 1)
+        let (timeouts, seconds) = TestSettings.measures ? (TimeoutOverrides(), 3) : (limited, 1)
         let all = dead + [cluster.clientAddress(NodeID(1))]
         let clock = ContinuousClock()
-        async let members = cluster.conclave("members", endpoints: all, patience: patience)
-        async let noStatus = cluster.conclave("status", endpoints: dead, patience: patience)
+        async let members = cluster.conclave("members", endpoints: all, timeouts: timeouts)
+        async let noStatus = cluster.conclave("status", endpoints: dead, timeouts: timeouts)
         for verb in testSize(quick: ["status"], full: ["status", "snapshot"]) {
             var outcome = VerbOutcome(code: .success)
             let time = await clock.measure {
-                outcome = await cluster.conclave(verb, endpoints: all, patience: patience)
+                outcome = await cluster.conclave(verb, endpoints: all, timeouts: timeouts)
             }
             #expect(outcome.code == .errorReply && outcome.lines.count == 6, "\(verb): \(outcome)")
             let timedOut = outcome.lines.filter { $0.contains("answer within \(seconds) s") }
@@ -369,7 +369,7 @@ struct AdminTests {
         let requests = (0..<testSize(quick: 100, full: 400)).map { Self.garbage(round: $0, &random) }
         let replies = try await onOwnThread {
             var connection = try RESPClient.open(
-                ClientOptions(port: port, resp3: true, patienceSeconds: endlessSeconds)
+                ClientOptions(port: port, resp3: true, timeoutSeconds: endlessSeconds)
             )
             return try requests.map { try connection.ask($0) } + [try connection.ask(["PING"])]
         }

@@ -144,7 +144,7 @@ import Testing
         var options = AdminOptions(action: .saveBackup(path: file))
         options.endpoints = addresses
         options.isForced = true
-        options.patience.secondsByServer = [addresses[0]: 1, addresses[1]: 3600]
+        options.timeouts.secondsByServer = [addresses[0]: 1, addresses[1]: 3600]
         let code = try await onOwnThread { [options, file] in try saveBackup(to: file, options) { _ in } }
         #expect(code == .success)
         #expect(try DataDirectory.list(path).count == 1)

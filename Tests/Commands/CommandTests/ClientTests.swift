@@ -66,7 +66,7 @@ struct ClientTests {
         try #require(socketpair(AF_UNIX, streamSocketType, 0, &ends) == 0)
         defer { close(ends[1]) }
         if isClosed { shutdown(ends[1], Int32(SHUT_WR)) }
-        var connection = RESPClient(descriptor: FileDescriptor(ends[0]), patienceSeconds: 1)
+        var connection = RESPClient(descriptor: FileDescriptor(ends[0]), timeoutSeconds: 1)
         do throws(CommandFailure) {
             _ = try connection.ask(words)
             return nil
@@ -108,7 +108,7 @@ struct ClientTests {
     func exitCode(reply: String, code: ExitCode) async throws {
         let server = try OddServer(answering: reply + "\r\n")
         defer { server.stop() }
-        var options = ClientOptions(port: try SocketAddress(server.address).port, patienceSeconds: endlessSeconds)
+        var options = ClientOptions(port: try SocketAddress(server.address).port, timeoutSeconds: endlessSeconds)
         options.command = ["SET", "a", "1"]
         #expect(try await runClient(options) == code)
     }
@@ -117,7 +117,7 @@ struct ClientTests {
     private func withServer(resp3: Bool, _ body: @escaping @Sendable (ClientOptions) throws -> Void) async throws {
         let cluster = try TestCluster.ofStore(1)
         let port = try SocketAddress(cluster.clientAddress(await cluster.settledLeader())).port
-        try await onOwnThread { try body(ClientOptions(port: port, resp3: resp3, patienceSeconds: endlessSeconds)) }
+        try await onOwnThread { try body(ClientOptions(port: port, resp3: resp3, timeoutSeconds: endlessSeconds)) }
         await cluster.shutdown()
     }
 

@@ -170,7 +170,7 @@ struct ClusterLauncherTests {
         #expect(
             launcher.handle(.stopRequested, at: .zero) == [
                 .announce(.stopping), .terminate(pid: 11), .terminate(pid: 12),
-                .schedule(.stopPatience, after: .seconds(5)),
+                .schedule(.stopTimeout, after: .seconds(5)),
             ]
         )
         #expect(
@@ -181,7 +181,7 @@ struct ClusterLauncherTests {
         #expect(
             launcher.handle(.exited(one, .code(0)), at: .zero).suffix(2) == [.announce(.stopped), .exit(.success)]
         )
-        #expect(launcher.handle(.timerFired(.stopPatience), at: .zero) == [])
+        #expect(launcher.handle(.timerFired(.stopTimeout), at: .zero) == [])
     }
 
     @Test("a server that waits for its restart is not started while stopping")
@@ -202,14 +202,14 @@ struct ClusterLauncherTests {
     }
 
     @Test("only servers that do not stop in time are killed")
-    func stopPatience() {
+    func stopTimeout() {
         var launcher = running()
         _ = launcher.handle(.stopRequested, at: .zero)
         _ = launcher.handle(.exited(one, .code(0)), at: .zero)
         #expect(
-            launcher.handle(.timerFired(.stopPatience), at: .seconds(5)) == [
+            launcher.handle(.timerFired(.stopTimeout), at: .seconds(5)) == [
                 .announce(.error("killing servers that did not stop within 5 s: 2")), .kill(pid: 12),
-                .schedule(.killPatience, after: .seconds(5)),
+                .schedule(.killTimeout, after: .seconds(5)),
             ]
         )
         #expect(launcher.handle(.exited(two, .signal(9)), at: .seconds(5)).last == .exit(.success))
@@ -221,7 +221,7 @@ struct ClusterLauncherTests {
         _ = launcher.handle(.stopRequested, at: .zero)
         #expect(launcher.handle(.stopRequested, at: .seconds(1)).prefix(2) == [.kill(pid: 11), .kill(pid: 12)])
         #expect(launcher.handle(.stopRequested, at: .seconds(2)) == [])
-        #expect(launcher.handle(.timerFired(.stopPatience), at: .seconds(5)) == [])
+        #expect(launcher.handle(.timerFired(.stopTimeout), at: .seconds(5)) == [])
     }
 
     @Test("a signal that arrives twice at once does not count as a second Ctrl-C")
@@ -233,11 +233,11 @@ struct ClusterLauncherTests {
     }
 
     @Test("the launcher exits even if processes survive SIGKILL")
-    func killPatience() {
+    func killTimeout() {
         var launcher = running()
         _ = launcher.handle(.stopRequested, at: .zero)
         _ = launcher.handle(.stopRequested, at: .seconds(1))
-        #expect(launcher.handle(.timerFired(.killPatience), at: .zero).last == .exit(.software))
+        #expect(launcher.handle(.timerFired(.killTimeout), at: .zero).last == .exit(.software))
         #expect(launcher.handle(.exited(one, .signal(9)), at: .zero) == [])
     }
 

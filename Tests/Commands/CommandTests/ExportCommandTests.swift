@@ -197,7 +197,7 @@ struct ExportCommandTests {
         let cluster = try await ActorCluster(options, in: system)
         _ = try await cluster.host(Ticket.self).ask("a", timeout: .seconds(120)) { .set(Ticket(), $0) }
         let address = try Inspector.start(on: .loopback(port: 0), in: system, cluster: cluster).address
-        let client = InspectorClient(address: HostAddress(address), password: nil, patienceSeconds: endlessSeconds)
+        let client = InspectorClient(address: HostAddress(address), password: nil, timeoutSeconds: endlessSeconds)
         let failure = await #expect(throws: CommandFailure.self) {
             try await onOwnThread {
                 func begin() throws -> Int? {

@@ -59,16 +59,16 @@ extension TestCluster<KeyValueMachine> {
     func finishClients(of id: NodeID, within limit: Duration) async { await service(id)?.finish(within: limit) }
 
     /// Runs a verb on its own thread, because it blocks. Asks all servers unless `endpoints` are given.
-    func conclave(_ words: String..., endpoints: [String]? = nil, patience: Patience = .endless) async -> VerbOutcome {
-        await conclave(words: words, endpoints: endpoints, patience: patience)
+    func conclave(_ words: String..., endpoints: [String]? = nil, timeouts: TimeoutOverrides = .endless) async -> VerbOutcome {
+        await conclave(words: words, endpoints: endpoints, timeouts: timeouts)
     }
 
-    func conclave(words: [String], endpoints: [String]? = nil, patience: Patience = .endless) async -> VerbOutcome {
+    func conclave(words: [String], endpoints: [String]? = nil, timeouts: TimeoutOverrides = .endless) async -> VerbOutcome {
         let endpoints = endpoints ?? disks.keys.sorted().map(clientAddress)
         let arguments = words + ["--endpoints", endpoints.joined(separator: ",")]
         return await withCheckedContinuation { continuation in
             DispatchQueue(label: "verb").async {
-                continuation.resume(returning: VerbOutcome.run(arguments, patience: patience))
+                continuation.resume(returning: VerbOutcome.run(arguments, timeouts: timeouts))
             }
         }
     }
@@ -82,12 +82,12 @@ struct VerbOutcome: Sendable {
     var lines: [Substring] { output.split(separator: "\n") }
 
     /// Runs the command as the process does, and captures its output.
-    static func run(_ arguments: [String], patience: Patience = .endless) -> VerbOutcome {
+    static func run(_ arguments: [String], timeouts: TimeoutOverrides = .endless) -> VerbOutcome {
         do {
             guard case .admin(var options) = try CommandLineRequest(arguments: arguments) else {
                 preconditionFailure("\(arguments) is not an administrative command")
             }
-            options.patience = patience
+            options.timeouts = timeouts
             var output = ""
             do throws(CommandFailure) {
                 let code = try runAdmin(options) { output += $0 }
@@ -104,11 +104,11 @@ struct VerbOutcome: Sendable {
 /// A timeout that no test reaches.
 let endlessSeconds = 86_400
 
-extension Patience {
-    static var endless: Patience {
-        var patience = Patience()
-        patience.allSeconds = endlessSeconds
-        return patience
+extension TimeoutOverrides {
+    static var endless: TimeoutOverrides {
+        var timeouts = TimeoutOverrides()
+        timeouts.allSeconds = endlessSeconds
+        return timeouts
     }
 }
 

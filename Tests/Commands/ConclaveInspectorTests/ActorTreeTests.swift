@@ -159,7 +159,7 @@ struct ActorTreeTests {
         for _ in 0..<500 { try system.spawn { Counter() } }
         let pauses = try simulation.run { [system] in
             var pauses = 0
-            _ = await system.census(patience: .seconds(1), maximumActors: 1000) { pauses += 1 }
+            _ = await system.census(timeout: .seconds(1), maximumActors: 1000) { pauses += 1 }
             return pauses
         }
         #expect(pauses == 4)

@@ -130,7 +130,7 @@ struct ProcessClusterTests {
     func bypass(mode: String, line: String) async throws {
         let error = try await failure {
             try await run(mode) { options in
-                options.routePatience = .seconds(1)
+                options.routeTimeout = .seconds(1)
             } body: { cluster in
                 _ = try await cluster.leader()
             }
@@ -249,7 +249,7 @@ struct ProcessClusterTests {
         let sockets = Mutex<[Socket?]>([])
         let error = try await failure {
             try await run(servers: 2) { options in
-                options.routePatience = .seconds(1)
+                options.routeTimeout = .seconds(1)
                 options.arguments = { server in
                     let opened = server.routes.values.map { try? Socket.connect(to: .loopback(port: $0.port)) }
                     sockets.withLock { $0 += opened }

@@ -55,7 +55,7 @@ import Testing
         for seed in 0..<3 as Range<UInt64> {
             #expect(try RaftSimulation.run(seed: seed, options).answered > 0)
         }
-        options.linkPatience = .seconds(3600)
+        options.linkTimeout = .seconds(3600)
         let failure = #expect(throws: RaftRunFailure.self) { try RaftSimulation.run(seed: 0, options) }
         #expect(failure?.kind == .liveness)
     }

@@ -316,7 +316,7 @@ private func snapshot(at index: UInt64, term: UInt64 = 1, voters: [UInt64] = [1,
         func votes(_ term: UInt64, _ vote: NodeID? = two, at now: UInt64, isTransfer: Bool = false) -> String? {
             var later = checker
             let state = RaftHardState(term: Term(term), vote: vote)
-            return later.look(at: one, state, now: now, patience: 15, isTransfer: isTransfer)
+            return later.look(at: one, state, now: now, timeout: 15, isTransfer: isTransfer)
         }
         // After a restart, the server must wait as if it had just heard from a leader.
         checker.restarted(one, RaftHardState(term: Term(2), vote: two))

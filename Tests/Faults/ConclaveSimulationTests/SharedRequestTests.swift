@@ -43,7 +43,7 @@ private final class Store {
             NodeID(1),
             incarnation: 1,
             founders: Configuration(voters: [NodeID(1)]),
-            at: ClusterSite(simulation, linkPatience: .seconds(3)),
+            at: ClusterSite(simulation, linkTimeout: .seconds(3)),
             on: "server",
             configure: { $0.isNewCluster = true },
             makeMachine: { KeyValueMachine(board: board) },

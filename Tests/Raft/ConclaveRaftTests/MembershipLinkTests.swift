@@ -39,7 +39,7 @@ struct MembershipLinkTests {
             own: record(n1, port, incarnation: 1),
             operatorRecords: operatorRecords,
             process: 1,
-            patience: 10,
+            timeout: 10,
             outbox: Outbox(transport: links, identity: identity),
             incarnations: KnownIncarnations(.unknown)
         )

@@ -6,7 +6,7 @@ extension ActorSystem {
     package static func pauseless(_ name: String, workers: Int = 2) -> ActorSystem {
         ActorSystem(
             name,
-            scheduler: DispatchScheduler(workerCount: workers, patience: .milliseconds(100)),
+            scheduler: DispatchScheduler(workerCount: workers, watchdogTimeout: .milliseconds(100)),
             time: makePauselessClock(),
             failureOutput: .standardError,
             seed: .random(in: .min ... .max)

@@ -117,7 +117,7 @@ package final class ConnectionIO {
 
     package var isConnected: Bool { connectingTo == nil }
 
-    package func setUserTimeout(_ patience: Duration) throws(SocketError) { try socket?.setUserTimeout(patience) }
+    package func setUserTimeout(_ timeout: Duration) throws(SocketError) { try socket?.setUserTimeout(timeout) }
 
     package var remoteAddress: SocketAddress? { socket?.remoteAddress }
     package var localAddress: SocketAddress? { socket?.localAddress }

@@ -52,7 +52,7 @@ package protocol PeerConnectionOwner: Sendable {
 /// What to do with an accepted peer.
 package struct AcceptedPeer: Sendable {
     /// How long the peer tolerates silence from this side. Nil if it did not say.
-    package var patience: Duration?
+    package var peerTimeout: Duration?
     /// Handles a frame, whose bytes are valid only during the call. A decoding error closes the connection.
     package var receive: @Sendable (UnsafeRawBufferPointer) throws -> Void
     /// Called while a frame arrives that takes long. See `ProgressNotice`.
@@ -60,8 +60,8 @@ package struct AcceptedPeer: Sendable {
     /// Called once, when the connection ends or its actor stops.
     package var closed: @Sendable () -> Void = {}
 
-    package init(patience: Duration? = nil, receive: @escaping @Sendable (UnsafeRawBufferPointer) throws -> Void) {
-        self.patience = patience
+    package init(peerTimeout: Duration? = nil, receive: @escaping @Sendable (UnsafeRawBufferPointer) throws -> Void) {
+        self.peerTimeout = peerTimeout
         self.receive = receive
     }
 }

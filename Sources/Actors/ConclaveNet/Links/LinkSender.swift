@@ -17,11 +17,11 @@ struct LinkSender {
     private var waitingBytes = 0
     private var progress: ProgressNotice
 
-    /// - Parameter patience: see `PeerLink.Configuration.patience`.
-    init(_ codec: FrameCodec, patience: Duration) {
+    /// - Parameter peerTimeout: see `PeerLink.Configuration.peerTimeout`.
+    init(_ codec: FrameCodec, peerTimeout: Duration) {
         self.codec = codec
-        window = SendWindow(patience: patience)
-        progress = ProgressNotice(patience: patience)
+        window = SendWindow(peerTimeout: peerTimeout)
+        progress = ProgressNotice(peerTimeout: peerTimeout)
     }
 
     var hasWaitingFrames: Bool { !waiting.isEmpty }

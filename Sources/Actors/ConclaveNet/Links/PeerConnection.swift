@@ -22,11 +22,11 @@ package struct PeerConnection: Behavior {
         package var unproven: UnprovenConnections<Message>?
         package var codec = FrameCodec()
         package var limits = ConnectionLimits()
-        /// How long the peer may take for its greeting. The two round trips for a secret add `patience`, and the one
+        /// How long the peer may take for its greeting. The two round trips for a secret add `peerTimeout`, and the one
         /// for encryption half of it.
         package var handshakeTimeout = Duration.seconds(3)
-        /// See `PeerLink.Configuration.patience`.
-        package var patience = Duration.seconds(3)
+        /// See `PeerLink.Configuration.peerTimeout`.
+        package var peerTimeout = Duration.seconds(3)
 
         package init(_ greeting: Greeting) { self.greeting = greeting }
     }
@@ -56,9 +56,9 @@ package struct PeerConnection: Behavior {
     /// Checks since the peer sent something.
     private var silentChecks = 0
     /// Twice the peer's keepalive rate, so that each of the peer's keepalive frames is answered.
-    private static let keepalivesPerPatience = 8
+    private static let keepalivesPerTimeout = 8
     /// How long the peer tolerates silence from this side.
-    private var patience: Duration
+    private var peerTimeout: Duration
     /// The peer's introduction, once it has arrived.
     private var offered: [UInt8]?
     private var receiver = LinkReceiver()
@@ -75,8 +75,8 @@ package struct PeerConnection: Behavior {
         self.socket = socket
         self.events = events
         self.owner = owner
-        patience = configuration.patience
-        progress = ProgressNotice(patience: configuration.patience)
+        peerTimeout = configuration.peerTimeout
+        progress = ProgressNotice(peerTimeout: configuration.peerTimeout)
     }
 
     package mutating func started(_ context: borrowing Context<Message>) throws {
@@ -87,7 +87,7 @@ package struct PeerConnection: Behavior {
             return
         }
         let mayEncrypt = configuration.encryption != .off
-        let time = configuration.handshakeTimeout + (mayEncrypt ? patience * 3 / 2 : patience)
+        let time = configuration.handshakeTimeout + (mayEncrypt ? peerTimeout * 3 / 2 : peerTimeout)
         let deadline = context.after(time, send: .handshakeTimeout)
         if mayEncrypt { state = .opening(terms, deadline: deadline) } else { awaitProof(terms, deadline) }
         configuration.unproven?.add(myself, from: io.remoteAddress)
@@ -123,7 +123,7 @@ package struct PeerConnection: Behavior {
         silentChecks = 0
         let now = context.now.nanoseconds
         guard now >= keepaliveDueAt else { return }
-        keepaliveDueAt = now + (patience / Self.keepalivesPerPatience).nanoseconds
+        keepaliveDueAt = now + (peerTimeout / Self.keepalivesPerTimeout).nanoseconds
         _ = codec.append([], to: &io.outgoing)
         do { try io.flush() } catch { end(.socket(error), context) }
     }
@@ -134,7 +134,7 @@ package struct PeerConnection: Behavior {
         guard case .open = state else { return }
         guard silentChecks < 3 else { return end(.silent, context) }
         silentChecks += 1
-        context.after(patience, send: .check)
+        context.after(peerTimeout, send: .check)
     }
 
     private mutating func read(_ context: borrowing Context<Message>) {
@@ -243,8 +243,8 @@ package struct PeerConnection: Behavior {
             context.cancel(deadline)
             state = .open(peer, configuration.codec.speaking(version))
             send(greeting.encode(), context)
-            patience = peer.patience ?? patience
-            if version >= .v4 { check(context) } else { try? io.setUserTimeout(configuration.patience) }
+            peerTimeout = peer.peerTimeout ?? peerTimeout
+            if version >= .v4 { check(context) } else { try? io.setUserTimeout(configuration.peerTimeout) }
         } catch {
             // A program that does not speak this protocol would not understand the refusal.
             if error != .badMagic { send(greeting.encode(refusal: error), context) }

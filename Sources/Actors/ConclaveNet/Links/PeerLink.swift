@@ -4,7 +4,7 @@ package import Conclave
 ///
 /// A network that drops packets does not close connections. TCP retransmits with exponential backoff, so it is slow to
 /// notice that the network has recovered. The link therefore closes the connection if the peer is silent for longer
-/// than `patience`. From version 4 of the protocol on, peers answer keepalive frames. With an older peer, the link
+/// than `peerTimeout`. From version 4 of the protocol on, peers answer keepalive frames. With an older peer, the link
 /// relies on the kernel (`Socket.setUserTimeout`).
 ///
 /// A `LinkSender` keeps the queues on the way short, so that urgent frames are not delayed by large ones.
@@ -40,7 +40,7 @@ package struct PeerLink: Behavior {
         package var limits = ConnectionLimits()
         package var backoff = Backoff.links
         /// How long the peer may be silent. Connecting and each round trip of the handshake may take half of this time.
-        package var patience = Duration.seconds(3)
+        package var peerTimeout = Duration.seconds(3)
         /// Called before the link connects, so that the owner can send as soon as the link is up.
         package var onStart: @Sendable (ActorRef<Message>) -> Void = { _ in }
         /// If set, the link connects through this proxy, and names itself with these ids. See `ProxyRoute`.
@@ -82,7 +82,7 @@ package struct PeerLink: Behavior {
     private var openChecks = 0
     /// Beyond this, a buffer would be freed after each batch, and its bytes would leave the processor's cache.
     private static let earlyFlushBytes = ByteQueue.busyCapacity / 4
-    /// Checks per `patience` interval.
+    /// Checks per `peerTimeout` interval.
     private static let checks = 4
     /// Consecutive handshake timeouts after connecting. The peer may be busy, so it gets more time.
     private var lateAnswers = 0
@@ -100,7 +100,7 @@ package struct PeerLink: Behavior {
         addresses = PeerAddresses(of: configuration.address)
         self.events = events
         self.owner = owner
-        sender = LinkSender(configuration.codec, patience: configuration.patience)
+        sender = LinkSender(configuration.codec, peerTimeout: configuration.peerTimeout)
         // Input causes no output here. A link that paused it would miss the keepalives of a working peer.
         self.configuration.limits.highWaterBytes = .max
     }
@@ -214,7 +214,7 @@ package struct PeerLink: Behavior {
             }
             exchange = configuration.terms.map { SecretExchange(.connecting, $0) { .random(in: .min ... .max) } }
             _ = io.outgoing.append(handshake?.takeOutput() ?? exchange?.challenge ?? configuration.greeting.encode())
-            state = .connecting(io, deadline: context.after(configuration.patience / 2, send: .timeout))
+            state = .connecting(io, deadline: context.after(configuration.peerTimeout / 2, send: .timeout))
         } catch {
             fail(.socket(error), context)
         }
@@ -237,7 +237,7 @@ package struct PeerLink: Behavior {
         _ = sender.sendUrgent([], to: &io.outgoing)
         // All links check at the same moments, so that an idle server wakes less often.
         let now = context.now.nanoseconds
-        let period = (configuration.patience / Self.checks).nanoseconds
+        let period = (configuration.peerTimeout / Self.checks).nanoseconds
         let next = ((now + period / 2) / period + 1) * period
         nextCheck = context.after(.nanoseconds(next - now), send: .check)
     }
@@ -267,9 +267,9 @@ package struct PeerLink: Behavior {
         _ context: borrowing Context<Message>
     ) {
         context.cancel(deadline)
-        let backoff = Backoff(minimum: configuration.patience / 2, maximum: configuration.patience * 4)
-        let patience = backoff.delay(afterFailures: lateAnswers)
-        state = .introducing(io, deadline: context.after(patience, send: .timeout))
+        let backoff = Backoff(minimum: configuration.peerTimeout / 2, maximum: configuration.peerTimeout * 4)
+        let peerTimeout = backoff.delay(afterFailures: lateAnswers)
+        state = .introducing(io, deadline: context.after(peerTimeout, send: .timeout))
     }
 
     /// A peer that refuses the key, or encryption itself, answers in plain text.
@@ -353,9 +353,9 @@ package struct PeerLink: Behavior {
             state = .up(io, version)
             openChecks = 0
             lateAnswers = 0
-            sender = LinkSender(configuration.codec.speaking(version), patience: configuration.patience)
+            sender = LinkSender(configuration.codec.speaking(version), peerTimeout: configuration.peerTimeout)
             // The kernel's timeout is only a fallback. It also ends connections that lose packets but make progress.
-            if version >= .v4 { check(context) } else { try? io.setUserTimeout(configuration.patience) }
+            if version >= .v4 { check(context) } else { try? io.setUserTimeout(configuration.peerTimeout) }
             owner.linkUp(answer.introduction, speaking: version, from: io.localAddress, isEncrypted: io.isEncrypted)
         } catch {
             // Send the refusal, or the peer would believe that it is connected. Skip programs that speak another
@@ -397,7 +397,7 @@ package struct PeerLink: Behavior {
             if let nextCheck { context.cancel(nextCheck) }
             nextCheck = nil
             // Frees the waiting frames.
-            sender = LinkSender(configuration.codec, patience: configuration.patience)
+            sender = LinkSender(configuration.codec, peerTimeout: configuration.peerTimeout)
         }
         handshake = nil
         // If the peer may know the other secret, or take plain text, try that before reporting anything.

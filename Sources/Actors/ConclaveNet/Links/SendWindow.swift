@@ -37,10 +37,10 @@ struct SendWindow {
     /// Confirmed bytes, which count less as they age, and when that was last computed.
     private var credit: (bytes: Double, at: UInt64) = (0, 0)
 
-    /// - Parameter patience: see `PeerLink.Configuration.patience`.
-    init(patience: Duration) {
-        queueTime = max(1, (patience / 24).nanoseconds)
-        longestRoundTrip = (patience / 2).nanoseconds
+    /// - Parameter peerTimeout: see `PeerLink.Configuration.peerTimeout`.
+    init(peerTimeout: Duration) {
+        queueTime = max(1, (peerTimeout / 24).nanoseconds)
+        longestRoundTrip = (peerTimeout / 2).nanoseconds
         roundTrip = longestRoundTrip
     }
 

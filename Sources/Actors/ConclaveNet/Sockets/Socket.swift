@@ -187,13 +187,13 @@ extension Socket {
         try set(.keepAlive(after: probing.idle, every: probing.interval, count: probing.count))
     }
 
-    /// Makes the kernel end the connection if the other side acknowledges nothing for about `patience`.
+    /// Makes the kernel end the connection if the other side acknowledges nothing for about `timeout`.
     ///
     /// This takes at least 3 s on an idle connection. On macOS it takes longer if data is in flight.
-    package func setUserTimeout(_ patience: Duration) throws(SocketError) {
-        let pause = Duration.seconds(min(max(patience.components.seconds, 1), 3600))
+    package func setUserTimeout(_ timeout: Duration) throws(SocketError) {
+        let pause = Duration.seconds(min(max(timeout.components.seconds, 1), 3600))
         try probeWhenIdle(Probing(after: pause, every: pause, count: 2))
-        try set(.userTimeout(patience))
+        try set(.userTimeout(timeout))
     }
 
     private static func open(_ address: SocketAddress) throws(SocketError) -> Socket {

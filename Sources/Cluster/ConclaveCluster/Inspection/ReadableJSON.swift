@@ -41,7 +41,7 @@ package struct ReadableJSON: Behavior {
     /// Each failure may cost a thread. This is well below the number of traps that the guarded system survives.
     static let failureLimit = Isolation.Use.inspection.budget / 4
     private static let waitingLimit = 64
-    private static let patience = Duration.seconds(10)
+    private static let timeout = Duration.seconds(10)
 
     private let cluster: ActorCluster
     private var isolation = Isolation(for: .inspection)
@@ -87,7 +87,7 @@ package struct ReadableJSON: Behavior {
             return false
         }
         context.monitor(worker) { .ended(worker, isNormal: $0.isNormal) }
-        current = (worker, output, context.after(Self.patience, send: .overdue(worker)))
+        current = (worker, output, context.after(Self.timeout, send: .overdue(worker)))
         worker.send(())
         return true
     }

@@ -4,8 +4,8 @@ import ConclaveClusterState
 ///
 ///     draining → stoppingSingletons → leaving → passingLeadership → done
 ///
-/// Each step ends after `LeaseTimes.patience`, except that singletons and named actors have their own timeouts. If a
-/// server crashes at any step, its membership is suspended and evicted as usual.
+/// Each step ends after `LeaseTimes.operationTimeout`, except that singletons and named actors have their own timeouts.
+/// If a server crashes at any step, its membership is suspended and evicted as usual.
 struct GracefulStop {
     enum Step {
         /// `retire` is proposed. All routers pause, and report when their last message has left.
@@ -31,14 +31,14 @@ struct GracefulStop {
     }
 
     private(set) var step = Step.draining
-    private let patience: Nanoseconds
+    private let stepTimeout: Nanoseconds
     private var deadline: Nanoseconds
     /// `retire` was not committed in time, so `leave` would not be either.
     private var isCutOff = false
 
     init(times: LeaseTimes, at now: Nanoseconds) {
-        patience = times.patience
-        deadline = now + patience
+        stepTimeout = times.operationTimeout
+        deadline = now + stepTimeout
     }
 
     /// Returns the next step if the current one is over.
@@ -56,7 +56,7 @@ struct GracefulStop {
             guard !facts.runsSingletons else { return nil }
             step = .leaving
         case .leaving where facts.runsNamedActors:
-            deadline = now + patience
+            deadline = now + stepTimeout
             return nil
         case .leaving:
             guard isLate || isCutOff || facts.phase == nil else { return nil }
@@ -66,7 +66,7 @@ struct GracefulStop {
             step = .done
         case .done: return nil
         }
-        deadline = now + patience
+        deadline = now + stepTimeout
         return step
     }
 }

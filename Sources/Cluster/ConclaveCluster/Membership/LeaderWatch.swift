@@ -36,10 +36,10 @@ struct LeaderWatch {
             guard membership.phase != .suspended, membership.server != id else { return false }
             // A server without a report was removed.
             guard let silent = silence[membership.server] else { return true }
-            if min(silent, watched) >= times.patience { return true }
+            if min(silent, watched) >= times.operationTimeout { return true }
             // The silence of a failed leader began before the election. It gets three heartbeats to answer.
             guard let formerLeader, formerLeader.id == membership.server else { return false }
-            return watched >= 3 * times.tick && silent >= watched && now >= formerLeader.heardAt + times.patience
+            return watched >= 3 * times.tick && silent >= watched && now >= formerLeader.heardAt + times.operationTimeout
                 && first < formerLeader.heardAt + times.lease
         }.map(\.epoch)
     }

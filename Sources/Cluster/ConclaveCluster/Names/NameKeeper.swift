@@ -119,7 +119,7 @@ struct NameKeeper: Behavior {
             for (_, actor) in takeHolders() { actor.kill() }
             return
         }
-        context.after(.nanoseconds(min(until - now, local.times.patience)), send: .stopTimedOut)
+        context.after(.nanoseconds(min(until - now, local.times.operationTimeout)), send: .stopTimedOut)
         for (name, actor) in takeHolders() {
             leaving[name] = actor
             actor.stop { myself.send(.stopped(name)) }

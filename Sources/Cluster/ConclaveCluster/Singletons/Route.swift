@@ -45,7 +45,7 @@ final class Route<Message: Codable & Sendable>: AnyRoute {
         var options = SpawnOptions(mailbox: .bounded(RouterLimit.waiting, overflow: .suspendSender))
         // A shutdown stops the router before the cluster, which can then still carry its mail.
         options.stopsAfterMail = true
-        options.shutdown = .timeout(.nanoseconds(local.times.patience))
+        options.shutdown = .timeout(.nanoseconds(local.times.operationTimeout))
         router = try ActorOrigin.library.marking { [destination] in
             try local.system.spawn(options: options) {
                 SingletonRouter(destination: destination, membershipActor: membershipActor)

@@ -59,7 +59,7 @@ struct Singletons {
     mutating func hostEnded(_ name: ClusterName, at now: Nanoseconds) {
         guard let index = index(of: name) else { return }
         slots[index].instance?.host = nil
-        slots[index].instance?.resignsAt = now + local.times.patience
+        slots[index].instance?.resignsAt = now + local.times.operationTimeout
     }
 
     func targetEnded(_ name: ClusterName) { if let index = index(of: name) { slots[index].route.pause() } }

@@ -24,5 +24,5 @@ package struct Blame {
     package var isConfirmed: Bool { crashes >= 3 }
 
     /// How long the work waits for its failed server, so that all crashes hit one server and the majority remains.
-    package func patience(lease: Microseconds) -> Microseconds { (isSuspect ? 15 : 2) * lease }
+    package func gracePeriod(lease: Microseconds) -> Microseconds { (isSuspect ? 15 : 2) * lease }
 }

@@ -113,7 +113,7 @@ struct Association {
     /// Call this once for each heartbeat. Returns `silent` if that ends the association.
     mutating func tick(at now: UInt64) -> AssociationEnd? {
         isFrameDue = true
-        guard isEstablished, now - lastHeard >= options.patience.nanoseconds else { return nil }
+        guard isEstablished, now - lastHeard >= options.peerTimeout.nanoseconds else { return nil }
         end()
         return .silent
     }

@@ -4,7 +4,7 @@ package struct ClientOptions: Equatable {
     package var host: String
     package var port: UInt16
     package var resp3: Bool
-    package var patienceSeconds: Int
+    package var timeoutSeconds: Int
     package var password: Secret?
     /// What may be wrong with the file of the password.
     package var warning: String?
@@ -16,14 +16,14 @@ package struct ClientOptions: Equatable {
         host: String = "127.0.0.1",
         port: UInt16 = 7001,
         resp3: Bool = false,
-        patienceSeconds: Int = 60,
+        timeoutSeconds: Int = 60,
         password: Secret? = nil,
         command: [String] = []
     ) {
         self.host = host
         self.port = port
         self.resp3 = resp3
-        self.patienceSeconds = patienceSeconds
+        self.timeoutSeconds = timeoutSeconds
         self.password = password
         self.command = command
     }

@@ -27,7 +27,7 @@ struct InspectorClient {
     let password: Secret?
     /// The path below which a proxy serves the inspector.
     var prefix = ""
-    var patienceSeconds = 15
+    var timeoutSeconds = 15
     private let history = History()
 
     /// An answer has shown that the port is right.
@@ -62,10 +62,10 @@ struct InspectorClient {
         let descriptor = try RESPClient.connect(
             host: address.host,
             port: address.port,
-            patienceSeconds: patienceSeconds,
+            timeoutSeconds: timeoutSeconds,
             advice: advice
         )
-        try? descriptor.set(.blockingTimeout(seconds: patienceSeconds))
+        try? descriptor.set(.blockingTimeout(seconds: timeoutSeconds))
         do { try descriptor.writeAll(head + (body ?? [])) } catch {
             descriptor.close()
             throw CommandFailure(code: .unavailable, message: "the connection failed: \(error)")
@@ -133,7 +133,7 @@ struct InspectorClient {
 
     /// Reads until the inspector closes the connection.
     private func response(from descriptor: FileDescriptor, isChange: Bool) throws(CommandFailure) -> [UInt8] {
-        let seconds = patienceSeconds
+        let seconds = timeoutSeconds
         func lost(_ reason: String) -> CommandFailure {
             guard isChange else { return CommandFailure(code: .unavailable, message: reason) }
             return CommandFailure(code: .unknownOutcome, message: "\(reason). The change may have been made")

@@ -151,7 +151,7 @@ struct RepairRun {
         let abandon: @Sendable () -> Void = { [client] in
             guard let backup = open.withLock({ $0.take() }) else { return }
             var hasty = client
-            hasty.patienceSeconds = 1
+            hasty.timeoutSeconds = 1
             _ = try? hasty.ask("/api/backup-part?id=\(backup.id)&offset=\(backup.bytes)", for: BackupPart.self)
         }
         defer { abandon() }

@@ -11,7 +11,7 @@ final class LauncherOutput: Sendable {
     /// Maximum messages queued for a slow reader. Further messages are discarded.
     static let longestBacklog = 1_000
     /// How long to wait for queued output on exit.
-    private static let patience = DispatchTimeInterval.seconds(1)
+    private static let timeout = DispatchTimeInterval.seconds(1)
 
     private let descriptor: FileDescriptor
     private let onClose: @Sendable () -> Void
@@ -44,7 +44,7 @@ final class LauncherOutput: Sendable {
     func finish() {
         let isWritten = DispatchSemaphore(value: 0)
         queue.async { isWritten.signal() }
-        _ = isWritten.wait(timeout: .now() + Self.patience)
+        _ = isWritten.wait(timeout: .now() + Self.timeout)
     }
 
     private func writeNow(_ text: String) {

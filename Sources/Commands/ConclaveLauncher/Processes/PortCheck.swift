@@ -34,7 +34,7 @@ enum PortCheck {
     }
 
     static func acceptsConnections(_ port: UInt16, on host: SocketAddress) -> Bool {
-        let socket = try? RESPClient.connect(host: host.host, port: port, patienceSeconds: 1)
+        let socket = try? RESPClient.connect(host: host.host, port: port, timeoutSeconds: 1)
         socket?.close()
         return socket != nil
     }

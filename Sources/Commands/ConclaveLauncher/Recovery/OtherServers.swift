@@ -8,7 +8,7 @@ import RaftCore
 
 /// What `conclave recover` can see of a cluster: the directories beside the given one, and the servers that answer.
 struct OtherServers {
-    private static let patienceSeconds = 2
+    private static let timeoutSeconds = 2
 
     let neighbours: [ServerDirectory]
     private let own: ServerDirectory
@@ -47,7 +47,7 @@ struct OtherServers {
         for record in members.records {
             guard let address = try? HostAddress(record.clientAddress) else { continue }
             var options = ClientOptions(host: address.host, port: address.port, resp3: true, password: password)
-            options.patienceSeconds = Self.patienceSeconds
+            options.timeoutSeconds = Self.timeoutSeconds
             do throws(CommandFailure) {
                 var connection = try RESPClient.open(options)
                 let info = try connection.ask(["RAFT.INFO"])

@@ -5,7 +5,7 @@ internal import ConclaveKeyValue
 /// A simulated client's connection, which speaks the Redis protocol.
 struct StoreConnection: Sendable {
     /// How long a client waits for a reply before it closes the connection.
-    private static let patience = Duration.seconds(3)
+    private static let timeout = Duration.seconds(3)
 
     private let stream: SimulatedStream
     private let simulation: Simulation
@@ -50,7 +50,7 @@ struct StoreConnection: Sendable {
 
     /// The next reply. If it does not arrive in time, closes the connection and returns nil.
     mutating func receive() async -> RESPReply? {
-        let reply = await receive(until: simulation.time + Self.patience)
+        let reply = await receive(until: simulation.time + Self.timeout)
         if reply == nil { close() }
         return reply
     }

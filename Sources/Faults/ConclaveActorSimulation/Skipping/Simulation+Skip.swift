@@ -27,8 +27,8 @@ extension Simulation {
     /// The latest time to which the clock may jump, or nil if time must pass normally. No actor may be ready.
     private func jumpLimit(_ servers: inout SkipGuard) -> UInt64? {
         let now = world.now
-        let patience = servers.patience
-        guard world.locked({ $0.isUndisturbed(for: patience) }) else { return nil }
+        let settleTimeout = servers.settleTimeout
+        guard world.locked({ $0.isUndisturbed(for: settleTimeout) }) else { return nil }
         let machines = allMachines.filter(\.isUp)
         let views = machines.compactMap(\.server)
         let progress = views.map(\.indexes).reduce(0) { $0 + $1.last + $1.applied }
@@ -36,7 +36,7 @@ extension Simulation {
         for machine in machines {
             // The answer to an ask may wait for a server's own timer.
             let deadlines = machine.system.skippableTimers.map {
-                $0.deadline - ($0.isTimeoutOfAsk ? min(patience, $0.deadline) : 0)
+                $0.deadline - ($0.isTimeoutOfAsk ? min(settleTimeout, $0.deadline) : 0)
             }
             guard let first = deadlines.min() else { continue }
             limit = min(limit, world.locked { $0.moment(of: first, on: machine.number) })

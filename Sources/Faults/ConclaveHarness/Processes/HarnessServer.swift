@@ -9,7 +9,7 @@ package final class HarnessServer: Sendable {
     private static let longestLineBytes = 64 << 10
     /// How long to wait for the last output of a process that has ended. A process that has left its group may keep
     /// the pipe open.
-    private static let outputPatience = DispatchTimeInterval.seconds(5)
+    private static let outputTimeout = DispatchTimeInterval.seconds(5)
     /// A shell reports SIGTERM as code 143.
     private static let exitsAfterStop: [ChildExit] = [.code(0), .code(143), .signal(ProcessSignal.terminate.rawValue)]
 
@@ -182,7 +182,7 @@ package final class HarnessServer: Sendable {
         if process.end == nil, let exit = process.child.reap(waits: waits) {
             let wasKilled = waits && exit == .signal(ProcessSignal.kill.rawValue)
             let hasStopped = state.isStopping && Self.exitsAfterStop.contains(exit)
-            process.end = (wasKilled || hasStopped ? nil : exit, .now() + Self.outputPatience)
+            process.end = (wasKilled || hasStopped ? nil : exit, .now() + Self.outputTimeout)
             state.process = process
         }
         guard let end = process.end else { return }

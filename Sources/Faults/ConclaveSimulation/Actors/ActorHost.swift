@@ -32,8 +32,8 @@ struct ActorWorld<Program: Sendable>: Sendable {
         raft.scaleSnapshots(seed: simulation.seed, entries: 100, growingFrom: 40, entryBytes: 256)
         self.raft = raft
         clocks = WrongClocks(simulation, nodes: 0, start: Int64(SimulatedWorld.start / 1000))
-        site = ClusterSite(simulation, linkPatience: raft.consensus.linkPatience)
-        network = SimulatedNetwork(simulation, linkPatience: options.remote.patience) { _ in false }
+        site = ClusterSite(simulation, linkTimeout: raft.consensus.linkTimeout)
+        network = SimulatedNetwork(simulation, linkTimeout: options.remote.peerTimeout) { _ in false }
         var options = options
         // Half of the seeds decode states often, which shows the faults of a type that loses something on the way.
         if !simulation.seed.isMultiple(of: 2) { options.durable.idleTicks = 1 }

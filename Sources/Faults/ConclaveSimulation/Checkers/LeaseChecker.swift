@@ -20,21 +20,21 @@ package struct LeaseChecker: Sendable {
 
     package mutating func heard(_ server: NodeID, at now: UInt64) { seen[server, default: Seen()].heardAt = now }
 
-    /// `patience` is how many ticks a server withholds its vote after leader contact. Transfers are exempt.
+    /// `timeout` is how many ticks a server withholds its vote after leader contact. Transfers are exempt.
     package mutating func look(
         at server: NodeID,
         _ hardState: RaftHardState,
         now: UInt64,
-        patience: UInt64,
+        timeout: UInt64,
         isTransfer: Bool
     ) -> String? {
         let before = seen[server, default: Seen()]
         guard (hardState.term, hardState.vote) != (before.hardState.term, before.hardState.vote) else { return nil }
         seen[server]?.hardState = hardState
-        guard let vote = hardState.vote, !isTransfer, now < before.heardAt + patience else { return nil }
+        guard let vote = hardState.vote, !isTransfer, now < before.heardAt + timeout else { return nil }
         return
             "lease promise: server \(server) voted for \(vote) in \(hardState.term), \(now - before.heardAt) ticks after its "
-            + "leader's last message, but promised to wait \(patience)"
+            + "leader's last message, but promised to wait \(timeout)"
     }
 
     package func holdsLease(_ server: NodeID, in term: Term, lastCommitIn other: Term) -> String? {

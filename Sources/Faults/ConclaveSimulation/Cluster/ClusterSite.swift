@@ -24,10 +24,10 @@ final class ClusterSite: Sendable {
     private let random: Mutex<SimulationRandom>
     private let record = Mutex(FaultRecord())
 
-    /// The first violation fails `simulation`. For `linkPatience`, see `SimulatedNetwork`.
+    /// The first violation fails `simulation`. For `linkTimeout`, see `SimulatedNetwork`.
     init(
         _ simulation: Simulation,
-        linkPatience: Duration = SimulatedNetwork.defaultLinkPatience,
+        linkTimeout: Duration = SimulatedNetwork.defaultLinkTimeout,
         faultInjection: FaultInjection = FaultInjection(),
         isScripted: Bool = false,
         wrapDisk: @escaping @Sendable (any Disk) -> any Disk = { $0 },
@@ -41,7 +41,7 @@ final class ClusterSite: Sendable {
         self.story = story
         watch = RaftWatch(faultInjection: faultInjection, story: story) { [weak simulation] in simulation?.fail($0) }
         // A forwarded command must not arrive twice: it could be both applied and refused.
-        network = SimulatedNetwork(simulation, linkPatience: linkPatience) { frame in
+        network = SimulatedNetwork(simulation, linkTimeout: linkTimeout) { frame in
             if case .raft = try? frame.withUnsafeBytes({ try WireCodec.decode($0) }) { true } else { false }
         }
         random = Mutex(simulation.makeRandom())

@@ -116,7 +116,7 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
         usesLeaseReads = sample.options.timing.leaseDriftPercent != nil
         site = ClusterSite(
             simulation,
-            linkPatience: sample.options.linkPatience,
+            linkTimeout: sample.options.linkTimeout,
             isScripted: isScripted,
             wrapTransport: wrapTransport
         )

@@ -97,23 +97,23 @@ package final class SimulatedNetwork: Sendable {
     private let world: SimulatedWorld
     private let state: Mutex<State>
     private let mayArriveTwice: @Sendable ([UInt8]) -> Bool
-    private let linkPatience: Duration
+    private let linkTimeout: Duration
 
     /// How long a server with default options tolerates a silent peer.
-    package static let defaultLinkPatience = Duration.milliseconds(600)
+    package static let defaultLinkTimeout = Duration.milliseconds(600)
 
     /// Creates the network of a simulation.
     ///
     /// - Parameters:
-    ///   - linkPatience: how long frames may be lost before their sender closes the connection.
+    ///   - linkTimeout: how long frames may be lost before their sender closes the connection.
     ///   - mayArriveTwice: which frames may be duplicated, although a real `Transport` never does that.
     package init(
         _ simulation: Simulation,
-        linkPatience: Duration = SimulatedNetwork.defaultLinkPatience,
+        linkTimeout: Duration = SimulatedNetwork.defaultLinkTimeout,
         mayArriveTwice: @escaping @Sendable ([UInt8]) -> Bool = { _ in true }
     ) {
         world = simulation.world
-        self.linkPatience = linkPatience
+        self.linkTimeout = linkTimeout
         self.mayArriveTwice = mayArriveTwice
         state = Mutex(State(random: simulation.makeRandom()))
     }
@@ -199,7 +199,7 @@ package final class SimulatedNetwork: Sendable {
         }
     }
 
-    /// Called when a cut link loses a frame. Closes the connection if it is still silent after `linkPatience`.
+    /// Called when a cut link loses a frame. Closes the connection if it is still silent after `linkTimeout`.
     private func stall(_ link: Link, _ connection: Int) {
         let now = world.now
         let isNews = state.withLock { state in
@@ -208,7 +208,7 @@ package final class SimulatedNetwork: Sendable {
             return true
         }
         guard isNews else { return }
-        world.at(now + linkPatience.nanoseconds) { [self] in
+        world.at(now + linkTimeout.nanoseconds) { [self] in
             let isSilent = state.withLock { state in
                 let known = state[link]
                 return known.connection?.number == connection
@@ -291,7 +291,7 @@ package final class SimulatedNetwork: Sendable {
             let known = state[link]
             let isFirst = known.thin?.connection != connection
             if isFirst, known.bitsPerSecond == nil { return (false, false) }
-            if isFirst { state[link].thin = ThinLink(connection: connection, patience: linkPatience) }
+            if isFirst { state[link].thin = ThinLink(connection: connection, peerTimeout: linkTimeout) }
             state[link].thin?.add(frame, isUrgent: isUrgent)
             return (true, isFirst)
         }

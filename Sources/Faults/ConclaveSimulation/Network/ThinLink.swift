@@ -28,9 +28,9 @@ struct ThinLink {
     private var ordinary = Lane()
     private var waitingBytes = 0
 
-    init(connection: Int, patience: Duration) {
+    init(connection: Int, peerTimeout: Duration) {
         self.connection = connection
-        progress = ProgressNotice(patience: patience)
+        progress = ProgressNotice(peerTimeout: peerTimeout)
     }
 
     var isEmpty: Bool { waitingBytes == 0 }

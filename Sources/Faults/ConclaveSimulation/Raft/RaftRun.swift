@@ -35,7 +35,7 @@ package struct RaftRunOptions: Sendable {
     /// The number of clients, each with one open call; 4 by default. Every second one uses a session.
     package var clients = 4
     package var keys = 3
-    /// Whether the seed chooses the read mode, the times (with `linkPatience`) and the limits of Raft, as in a search.
+    /// Whether the seed chooses the read mode, the times (with `linkTimeout`) and the limits of Raft, as in a search.
     /// Actor clusters ignore it.
     package var drawsSettings = false
     /// Clock drift that lease reads tolerate, in percent. With nil, the default, only `drawsSettings` enables leases.
@@ -49,7 +49,7 @@ package struct RaftRunOptions: Sendable {
     /// Maximum time between leadership transfers to a random server. Nil, the default, disables them.
     package var transfersWithin: Duration?
     /// How long a server tolerates a silent peer before it closes the connection; 600 ms by default, as in production.
-    package var linkPatience = SimulatedNetwork.defaultLinkPatience
+    package var linkTimeout = SimulatedNetwork.defaultLinkTimeout
     /// Whether each seed runs twice, and fails if the steps differ.
     package var isRepeated = false
     /// Whether the report has the story of the run.

@@ -209,7 +209,7 @@ final class RaftWatch: Sendable {
                 at: core.id,
                 core.hardState,
                 now: core.now,
-                patience: UInt64(core.timing.electionTicks.lowerBound),
+                timeout: UInt64(core.timing.electionTicks.lowerBound),
                 // A follower records its leader as its vote, which cannot elect another server.
                 isTransfer: isTransfer || core.hardState.vote == core.leader
             )

@@ -28,7 +28,7 @@ final class RaftWorld<Workload: ClusterWorkload>: Sendable {
         var nodeOptions = options.nodeOptions(seed: simulation.seed)
         site = ClusterSite(
             simulation,
-            linkPatience: options.drawsSettings ? nodeOptions.consensus.linkPatience : options.linkPatience,
+            linkTimeout: options.drawsSettings ? nodeOptions.consensus.linkTimeout : options.linkTimeout,
             faultInjection: options.faultInjection,
             wrapDisk: options.wrapDisk
         )

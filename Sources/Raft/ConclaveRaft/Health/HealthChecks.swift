@@ -25,7 +25,7 @@ struct HealthChecks<Client> {
     /// Maximum checks in progress. Further checks fail.
     static var bound: Int { 1024 }
     /// How long a check may take. The admin commands wait 3 s for an answer.
-    static var patienceNanoseconds: UInt64 { 2_000_000_000 }
+    static var timeoutNanoseconds: UInt64 { 2_000_000_000 }
 
     private var checks: [Check] = []
     /// The ids of queries count from 1 and never get this far.
@@ -43,7 +43,7 @@ struct HealthChecks<Client> {
         lastID += 1
         let id = ReadID(lastID)
         let ownLast = core.role == .leader ? core.lastIndex : .zero
-        checks.append(Check(id: id, client: client, deadline: now + Self.patienceNanoseconds, ownLast: ownLast))
+        checks.append(Check(id: id, client: client, deadline: now + Self.timeoutNanoseconds, ownLast: ownLast))
         core.read(id)
         return true
     }

@@ -58,7 +58,7 @@ struct Membership {
     /// Members that this server contacts at the operator's address instead of the log's.
     private var atOperatorAddress: Set<NodeID> = []
     /// Ticks to spend on one address of an unreachable member before switching to its other address.
-    private let patience: UInt64
+    private let timeout: UInt64
     /// When to try the other addresses, in ticks.
     private var nextSwitchAt: UInt64
     private let outbox: Outbox
@@ -74,12 +74,12 @@ struct Membership {
     /// The configurations that the links were last updated for. Nil after a server has sent a new record.
     private var followed: [Configuration]?
 
-    /// `patience` is in ticks. For `process`, see `Administration`.
+    /// `timeout` is in ticks. For `process`, see `Administration`.
     init(
         own: MemberRecord?,
         operatorRecords: [MemberRecord],
         process: UInt64,
-        patience: UInt64,
+        timeout: UInt64,
         outbox: Outbox,
         incarnations: KnownIncarnations,
         memberLimit: Int = .max
@@ -87,8 +87,8 @@ struct Membership {
         administration = Administration(process: process, memberLimit: memberLimit)
         self.own = own
         self.operatorRecords = operatorRecords
-        self.patience = patience
-        nextSwitchAt = patience
+        self.timeout = timeout
+        nextSwitchAt = timeout
         self.outbox = outbox
         self.incarnations = incarnations
     }
@@ -218,7 +218,7 @@ struct Membership {
         }
         if core.role == .leader { administration.proposeOwnChange(introduced.filter { mayRecord($0.value) }, &core) }
         if now >= nextSwitchAt {
-            nextSwitchAt = now + patience
+            nextSwitchAt = now + timeout
             switchAddresses()
             repeatIntroduction(core)
             askAboutRemoval(core)

@@ -457,7 +457,7 @@ extension RaftTransport {
             // There are no peers yet: consensus adds them when it starts.
             var links = TCPTransport.Configuration(handshake: handshake, peers: [:])
             links.acceptsStrangers = true
-            links.patience = consensus.linkPatience
+            links.peerTimeout = consensus.linkTimeout
             links.secret = settings.secret
             links.oldSecret = settings.oldSecret
             links.encryption = options.encryption

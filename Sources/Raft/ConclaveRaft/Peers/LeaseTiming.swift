@@ -28,7 +28,7 @@ package struct LeaseTiming: Hashable, Sendable {
     )
 
     /// How long a peer may be silent: the maximum election timeout, clamped to 20 ms...1 h. Nil if unspecified.
-    package var linkPatience: Duration? {
+    package var linkTimeout: Duration? {
         guard electionNanoseconds > 0 else { return nil }
         return Duration.nanoseconds(Int64(min(max(electionNanoseconds, 10_000_000), 1_800_000_000_000))) * 2
     }

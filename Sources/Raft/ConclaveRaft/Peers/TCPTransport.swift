@@ -35,9 +35,9 @@ package final class TCPTransport: Transport {
         package var handshakeTimeout = Duration.seconds(3)
         /// How long a peer may be silent before its connections are closed. Use the longest election timeout, after
         /// which a silent leader is replaced. A round trip must take less than half of this time.
-        package var patience = Duration.seconds(3)
-        /// The patience of a peer whose handshake has no timing. Nil if it is the same as `patience`.
-        package var patienceOfUntimedPeers: Duration?
+        package var peerTimeout = Duration.seconds(3)
+        /// The timeout of a peer whose handshake has no timing. Nil if it is the same as `peerTimeout`.
+        package var untimedPeerTimeout: Duration?
         /// Maximum inbound connections. Allows several per peer, because a dead one may linger.
         package var maximumConnections = 256
         /// If set, all links connect through this proxy.
@@ -228,7 +228,7 @@ package final class TCPTransport: Transport {
         accepting.codec = configuration.codec
         accepting.limits = configuration.limits
         accepting.handshakeTimeout = configuration.handshakeTimeout
-        accepting.patience = configuration.patienceOfUntimedPeers ?? configuration.patience
+        accepting.peerTimeout = configuration.untimedPeerTimeout ?? configuration.peerTimeout
         let owner = ConnectionsFromPeers(
             own: configuration.handshake,
             expected: configuration.acceptsStrangers
@@ -290,7 +290,7 @@ package final class TCPTransport: Transport {
             linking.limits = configuration.limits
             linking.backoff = configuration.backoff
             linking.proxy = configuration.proxy.map { ($0, configuration.handshake.node.rawValue, peer.rawValue) }
-            linking.patience = configuration.patience
+            linking.peerTimeout = configuration.peerTimeout
             linking.onStart = { [weak self] in self?.linkStarted($0, to: peer) }
             let owner = LinkToPeer(
                 peer: peer,
@@ -429,7 +429,7 @@ private struct ConnectionsFromPeers: PeerConnectionOwner {
         }
         refusals?.noteAccepted(caller(handshake.node))
         onPeer(handshake.node, source)
-        var peer = AcceptedPeer(patience: handshake.timing.linkPatience) { [sink] frame in
+        var peer = AcceptedPeer(peerTimeout: handshake.timing.linkTimeout) { [sink] frame in
             try sink.received(frame, from: handshake.node)
         }
         peer.bytesArrived = { [sink] in sink.bytesArrived(from: handshake.node) }

@@ -118,7 +118,7 @@ package struct ConsensusOptions: Sendable {
     }
 
     /// How long a peer may be silent before it is disconnected. By then, a silent leader has been replaced.
-    package var linkPatience: Duration { tick * timing.electionTicks.upperBound }
+    package var linkTimeout: Duration { tick * timing.electionTicks.upperBound }
 
     /// Enough for an election with one split vote, but at most half of a request's time.
     var leaderWaitTicks: UInt64 {

@@ -63,7 +63,7 @@ struct LogWriter: Behavior {
 
     private static let spaceInterval = Duration.milliseconds(250)
     /// How long to reserve space for a stalled snapshot. Each attempt briefly fills the disk.
-    private static let snapshotPatience = Duration.seconds(2)
+    private static let snapshotTimeout = Duration.seconds(2)
 
     let log: WriteAheadLog
     private let background: BackgroundSync?
@@ -329,7 +329,7 @@ struct LogWriter: Behavior {
             if isSnapshotDue { leaveSpaceToSnapshot(context) }
         } else if isSnapshotDue, !isRepeated {
             // One failure may be chance, so the next batch may try again at once.
-            _ = context.after(Self.snapshotPatience, send: .lookForSpace)
+            _ = context.after(Self.snapshotTimeout, send: .lookForSpace)
         } else if let pause = failures.beginPause() {
             _ = context.after(pause, send: .retrySnapshot)
         }
@@ -446,7 +446,7 @@ struct LogWriter: Behavior {
             snapshotLackedSpaceAt = context.now.nanoseconds
             return true
         }
-        if context.now.nanoseconds - since < Self.snapshotPatience.nanoseconds || isSnapshotUnderWay { return true }
+        if context.now.nanoseconds - since < Self.snapshotTimeout.nanoseconds || isSnapshotUnderWay { return true }
         guard isSnapshotDue else {
             snapshotLackedSpaceAt = nil
             return false

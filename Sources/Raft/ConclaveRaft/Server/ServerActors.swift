@@ -144,7 +144,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                     own: configuration.own,
                     operatorRecords: configuration.founders.records,
                     process: process,
-                    patience: 2 * UInt64(options.timing.electionTicks.upperBound),
+                    timeout: 2 * UInt64(options.timing.electionTicks.upperBound),
                     outbox: outbox,
                     incarnations: incarnations,
                     memberLimit: options.memberLimit

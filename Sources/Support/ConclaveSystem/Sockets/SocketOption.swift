@@ -33,11 +33,11 @@ extension FileDescriptor {
             #endif
             try set(tcp, TCP_KEEPINTVL, to: Int32(interval.components.seconds))
             try set(tcp, TCP_KEEPCNT, to: count)
-        case .userTimeout(let patience): try setUserTimeout(patience)
+        case .userTimeout(let timeout): try setUserTimeout(timeout)
         case .blockingTimeout(let seconds):
-            let patience = timeval(tv_sec: seconds, tv_usec: 0)
-            try set(SOL_SOCKET, SO_RCVTIMEO, to: patience)
-            try set(SOL_SOCKET, SO_SNDTIMEO, to: patience)
+            let timeout = timeval(tv_sec: seconds, tv_usec: 0)
+            try set(SOL_SOCKET, SO_RCVTIMEO, to: timeout)
+            try set(SOL_SOCKET, SO_SNDTIMEO, to: timeout)
         }
     }
 
@@ -63,10 +63,10 @@ extension FileDescriptor {
 
     func turnOn(_ level: Int32, _ name: Int32) throws(Errno) { try set(level, name, to: Int32(1)) }
 
-    private func setUserTimeout(_ patience: Duration) throws(Errno) {
+    private func setUserTimeout(_ timeout: Duration) throws(Errno) {
         #if os(Linux)
             guard Platform.usesLinuxFeatures else { return }
-            let milliseconds = Int32(max(1, min(patience / .milliseconds(1), 3_600_000)))
+            let milliseconds = Int32(max(1, min(timeout / .milliseconds(1), 3_600_000)))
             try set(Int32(IPPROTO_TCP), TCP_USER_TIMEOUT, to: milliseconds)
         #endif
     }

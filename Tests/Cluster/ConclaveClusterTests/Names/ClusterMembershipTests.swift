@@ -184,7 +184,7 @@ import Testing
         let world = try CounterCluster {
             $0.lease = .seconds(120)
             $0.remote.heartbeat = .seconds(10)
-            $0.remote.patience = .seconds(30)
+            $0.remote.peerTimeout = .seconds(30)
         }
         let host = world.host
         world.servers.partition([host])

@@ -12,7 +12,7 @@ import Testing
     func overTCP() async throws {
         let (events, continuation) = AsyncStream<RemoteEvent>.makeStream()
         var options = RemoteOptions()
-        options.patience = .seconds(600)
+        options.peerTimeout = .seconds(600)
         var systems: [ActorSystem] = []
         var nodes: [RemoteNode] = []
         var peers: [NodeID: HostAddress] = [:]
@@ -23,7 +23,7 @@ import Testing
             )
             configuration.secret = Secret("a secret that both servers know".utf8)
             configuration.acceptsStrangers = true
-            configuration.patience = options.patience
+            configuration.peerTimeout = options.peerTimeout
             let system = ActorSystem.pauseless("\(id)")
             let transport = try TCPTransport(
                 listeningOn: .loopback(port: 0),

@@ -183,7 +183,7 @@ private final class Mesh: Sendable {
                 peers: [:]
             )
             links.acceptsStrangers = true
-            links.patience = Route.forever
+            links.peerTimeout = Route.forever
             links.handshakeTimeout = Route.forever
             tcp =
                 mesh.isTCP
@@ -221,7 +221,7 @@ private final class Mesh: Sendable {
     func add(_ index: UInt64, _ system: ActorSystem) throws -> Server {
         var options = RemoteOptions()
         options.heartbeat = .milliseconds(10)
-        options.patience = Route.forever
+        options.peerTimeout = Route.forever
         let id = NodeID(index + 1)
         let port = try Port(id, self, in: system)
         let node = try RemoteNode(id: id, process: index + 1, options: options, transport: port, in: system) {

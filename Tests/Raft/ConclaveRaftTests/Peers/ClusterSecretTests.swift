@@ -15,7 +15,7 @@ extension Loopback {
                 $0.secret = secret.map { Secret($0.utf8) }
                 $0.acceptsStrangers = true
                 $0.maximumConnections = 4
-                $0.patience = .seconds(600)
+                $0.peerTimeout = .seconds(600)
             }
         }
 
@@ -52,7 +52,7 @@ extension Loopback {
                     $0.secret = Secret(letters.utf8.prefix(1))
                     $0.oldSecret = letters.utf8.dropFirst().first.map { Secret([$0]) }
                     $0.acceptsStrangers = true
-                    $0.patience = .seconds(600)
+                    $0.peerTimeout = .seconds(600)
                 }
             }
             for (first, second, expected) in cases {
@@ -89,7 +89,7 @@ extension Loopback {
             let accepting = try CarryingServer(1, peers: [:]) {
                 $0.secret = Secret([1])
                 $0.handshakeTimeout = .milliseconds(10)
-                $0.patience = .milliseconds(10)
+                $0.peerTimeout = .milliseconds(10)
             }
             #expect(try RawClient(to: accepting.address).untilClosed() == [])
             await accepting.stop()

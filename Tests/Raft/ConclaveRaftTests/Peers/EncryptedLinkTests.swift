@@ -23,7 +23,7 @@ extension Loopback {
                 $0.encryption = encryption
                 $0.acceptsStrangers = true
                 $0.maximumConnections = 8
-                $0.patience = .seconds(600)
+                $0.peerTimeout = .seconds(600)
             }
         }
 

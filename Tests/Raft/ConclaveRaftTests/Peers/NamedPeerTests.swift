@@ -27,7 +27,7 @@ extension Loopback {
                 $0.resolver = resolver
                 $0.secret = Secret([1])
                 $0.acceptsStrangers = true
-                $0.patience = .seconds(600)
+                $0.peerTimeout = .seconds(600)
             }
         }
 
@@ -61,7 +61,7 @@ extension Loopback {
                 $0.resolver = resolver
                 $0.secret = Secret([1])
                 $0.acceptsStrangers = true
-                $0.patience = .seconds(600)
+                $0.peerTimeout = .seconds(600)
             }
             let restarted = try CarryingServer(1, peers: [:]) {
                 secure(&$0)

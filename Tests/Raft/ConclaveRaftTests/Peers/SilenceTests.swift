@@ -105,7 +105,7 @@ extension Loopback {
 
         @Test("a server answers keepalive frames, and closes connections that send none")
         func silentConnection() async throws {
-            let a = try CarryingServer(1, peers: [NodeID(2): try freeAddress()]) { $0.patience = .milliseconds(40) }
+            let a = try CarryingServer(1, peers: [NodeID(2): try freeAddress()]) { $0.peerTimeout = .milliseconds(40) }
             let client = try RawClient(to: a.address)
             _ = send(HandshakeTests.hello.greeting().encode() + Self.keepalive, on: client.socket)
             let answer = try #require(client.untilClosed())
@@ -145,7 +145,7 @@ extension Loopback {
             func lostFirstPacket() async throws {
                 let (listener, first) = try Self.fullListener()
                 let a = try CarryingServer(1, peers: [NodeID(2): try #require(listener.localAddress)]) {
-                    $0.patience = .milliseconds(100)
+                    $0.peerTimeout = .milliseconds(100)
                 }
                 let failure = await a.events.first {
                     if case .linkFailed(_, let failure, _) = $0 { failure } else { nil }
@@ -163,7 +163,7 @@ extension Loopback {
                 let (listener, first) = try Self.fullListener()
                 let a = try CarryingServer(1, peers: [NodeID(2): try #require(listener.localAddress)]) {
                     // The link alone would try again after an hour.
-                    $0.patience = .seconds(7200)
+                    $0.peerTimeout = .seconds(7200)
                 }
                 let port = try await Self.portOfAttempt(to: try #require(listener.localAddress))
                 // Makes room in the queue.

@@ -57,7 +57,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     }
 
     /// How long an actor that has declined to stop is left alone.
-    private static var patience: Duration { .milliseconds(100) }
+    private static var recheckDelay: Duration { .milliseconds(100) }
     /// The minimum time between two warnings, in nanoseconds.
     private static var warningPause: UInt64 { 60_000_000_000 }
     /// How many actors stop at a time. A hook that blocks needs a thread, and one that awaits does not. During a
@@ -273,7 +273,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         }
         if atTimer == nil, schedule.hasDeclined || schedule.hasSpared || schedule.isStuck || schedule.hasDemand {
             atTimer = (schedule.placements, context.system.openAsks.tick())
-            context.after(Self.patience, send: Message(request: .reconsider))
+            context.after(Self.recheckDelay, send: Message(request: .reconsider))
         }
         guard !isIdleTimerSet, let due = schedule.nextIdleTime else { return }
         isIdleTimerSet = true

@@ -107,7 +107,7 @@ final class FailureLog: Sendable {
     private let wholeBytes = Guarded(0)
     private static var wholeLimitBytes: Int { 16 << 20 }
     /// How long the process waits for unprinted lines when it exits.
-    private static var patience: DispatchTimeInterval { .seconds(1) }
+    private static var timeout: DispatchTimeInterval { .seconds(1) }
 
     static let shared: FailureLog = {
         CurrentProcess.atEnd { FailureLog.shared.finish() }
@@ -170,7 +170,7 @@ final class FailureLog: Sendable {
             for ofWarnings in [false, true] { self.printCount(ofWarnings: ofWarnings) }
             isDone.signal()
         }
-        return isDone.wait(timeout: .now() + Self.patience) == .success
+        return isDone.wait(timeout: .now() + Self.timeout) == .success
     }
 
     private static func write(_ line: String) { CurrentProcess.writeErrorWithoutSignal(line + "\n") }

@@ -14,7 +14,7 @@ extension ActorSystem {
     ) async -> SystemSnapshot {
         let (cells, parents, isTruncated) = findActors(maximumActors)
         let inspection = Inspection<ActorSnapshot?>(count: cells.count, placeholder: nil) { $0.snapshotFromInside }
-        let answers = await ask(cells, for: inspection, patience: patience, pause: nil) { cell, state, age in
+        let answers = await ask(cells, for: inspection, timeout: patience, pause: nil) { cell, state, age in
             cell.snapshotFromOutside(state, since: age)
         }
         // Children come after their parents. In reverse order each actor is complete before it joins its parent.
@@ -53,7 +53,7 @@ extension ActorSystem {
     func ask<Answer>(
         _ cells: [ActorCell],
         for inspection: Inspection<Answer>,
-        patience: Duration,
+        timeout: Duration,
         pause: (() async -> Void)?,
         otherwise describe: (ActorCell, ActorSnapshot.State, UInt64) -> Answer
     ) async -> [Answer] {
@@ -63,7 +63,7 @@ extension ActorSystem {
             if let pause, index % 128 == 127 { await pause() }
             askedAt.append(inquire(cell, for: inspection, index))
         }
-        await inspection.complete(within: patience, clock)
+        await inspection.complete(within: timeout, clock)
         var (answers, isAnswered) = inspection.takeAnswers()
         guard isAnswered.contains(false) else { return answers }
         let running = Set(scheduler.runningCells())
@@ -145,8 +145,8 @@ final class Inspection<Answer: Sendable>: Inquirer {
         state.withLock { (exchange(&$0.answers, with: []), exchange(&$0.isAnswered, with: [])) }
     }
 
-    func complete(within patience: Duration, _ clock: ActorClock) async {
-        if !isComplete { try? await clock.sleep(sleeper, until: clock.now.advanced(by: max(patience, .zero))) }
+    func complete(within timeout: Duration, _ clock: ActorClock) async {
+        if !isComplete { try? await clock.sleep(sleeper, until: clock.now.advanced(by: max(timeout, .zero))) }
         sleeper.fire()
     }
 }

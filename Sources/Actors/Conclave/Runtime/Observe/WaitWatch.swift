@@ -7,7 +7,7 @@ final class WaitWatch: TimerEntry, @unchecked Sendable {
     // SAFETY: the actor's scheduling right guards the variables. `fire` uses none of them.
 
     /// Nanoseconds until the first check. Later checks come at twice the age of the wait, at most five minutes apart.
-    private static var patience: UInt64 { 10_000_000_000 }
+    private static var warningDelay: UInt64 { 10_000_000_000 }
     private static var longestInterval: UInt64 { 300_000_000_000 }
 
     private let cell: ActorCell
@@ -33,9 +33,9 @@ final class WaitWatch: TimerEntry, @unchecked Sendable {
         // An actor that is ending receives no more messages.
         guard cell.life.phase == .running else { return }
         // An earlier timer will do, because its check starts another.
-        if timerShard != nil, due <= start + Self.patience { return }
+        if timerShard != nil, due <= start + Self.warningDelay { return }
         end()
-        startTimer(deadline: start + Self.patience)
+        startTimer(deadline: start + Self.warningDelay)
     }
 
     /// Returns true if the actor must queue behind other actors after this wait: once in the time of a batch.
@@ -68,7 +68,7 @@ final class WaitWatch: TimerEntry, @unchecked Sendable {
         end()
         guard cell.life.phase == .running, cell.isWaitingInHandler else { return }
         let age = age
-        guard age >= Self.patience else { return startTimer(deadline: cell.now + Self.patience - age) }
+        guard age >= Self.warningDelay else { return startTimer(deadline: cell.now + Self.warningDelay - age) }
         let waiting = cell.countWaitingMail()
         if waiting > 0,
             cell.system.busyWarnings.withLock({ [path = cell.path, now = cell.now] in $0.allows(path, at: now) })

@@ -39,7 +39,7 @@ extension DispatchScheduler {
     }
 
     /// Nanoseconds after which a loan is reported, as for a worker. Nil if the watchdog is off.
-    private var loanLimit: UInt64? { watchPeriod.map { UInt64($0) * (StallDetector.checksPerPatience - 1) } }
+    private var loanLimit: UInt64? { watchPeriod.map { UInt64($0) * (StallDetector.checksPerTimeout - 1) } }
 
     /// Called on a task's thread after it has noted the loan.
     package func watchLoan() {

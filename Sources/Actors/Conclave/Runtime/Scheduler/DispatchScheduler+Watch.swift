@@ -39,12 +39,12 @@ extension DispatchScheduler {
         /// A system that reaches the limit is busy, and cancels no check for this many nanoseconds.
         private static let busyTime: UInt64 = 1_000_000_000
 
-        init(patience: Duration?) {
+        init(watchdogTimeout: Duration?) {
             precondition(
-                patience.map { $0 >= .milliseconds(1) } ?? true,
+                watchdogTimeout.map { $0 >= .milliseconds(1) } ?? true,
                 "the watchdog's limit must be at least one millisecond"
             )
-            period = patience.map { Int(clamping: $0.nanoseconds / StallDetector.checksPerPatience) }
+            period = watchdogTimeout.map { Int(clamping: $0.nanoseconds / StallDetector.checksPerTimeout) }
         }
 
         /// Called when a worker becomes busy. Returns true if the caller must schedule the next check.

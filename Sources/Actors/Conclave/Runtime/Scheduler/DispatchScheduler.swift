@@ -56,15 +56,16 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     let searching = Atomic<Int>(0)
 
     /// - Parameters:
-    ///   - patience: how long a handler may hold its worker before the worker is replaced and reported. Nil: forever.
+    ///   - watchdogTimeout: how long a handler may hold its worker before the worker is replaced and reported. Nil:
+    ///     forever.
     ///   - trapIsolation: how many traps of actors the process survives.
-    package init(workerCount: Int, patience: Duration? = nil, trapIsolation: TrapIsolation = .off) {
+    package init(workerCount: Int, watchdogTimeout: Duration? = nil, trapIsolation: TrapIsolation = .off) {
         precondition(workerCount > 0, "an actor system needs at least one worker")
         self.workerCount = workerCount
         seating = Seating(workerCount: workerCount)
         seatLimit = workerCount + ThreadBudget.limit
         workers = .allocate(capacity: seatLimit)
-        watch = Watch(patience: patience)
+        watch = Watch(watchdogTimeout: watchdogTimeout)
         watchPeriod = watch.period
         traps = TrapWatch(trapIsolation)
         for _ in 0..<workerCount { addSeat() }

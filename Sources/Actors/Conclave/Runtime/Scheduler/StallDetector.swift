@@ -5,7 +5,7 @@
 /// handlers would delay all actors by the full time for each set of workers that it blocks.
 struct StallDetector {
     /// The number of checks within the time that a handler may hold its worker.
-    static let checksPerPatience: UInt64 = 5
+    static let checksPerTimeout: UInt64 = 5
     private static let checksInAWave: UInt64 = 2
 
     /// By worker. `checks` is how many found this count since the worker was last reported stuck, including the first.
@@ -15,7 +15,7 @@ struct StallDetector {
     /// of checks, in case the caller could not replace it.
     mutating func isStuck(_ worker: Int, batches: UInt32, othersAreStuck: Bool) -> Bool {
         let checks = sightings[worker].map { $0.batches == batches ? $0.checks + 1 : 1 } ?? 1
-        let isStuck = checks >= (othersAreStuck ? Self.checksInAWave : Self.checksPerPatience)
+        let isStuck = checks >= (othersAreStuck ? Self.checksInAWave : Self.checksPerTimeout)
         sightings[worker] = (batches, isStuck ? 1 : checks)
         return isStuck
     }

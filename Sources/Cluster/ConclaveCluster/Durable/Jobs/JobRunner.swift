@@ -218,7 +218,7 @@ struct JobRunner: Behavior {
     }
 
     private mutating func cancel(_ token: UInt64, _ context: borrowing Context<Message>) {
-        replaceTimer(of: token, after: .nanoseconds(local.times.patience), send: .overdue(token), context)
+        replaceTimer(of: token, after: .nanoseconds(local.times.operationTimeout), send: .overdue(token), context)
         workers[token]?.actor.stop()
     }
 

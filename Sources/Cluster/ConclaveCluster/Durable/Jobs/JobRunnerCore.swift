@@ -16,7 +16,7 @@ struct JobRunnerCore {
         case begin(UInt64, JobRecord)
         /// Call `timedOut` again after this time.
         case extend(UInt64, Duration)
-        /// Cancel the worker's task, and call `overdue` after `LeaseTimes.patience`.
+        /// Cancel the worker's task, and call `overdue` after `LeaseTimes.operationTimeout`.
         case cancel(UInt64)
         case kill(UInt64)
         /// Call `proposed` with the result.

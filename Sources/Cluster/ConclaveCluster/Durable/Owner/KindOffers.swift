@@ -55,7 +55,7 @@ struct KindOffers {
         guard case .failure(.notAdmitted(let gap)) = result else { return }
         // A member runs release 0.2.0, or has not told its version.
         if map.kinds[kind]?.hosts.contains(memberEpoch) == true {
-            offersAt[kind] = now + times.patience
+            offersAt[kind] = now + times.operationTimeout
         } else {
             effects.append(.offer(kind, memberEpoch: memberEpoch, nil))
         }

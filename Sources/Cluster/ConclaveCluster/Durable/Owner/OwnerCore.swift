@@ -123,7 +123,7 @@ struct OwnerCore {
         for call in lost { finish(call, .failed(.outcomeUnknown)) }
     }
 
-    /// Whether the shard has moved, and no commit will report that. A long batch would outlast the routers' patience.
+    /// Whether the shard has moved, and no commit will report that. A long batch would outlast the routers' timeout.
     func hasMoved(_ slot: Gates.Slot) -> Bool {
         guard gates[slot].held.isEmpty, !gates[slot].waiting.isEmpty else { return false }
         let id = gates.id(of: slot)

@@ -179,16 +179,16 @@ struct TurnPlan {
         inputs = items.prefix { !wasLost($0) && !blame(of: $0).isSuspect }.map { .item($0) }
         guard inputs.isEmpty else { return }
         let firstBlame = blame(of: first)
-        let patience = firstBlame.patience(lease: situation.lease)
+        let gracePeriod = firstBlame.gracePeriod(lease: situation.lease)
         if wasLost(first), firstBlame.isConfirmed {
             let error = ClusterError(.stopped, InboxItem.failedServerText)
             inputs = [.decided(HeldTurn(.item(first), failed: .failed(error), .fatal))]
         } else if wasLost(first), firstBlame.isAccused {
             wakesAt = situation.now + situation.lease / 4
             waitsForFailedServer = true
-        } else if wasLost(first), shard.failedServer != nil, situation.ownedFor < patience, situation.awaitedSend == nil
+        } else if wasLost(first), shard.failedServer != nil, situation.ownedFor < gracePeriod, situation.awaitedSend == nil
         {
-            wakesAt = situation.now + patience - situation.ownedFor
+            wakesAt = situation.now + gracePeriod - situation.ownedFor
         } else if !firstBlame.isSuspect {
             inputs = items.filter { wasLost($0) && !blame(of: $0).isSuspect }.map(attempt)
         } else {

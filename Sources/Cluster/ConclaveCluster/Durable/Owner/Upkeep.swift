@@ -48,11 +48,11 @@ struct Upkeep {
         if case .success = result { latestEpoch = proposedEpoch }
         // Older members must not stop the upkeep. Without their versions, a table cannot get its first upkeep either.
         if let gap, let upgradesFrom, gap.found != nil || upgradesFrom.hasUpkeep {
-            upgradesAt = now + settings.times.patience
+            upgradesAt = now + settings.times.operationTimeout
             quietUntil = now
             return
         }
-        quietUntil = now + (gap?.found == nil ? settings.times.tick / 2 : settings.times.patience)
+        quietUntil = now + (gap?.found == nil ? settings.times.tick / 2 : settings.times.operationTimeout)
         if isUrgent, case .success = result { quietUntil = now }
     }
 

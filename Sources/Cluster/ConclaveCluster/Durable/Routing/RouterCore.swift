@@ -162,7 +162,7 @@ struct RouterCore {
                 epoch: shards[id.shard].epoch,
                 ownership,
                 at: now,
-                patience: times.lease
+                timeout: times.lease
             )
             if isOverdue == true { overdue.append(id) }
         }

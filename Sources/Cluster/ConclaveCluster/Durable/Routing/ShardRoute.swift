@@ -58,11 +58,11 @@ struct ShardRoute {
     }
 
     /// Whether the calls in flight have waited long enough for an owner that has lost the shard.
-    mutating func isOverdue(epoch: UInt64, _ ownership: Ownership, at now: Nanoseconds, patience: Nanoseconds) -> Bool {
+    mutating func isOverdue(epoch: UInt64, _ ownership: Ownership, at now: Nanoseconds, timeout: Nanoseconds) -> Bool {
         guard let target, inFlightCount > 0, epoch != target.epoch else { return false }
         let since = movedAt ?? now
         movedAt = since
-        return now >= since + patience || ownership.membership(epoch: target.owner.epoch)?.phase == .suspended
+        return now >= since + timeout || ownership.membership(epoch: target.owner.epoch)?.phase == .suspended
     }
 
     /// Returns a route without calls, for a key that leaves this one. Pass the key's calls to its `adopt`.

@@ -79,7 +79,7 @@ extension JobTable {
                 }
                 record.needsIsolation = true
                 record.lastServer = process.server
-                let until = min(since + record.blame.patience(lease: lease), DurableLimit.time)
+                let until = min(since + record.blame.gracePeriod(lease: lease), DurableLimit.time)
                 record.preference = record.isBlamed ? nil : JobRecord.Preference(server: process.server, until: until)
                 record.makeWaiting()
             }

@@ -22,9 +22,9 @@ struct PageHub: Behavior {
 
     /// For viewers and for scrapes.
     private static let maximumClients = PageServer.connectionsOfAKind
-    private static let scrapePatience = Duration.seconds(2)
+    private static let scrapeTimeout = Duration.seconds(2)
     /// How long a frame waits for reports. Late reports go into the next frame.
-    private static let reportPatience = Duration.milliseconds(50)
+    private static let reportTimeout = Duration.milliseconds(50)
     private static let busyInterval = Duration.milliseconds(200)
     private static let idleInterval = Duration.seconds(1)
     private static let framesUntilIdle = 10
@@ -51,7 +51,7 @@ struct PageHub: Behavior {
             guard scrapes.count < Self.maximumClients else { return client.send(.respond(HTTPRefusal.busy.response)) }
             lastNumber += 1
             scrapes[lastNumber] = (client, [:])
-            context.after(Self.scrapePatience, send: .scrapeTimedOut(lastNumber))
+            context.after(Self.scrapeTimeout, send: .scrapeTimedOut(lastNumber))
             askForReports(context)
         case .scrapeTimedOut(let number): finishScrape(number)
         case .probe(let client):
@@ -69,7 +69,7 @@ struct PageHub: Behavior {
             if viewers.isEmpty { frame.removeNews() } else { hurry(context) }
         case .ask:
             askForReports(context)
-            schedule(.publish, after: Self.reportPatience, context)
+            schedule(.publish, after: Self.reportTimeout, context)
         case .publish: publish(context)
         }
     }
@@ -124,7 +124,7 @@ struct PageHub: Behavior {
         frame.removeNews()
         for viewer in viewers.values { viewer.send(.frame(bytes)) }
         quietFrames += 1
-        schedule(.ask, after: (isIdle ? Self.idleInterval : Self.busyInterval) - Self.reportPatience, context)
+        schedule(.ask, after: (isIdle ? Self.idleInterval : Self.busyInterval) - Self.reportTimeout, context)
     }
 
     private var isIdle: Bool { quietFrames >= Self.framesUntilIdle }

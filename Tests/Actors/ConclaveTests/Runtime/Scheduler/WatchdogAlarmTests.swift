@@ -6,7 +6,7 @@ import Testing
 @Suite(.admitted(.alone)) struct WatchdogAlarmTests {
     /// How many checks are cancelled in ten seconds, if the system wakes and parks at this interval.
     private func cancellations(everyMicroseconds interval: Int) -> Int {
-        var watch = DispatchScheduler.Watch(patience: .milliseconds(100))
+        var watch = DispatchScheduler.Watch(watchdogTimeout: .milliseconds(100))
         return stride(from: 0, to: 10_000_000, by: interval).count { time in
             _ = watch.begin()
             return watch.endEarly(now: UInt64(time) * 1000)

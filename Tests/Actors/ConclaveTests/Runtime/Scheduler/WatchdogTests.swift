@@ -93,7 +93,7 @@ import Testing
     func defaultPeriod() async throws {
         let system = ActorSystem("default")
         let scheduler = try #require(system.scheduler as? DispatchScheduler)
-        #expect(scheduler.watchPeriod == 20_000_000 && StallDetector.checksPerPatience == 5)
+        #expect(scheduler.watchPeriod == 20_000_000 && StallDetector.checksPerTimeout == 5)
         await system.shutdown()
     }
 

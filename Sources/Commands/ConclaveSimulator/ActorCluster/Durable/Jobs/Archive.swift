@@ -79,7 +79,7 @@ extension CalmCluster {
         // This call is the command that makes the new ballast count.
         if try await add(job, on: cluster) { count += 1 }
         office.setService(isDown: false)
-        try await awaitSummaries(count, within: Self.patience)
+        try await awaitSummaries(count, within: Self.timeout)
         office.setFreeMemory(bytes: nil)
         try await deleteArchive(on: cluster)
     }
@@ -87,7 +87,7 @@ extension CalmCluster {
     /// Returns false if the memory is full.
     private func add(_ job: Summary, on cluster: ActorCluster) async throws -> Bool {
         do {
-            _ = try await cluster.host(Archive.self).ask(Self.archive, timeout: Self.patience) { .add(job, $0) }
+            _ = try await cluster.host(Archive.self).ask(Self.archive, timeout: Self.timeout) { .add(job, $0) }
             return true
         } catch let error as ClusterError where error.reason == .limit { return false }
     }
@@ -99,6 +99,6 @@ extension CalmCluster {
     }
 
     private func deleteArchive(on cluster: ActorCluster) async throws {
-        _ = try await cluster.host(Archive.self).ask(Self.archive, timeout: Self.patience) { .leave($0) }
+        _ = try await cluster.host(Archive.self).ask(Self.archive, timeout: Self.timeout) { .leave($0) }
     }
 }

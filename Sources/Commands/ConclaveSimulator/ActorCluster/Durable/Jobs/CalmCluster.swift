@@ -5,7 +5,7 @@ import ConclaveSimulation
 struct CalmCluster {
     static let starters = ["first", "second"]
     /// Longer than any job of a probe takes.
-    static let patience = Duration.seconds(20)
+    static let timeout = Duration.seconds(20)
 
     let deployment: Deployment<DurableProgram>
     let runState: RunState
@@ -43,13 +43,13 @@ struct CalmCluster {
 
     /// Starts the jobs in one turn.
     func start(_ jobs: [Import], by starter: String = starters[0]) async throws {
-        _ = try await program.customers.ask(starter, timeout: Self.patience) {
+        _ = try await program.customers.ask(starter, timeout: Self.timeout) {
             .start(jobs.map { .import($0) }, throwsAfterwards: false, $0)
         }
     }
 
     func delete(_ starter: String = starters[0], starting job: Import? = nil) async throws {
-        _ = try await program.customers.ask(starter, timeout: Self.patience) { .leave(starting: job, $0) }
+        _ = try await program.customers.ask(starter, timeout: Self.timeout) { .leave(starting: job, $0) }
     }
 
     /// Waits for the first attempt of a job.
@@ -60,7 +60,7 @@ struct CalmCluster {
 
     /// Waits for the outcomes of the starter's jobs. The jobs in `cancelled` must be cancelled, and all others done.
     func finish(_ count: Int, cancelled: Set<Int> = [], by starter: String = starters[0]) async throws {
-        let customer = try await program.cluster.wait(for: Customer.self, key: starter, timeout: Self.patience) {
+        let customer = try await program.cluster.wait(for: Customer.self, key: starter, timeout: Self.timeout) {
             $0.entries.count { !$0.outcomes.isEmpty } >= count
         }
         for entry in customer.entries {
@@ -80,7 +80,7 @@ struct CalmCluster {
     /// Repairs the faults of the probe, and waits until all servers have rejoined.
     func repair() async throws {
         deployment.inject(.repair)
-        try await wait("a server does not rejoin", for: Self.patience) {
+        try await wait("a server does not rejoin", for: Self.timeout) {
             deployment.members.allSatisfy { server in
                 guard let status = deployment.servers.program(on: server)?.cluster.status else { return false }
                 return status.hasMajority && status.members.allSatisfy { $0.isActive && $0.isConnected }

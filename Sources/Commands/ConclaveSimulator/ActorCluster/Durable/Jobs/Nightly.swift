@@ -74,15 +74,15 @@ extension CalmCluster {
         let schedules = try cluster.host(Nightly.self)
         for season in seasons {
             let noon = season.start + 12 * 3_600
-            _ = try await schedules.ask(season.key, timeout: Self.patience) { .begin(noon, $0) }
+            _ = try await schedules.ask(season.key, timeout: Self.timeout) { .begin(noon, $0) }
         }
         for season in seasons {
-            let schedule = try await cluster.wait(for: Nightly.self, key: season.key, timeout: Self.patience) {
+            let schedule = try await cluster.wait(for: Nightly.self, key: season.key, timeout: Self.timeout) {
                 $0.reports.count >= Nightly.reportCount
             }
             let hours = schedule.reports.map { $0.timeIntervalSince(season.start) / 3_600 }.sorted()
             try Unsettled.unless(hours == season.hours, "in \(season.key), the reports are at the hours \(hours)")
-            _ = try await schedules.ask(season.key, timeout: Self.patience) { .leave($0) }
+            _ = try await schedules.ask(season.key, timeout: Self.timeout) { .leave($0) }
         }
     }
 }

@@ -1,7 +1,7 @@
 import ConclaveNet
 
 /// Replaces the timeouts of the admin commands. Tests use it, so that a pause of their process cannot fail them.
-package struct Patience: Equatable, Sendable {
+package struct TimeoutOverrides: Equatable, Sendable {
     /// Replaces every timeout.
     var allSeconds: Int?
     /// Replaces every timeout for these servers. Takes precedence over `allSeconds`.
