@@ -1,10 +1,10 @@
 extension ActorRef {
     /// Sends `message` and returns nil, or returns the message if the mailbox is full.
     ///
-    /// `dropOldest` and `fail` never return a message: they make room or fail the receiver. A message to an actor that
+    /// `dropOldest` and `fail` never return a message: they make space or fail the receiver. A message to an actor that
     /// has ended becomes a dead letter.
     ///
-    /// `KeyedActors` and durable actors also return the message if its key has no room. Durable actors return one
+    /// `KeyedActors` and durable actors also return the message if its key has no capacity. Durable actors return one
     /// that they can never take, too: if it is invalid, or if their server stops. So limit the retries.
     @inlinable
     public func offer(_ message: consuming sending Message) -> sending Message? {
@@ -19,17 +19,17 @@ extension ActorRef {
         return Transferred(rejected).value
     }
 
-    /// Sends `message`, waiting in line for room if the mailbox is full.
+    /// Sends `message`, waiting in line for capacity if the mailbox is full.
     ///
     /// Senders are served in order of arrival, and each task's messages arrive in the order sent. Waits with every
-    /// overflow rule except `dropOldest`, which makes room at once.
+    /// overflow rule except `dropOldest`, which makes space at once.
     ///
-    /// For `KeyedActors`, it then also waits for room in the mailbox of the key's actor. A cancellation ends that
+    /// For `KeyedActors`, it then also waits for capacity in the mailbox of the key's actor. A cancellation ends that
     /// second wait without an error, because the message is still delivered.
     ///
-    /// - Throws: `SendError.ended` if the actor has ended, ends before there is room, or is finishing its mail before
-    ///   it ends; the message becomes a dead letter. `CancellationError` if the mailbox is bounded and the task is
-    ///   cancelled first, or if the caller is an abandoned handler; the message is lost.
+    /// - Throws: `SendError.ended` if the actor has ended, ends before there is free space, or is finishing its mail
+    ///   before it ends; the message becomes a dead letter. `CancellationError` if the mailbox is bounded and the task
+    ///   is cancelled first, or if the caller is an abandoned handler; the message is lost.
     @inlinable
     public func sendWhenRoom(_ message: consuming sending Message) async throws {
         try await cell.sendWhenRoom(Transferred(makeNode(message)))

@@ -12,13 +12,13 @@ public enum Mailbox: Hashable, Sendable {
     public enum Overflow: Hashable, Sendable {
         /// `ActorRef.offer` returns the new message to its sender, and `send` makes it a dead letter.
         case rejectNewest
-        /// The oldest message becomes a dead letter to make room.
+        /// The oldest message becomes a dead letter to make space.
         case dropOldest
         /// The same as `rejectNewest`: `offer` returns the new message, and `send` makes it a dead letter.
         ///
         /// Only the reason in the dead letter differs, because it names the rule.
         case dropNewest
-        /// The sender waits for room: `ActorRef.sendWhenRoom` suspends it, and an ask waits within its timeout.
+        /// The sender waits for capacity: `ActorRef.sendWhenRoom` suspends it, and an ask waits within its timeout.
         ///
         /// `send` cannot wait, and makes the new message a dead letter.
         case suspendSender
@@ -45,7 +45,7 @@ public struct MailboxOverflow: Error, Hashable, CustomStringConvertible {
 
 /// Why `ActorRef.sendWhenRoom` did not deliver a message.
 public enum SendError: Error, CustomStringConvertible {
-    /// The actor ended before there was room, or is finishing its mail, so the message became a dead letter.
+    /// The actor ended before there was free space, or is finishing its mail, so the message became a dead letter.
     case ended(ExitReason)
 
     /// A human-readable description.

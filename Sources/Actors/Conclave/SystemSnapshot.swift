@@ -45,7 +45,7 @@ public struct ActorSnapshot: Sendable {
     public let current: CurrentMessage?
     /// The number of queued messages, timers, replies and DOWNs.
     ///
-    /// It includes the waiting jobs of a pool, and the messages that wait for room in a key's mailbox.
+    /// It includes the waiting jobs of a pool, and the messages that wait for capacity in a key's mailbox.
     ///
     /// For an unbounded mailbox, it is capped at `countLimit`, and is nil if the actor did not answer in time.
     public let mailboxDepth: Int?

@@ -117,7 +117,7 @@ extension ActorCluster {
                 )
             }
         }
-        ActorHandle(new).issueRoomTickets()
+        ActorHandle(new).issueCapacityTickets()
         new.checkOffers { admission.accept($1, for: $0, of: kind) }
         let first = kinds.withLock { kinds in
             if kinds[kind] == nil, kinds.count < DurableLimit.kinds {

@@ -3,7 +3,8 @@ import ConclaveClusterState
 import Synchronization
 
 extension ActorCluster {
-    /// Lets this server run the jobs of a type. Returns at once. Any server that calls it takes jobs when it has room.
+    /// Lets this server run the jobs of a type. Returns at once. Any server that calls it takes jobs when it has
+    /// capacity.
     ///
     ///     try cluster.run(Charge.self, limit: 16) { job, attempt in
     ///         try await payments.charge(job.cents, idempotencyKey: attempt.key)

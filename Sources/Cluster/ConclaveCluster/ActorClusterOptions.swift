@@ -103,7 +103,7 @@ public struct ActorClusterOptions: Sendable {
     /// The memory for this server's replica and log, at least 64 MiB; nil (the default) for no limit.
     ///
     /// Half of it is for durable actors and names. Beyond that, turns that add data fail with `limit`. From seven
-    /// eighths of that half on, old request ids make room. Use the same value on all servers.
+    /// eighths of that half on, old request ids make space. Use the same value on all servers.
     ///
     /// The log warns at three quarters of that half. Without a limit, it warns when the process reaches three quarters
     /// of the memory of its machine or container. ``ClusterStatus/sizes`` has the figures.

@@ -1,4 +1,4 @@
-/// What stored values take in memory, in bytes, with the headers and the free room of their collections.
+/// What stored values take in memory, in bytes, with the headers and the free space of their collections.
 ///
 /// The costs follow from the contents alone, so all replicas count the same. No command's result depends on them.
 @usableFromInline
@@ -8,7 +8,7 @@ package enum MemoryCost {
 
     @inlinable package static func array(_ bytes: Int) -> Int { bytes == 0 ? 0 : object(16 + bytes) }
 
-    /// An array that grows has up to twice the room that it needs.
+    /// An array that grows has up to twice the space that it needs.
     @inlinable package static func element<Element>(_: Element.Type) -> Int { MemoryLayout<Element>.stride * 3 / 2 }
 
     /// A hash table that grows is three eighths to three quarters full.

@@ -6,15 +6,15 @@ extension Draft {
         guard size <= limit else { throw CodingFailure.tooLarge(limit: limit) }
         // SAFETY: `place` writes the `size` bytes that `measure` counted.
         guard size >= [UInt8].largeCount else {
-            return withUnsafeTemporaryAllocation(of: UInt8.self, capacity: [UInt8].largeCount) { room in
+            return withUnsafeTemporaryAllocation(of: UInt8.self, capacity: [UInt8].largeCount) { space in
                 parts[Self.root].cursor = 0
-                place(UnsafeRawBufferPointer(bytes.elements), in: UnsafeMutableRawBufferPointer(room))
-                output.append(contentsOf: UnsafeBufferPointer(rebasing: room[..<size]))
+                place(UnsafeRawBufferPointer(bytes.elements), in: UnsafeMutableRawBufferPointer(space))
+                output.append(contentsOf: UnsafeBufferPointer(rebasing: space[..<size]))
             }
         }
         let start = output.count
-        let room = [UInt8](unfilled: size)
-        if output.capacity == 0 { output = consume room } else { output.append(contentsOf: room) }
+        let space = [UInt8](unfilled: size)
+        if output.capacity == 0 { output = consume space } else { output.append(contentsOf: space) }
         parts[Self.root].cursor = start
         output.withUnsafeMutableBytes { place(UnsafeRawBufferPointer(bytes.elements), in: $0) }
     }

@@ -135,7 +135,7 @@ final class Draft {
 
     /// Adds elements to a list. If the list gets no others, it is written as bytes.
     func putRawBytes(_ elements: UnsafeBufferPointer<UInt8>, in list: Int) throws {
-        guard hasRoom(for: elements.count) else { throw haltError }
+        guard hasCapacity(for: elements.count) else { throw haltError }
         if parts[list].kind == .list && parts[list].count == 0 { parts[list].kind = .bytes }
         addPart(.rawBytes, to: list)
         parts[list].count += Int32(elements.count)
@@ -146,7 +146,7 @@ final class Draft {
     func putRecord(_ fields: UnsafeBufferPointer<UInt8>, count: Int, in parent: Int, name: String?) throws {
         let record = addValue(to: parent, name: name)
         open(record, as: .record)
-        guard hasRoom(for: fields.count) else { throw haltError }
+        guard hasCapacity(for: fields.count) else { throw haltError }
         addPart(.run, to: record)
         parts[record].count = Int32(count)
         bytes.append(contentsOf: fields)
@@ -209,10 +209,10 @@ final class Draft {
 
     /// Adds a value whose content follows later. After a halt, it has no name.
     func addValue(to parent: Int, name: String?) -> Int {
-        let hasRoom = hasRoom(for: name?.utf8.count ?? 0)
+        let hasCapacity = hasCapacity(for: name?.utf8.count ?? 0)
         addPart(.empty, to: parent)
         countChild(of: parent)
-        if hasRoom, let name { appendWithLength(name) }
+        if hasCapacity, let name { appendWithLength(name) }
         return parts.count - 1
     }
 
@@ -228,7 +228,7 @@ final class Draft {
     }
 
     private func beginScalar(size: Int, _ parent: Int, _ name: String?) throws {
-        guard hasRoom(for: size + (name?.utf8.count ?? 0)) else { throw haltError }
+        guard hasCapacity(for: size + (name?.utf8.count ?? 0)) else { throw haltError }
         let last = parts.count - 1
         if parts[last].kind != .run || parts[last].parent != parent { addPart(.run, to: parent) }
         countChild(of: parent)
@@ -268,7 +268,7 @@ final class Draft {
 
     /// Checks a lower bound of the size, before memory is taken. `finish` checks the exact size.
     @inline(__always)
-    private func hasRoom(for size: Int) -> Bool {
+    private func hasCapacity(for size: Int) -> Bool {
         if bytes.count + otherBytes + size > limit { stop(.tooLarge) }
         return halt == nil
     }

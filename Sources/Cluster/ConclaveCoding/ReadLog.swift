@@ -31,7 +31,7 @@ final class ReadLog {
         self.readScalar = readScalar
     }
 
-    /// Makes room for the reads of a usual value of this size.
+    /// Makes space for the reads of a usual value of this size.
     func expect(bytes: Int) { reads.reserveCapacity(32 + bytes / 16) }
 
     func noteRead(at offset: Int) {

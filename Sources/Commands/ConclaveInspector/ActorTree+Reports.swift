@@ -40,9 +40,9 @@ extension ActorTree {
         if let matches {
             top.children = matches.prefix(end).dropFirst(selection.skipped).map { row($0, selection) }
         } else {
-            var room = Question.maximumRows
+            var available = Question.maximumRows
             top.children = children(of: index, limit: end, selection).dropFirst(selection.skipped).map {
-                branch($0, level: 1, selection, room: &room)
+                branch($0, level: 1, selection, available: &available)
             }
         }
         var totals = totals(0)
@@ -90,15 +90,15 @@ extension ActorTree {
         return found
     }
 
-    private func branch(_ index: Int, level: Int, _ selection: Selection, room: inout Int) -> ActorReport {
+    private func branch(_ index: Int, level: Int, _ selection: Selection, available: inout Int) -> ActorReport {
         var report = row(index, selection)
         if isCollapsed(index), !selection.showsLibrary { return report }
         guard level < Self.maximumDepth, (level < selection.depth) != selection.toggled.contains(report.id) else {
             return report
         }
-        let shown = children(of: index, limit: min(Self.shownChildren, room), selection)
-        room -= shown.count
-        report.children = shown.map { branch($0, level: level + 1, selection, room: &room) }
+        let shown = children(of: index, limit: min(Self.shownChildren, available), selection)
+        available -= shown.count
+        report.children = shown.map { branch($0, level: level + 1, selection, available: &available) }
         return report
     }
 

@@ -9,18 +9,18 @@ package enum OpenFiles {
 
     /// Raises the soft limit of open files as far as clients need it and the hard limit allows.
     /// - Returns: the possible number of clients, at most `wanted`.
-    /// - Throws: if the limit leaves no room for any client.
-    package static func makeRoom(forClients wanted: Int) throws(CommandFailure) -> Int {
+    /// - Throws: if the limit leaves no capacity for any client.
+    package static func makeSpace(forClients wanted: Int) throws(CommandFailure) -> Int {
         CurrentProcess.raiseDescriptorLimit(to: wanted + reserved)
         let limit = CurrentProcess.descriptorLimit
-        let room = limit - reserved
-        guard room > 0 else {
+        let available = limit - reserved
+        guard available > 0 else {
             throw CommandFailure(
                 code: .unavailable,
                 message: "this process may open only \(limit) files, and a server needs more than "
                     + "\(reserved): raise the limit with `ulimit -Hn`"
             )
         }
-        return min(wanted, room)
+        return min(wanted, available)
     }
 }

@@ -73,7 +73,7 @@ func startNode(
 private func clientLimits(_ options: NodeOptions) throws -> ClientLimits {
     let wanted = options.resources.clients
     var limits = wanted
-    limits.maximumClients = try OpenFiles.makeRoom(forClients: wanted.maximumClients)
+    limits.maximumClients = try OpenFiles.makeSpace(forClients: wanted.maximumClients)
     if limits != wanted {
         StandardStreams.log(
             "server \(options.id.rawValue) serves at most \(limits.maximumClients) clients, not "

@@ -15,7 +15,7 @@ package func runTorture(_ options: TortureOptions) async throws -> ExitCode {
     // If the parent process ignores this signal, `waitpid` would not report how a server ended.
     ProcessSignal.childEnded.restoreDefault()
     // The proxy has two sockets for each link.
-    _ = try OpenFiles.makeRoom(forClients: options.clients + 2 * options.nodes * options.nodes)
+    _ = try OpenFiles.makeSpace(forClients: options.clients + 2 * options.nodes * options.nodes)
     let signals = StopSignals()
     let interrupts = TortureRun.Interrupts()
     let watching = Task { [received = signals.received] in

@@ -35,7 +35,7 @@ struct TimelineLabel {
     }
 }
 
-/// Gives each distinct timestamp one column, so far from the others that each bar has room for its label. A client has
+/// Gives each distinct timestamp one column, so far from the others that each bar has space for its label. A client has
 /// several rows if its calls overlap.
 struct TimelineLayout {
     private static let margin = 12

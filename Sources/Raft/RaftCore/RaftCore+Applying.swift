@@ -14,23 +14,23 @@ extension RaftCore {
         2 * (handedToApply - appliedIndex) > limits.unappliedEntries || 2 * unappliedBytes > limits.unappliedBytes
     }
 
-    private var hasRoomToApply: Bool {
+    private var hasCapacityToApply: Bool {
         handedToApply - appliedIndex < limits.unappliedEntries && unappliedBytes < limits.unappliedBytes
     }
 
     /// Whether `takeCommitted` would return entries.
-    var mayApply: Bool { handedToApply < commitIndex && hasRoomToApply }
+    var mayApply: Bool { handedToApply < commitIndex && hasCapacityToApply }
 
     /// Whether committed entries wait for the state machine.
-    var isApplyingLate: Bool { handedToApply < commitIndex && !hasRoomToApply }
+    var isApplyingLate: Bool { handedToApply < commitIndex && !hasCapacityToApply }
 
     /// The next committed entries, as many as the limits allow.
     mutating func takeCommitted() -> [LogEntry] {
         guard mayApply else { return [] }
-        let room = limits.unappliedEntries - (handedToApply - appliedIndex)
+        let available = limits.unappliedEntries - (handedToApply - appliedIndex)
         let batch = log.batch(
             from: handedToApply.next,
-            count: min(commitIndex - handedToApply, room, limits.committedPerOutput),
+            count: min(commitIndex - handedToApply, available, limits.committedPerOutput),
             bytes: limits.unappliedBytes - unappliedBytes
         )
         handedToApply = handedToApply + batch.entries.count

@@ -116,7 +116,7 @@ package struct RaftLimits: Hashable, Sendable {
         precondition(bounds.allSatisfy { $0 >= 1 }, "a bound below 1 would stop the server")
     }
 
-    /// The most chunks of a snapshot that are in flight to one peer. A follower has room for all of them.
+    /// The most chunks of a snapshot that are in flight to one peer. A follower has space for all of them.
     var inflightChunks: Int {
         let bytes = min(inflightBytes, SnapshotReceipt.windowBytes)
         return max(1, min(bytes / snapshotChunkBytes, inflightMessages, SnapshotReceipt.chunkLimit))

@@ -23,7 +23,7 @@ struct SnapshotTransfer: Sendable {
         waitingSince = now
     }
 
-    /// Returns the offset of a chunk if the window has room for it, and marks that chunk as sent.
+    /// Returns the offset of a chunk if the window has space for it, and marks that chunk as sent.
     /// - Parameters:
     ///   - limit: the largest window, in chunks.
     ///   - horizon: for how many ticks a stored chunk widens the window. Must exceed a round trip.

@@ -82,7 +82,7 @@ extension WriteAheadLog {
     /// Whether the last segment is about to be full.
     package var isNearItsEnd: Bool { files.isNearItsEnd }
 
-    /// Makes room for more entries if the last segment is about to be full. Returns false if there is no space.
+    /// Makes space for more entries if the last segment is about to be full. Returns false if there is no space.
     package func extendAhead() throws(LogError) -> Bool {
         try requireHealthy()
         guard isNearItsEnd else { return true }

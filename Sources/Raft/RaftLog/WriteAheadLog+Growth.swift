@@ -20,13 +20,13 @@ extension WriteAheadLog {
     {
         let state = state ?? StateSize(snapshotBytes: files.snapshotBytes, memoryBytesAtSnapshot: 0, memoryBytes: 0)
         return policy.isDue(after: growth(appliedUpTo: applied), of: state) {
-            hasRoom(forSnapshotBytes: state.nextSnapshotBytes)
+            hasCapacity(forSnapshotBytes: state.nextSnapshotBytes)
         }
     }
 
     /// A long log must never take the space of the snapshot that would free it. The margin is for the entries that
     /// arrive during that snapshot, and for other servers on this disk.
-    private func hasRoom(forSnapshotBytes bytes: Int) -> Bool {
+    private func hasCapacity(forSnapshotBytes bytes: Int) -> Bool {
         if isLowOnSpace { return false }
         if files.totalBytes >= freeSpace.validUpToBytes {
             freeSpace = (disk.freeBytes ?? .max, files.totalBytes + Self.spaceCheckBytes)

@@ -266,8 +266,8 @@ extension WriteAheadLog {
         }
     }
 
-    /// Makes only the hard state durable, for when `sync` throws `diskFull`. Each segment reserves room for it. Returns
-    /// false if there was nothing to write.
+    /// Makes only the hard state durable, for when `sync` throws `diskFull`. Each segment reserves space for it.
+    /// Returns false if there was nothing to write.
     package func syncHardState() throws(LogError) -> Bool {
         try requireHealthy()
         guard hardStateIsPending else { return false }

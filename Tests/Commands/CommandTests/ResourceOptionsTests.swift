@@ -86,12 +86,12 @@ struct ResourceOptionsTests {
         // In a process of its own, because other tests need descriptors.
         await #expect(processExitsWith: .success) {
             descriptorLimit = (soft: 250, hard: 1_000)
-            let clients = try OpenFiles.makeRoom(forClients: 500)
+            let clients = try OpenFiles.makeSpace(forClients: 500)
             #expect(clients == 500)
             #expect(descriptorLimit.soft >= 500 + OpenFiles.reserved)
-            #expect(try OpenFiles.makeRoom(forClients: 10_000) == 1_000 - OpenFiles.reserved)
+            #expect(try OpenFiles.makeSpace(forClients: 10_000) == 1_000 - OpenFiles.reserved)
             descriptorLimit = (soft: 100, hard: 100)
-            let error = #expect(throws: CommandFailure.self) { try OpenFiles.makeRoom(forClients: 1) }
+            let error = #expect(throws: CommandFailure.self) { try OpenFiles.makeSpace(forClients: 1) }
             #expect(error?.message.contains("ulimit -Hn") == true)
         }
     }

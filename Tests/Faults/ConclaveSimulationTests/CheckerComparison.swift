@@ -106,7 +106,7 @@ struct CheckerComparison<Model: SequentialModel> {
         ]
         for (name, search) in searches {
             let isRight =
-                switch search.run(until: 5000, room: .max) {
+                switch search.run(until: 5000, capacity: .max) {
                 case .found(let order): explains(order.map { rules.schedule.indexes[$0] }, operations)
                 case .refuted: !expected
                 case .inconclusive: name != "thorough"
@@ -117,7 +117,7 @@ struct CheckerComparison<Model: SequentialModel> {
         guard expected else { return nil }
         for start in stride(from: 1, to: rules.schedule.answered, by: 2) {
             guard let window = rules.window(around: start..<start + 4) else { continue }
-            if case .refuted = SweepSearch(window, .lenient, stepsPerPath: 5000).run(until: 5000, room: .max) {
+            if case .refuted = SweepSearch(window, .lenient, stepsPerPath: 5000).run(until: 5000, capacity: .max) {
                 return "a window is wrong"
             }
         }

@@ -78,7 +78,7 @@ import Testing
         operations[1].invoked = 0
         let model = CountedModel()
         let search = DepthFirstSearch(ModelRules(model, operations), isBrief: false)
-        guard case .found(let order) = search.run(until: .max, room: .max) else { throw CancellationError() }
+        guard case .found(let order) = search.run(until: .max, capacity: .max) else { throw CancellationError() }
         #expect(order.prefix(3) == [1, 0, 2])
         let fresh = CountedModel()
         #expect(LinearizabilityChecker(fresh).check(History(Array(operations.dropLast()))).isPass)

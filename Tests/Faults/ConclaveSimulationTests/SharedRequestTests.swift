@@ -72,7 +72,7 @@ private final class Store {
     var entryCount: Int { service.server.status.current.appliedIndex - .zero }
 
     func connect() {
-        let stream = SimulatedStream(simulation.world, number: UInt64(streams.count), roomBytes: 4 << 20)
+        let stream = SimulatedStream(simulation.world, number: UInt64(streams.count), capacityBytes: 4 << 20)
         #expect(service.serve(stream))
         streams.append(stream)
         clients.append(StoreConnection(stream, simulation, SimulationRandom(seed: 0)))

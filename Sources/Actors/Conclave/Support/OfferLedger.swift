@@ -2,7 +2,7 @@ internal import Synchronization
 
 /// Counts, for each key, the messages that `offer` has accepted and that are still on their way.
 final class OfferLedger<Key: Hashable & Sendable>: Sendable {
-    /// The room of one message, which is free again when this object is released.
+    /// The capacity of one message, which is free again when this object is released.
     private final class Reservation: Sendable {
         let ledger: OfferLedger
         let key: Key
@@ -22,7 +22,7 @@ final class OfferLedger<Key: Hashable & Sendable>: Sendable {
 
     init(capacity: Int) { self.capacity = capacity }
 
-    /// Returns nil if the key has no room. Otherwise the room stays taken until the result is released.
+    /// Returns nil if the key has no capacity. Otherwise the capacity stays taken until the result is released.
     func reserve(for key: Key) -> (any AnyObject & Sendable)? {
         let isReserved = counts.withLock { counts in
             let count = counts[key, default: 0]

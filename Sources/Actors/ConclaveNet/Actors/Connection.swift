@@ -83,7 +83,7 @@ public final class Connection {
     package func dropOutputAtShutdown() { resource.driver.withLock { $0.drainsAtShutdown = false } }
 }
 
-/// There is no room for more output, because the other side reads too slowly.
+/// There is no space for more output, because the other side reads too slowly.
 public struct OutputFull: Error, Hashable, Sendable, CustomStringConvertible {
     /// The maximum number of unsent bytes on the connection.
     public let limitBytes: Int

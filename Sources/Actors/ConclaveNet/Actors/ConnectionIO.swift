@@ -68,9 +68,9 @@ package final class ConnectionIO {
     @exclusivity(unchecked) private var inputWaits = false
     /// The other side has closed or failed. The end must be read even after a short read.
     @exclusivity(unchecked) private var hasHungUp = false
-    /// The kernel's buffer is full. The watch reports when there is room.
-    @exclusivity(unchecked) private var waitsForRoom = false
-    /// Reading is paused above the high-water mark. Implies `waitsForRoom`, so that a write will resume it.
+    /// The kernel's buffer is full. The watch reports when there is free space.
+    @exclusivity(unchecked) private var waitsForCapacity = false
+    /// Reading is paused above the high-water mark. Implies `waitsForCapacity`, so that a write will resume it.
     @exclusivity(unchecked) private var isHeldBack = false
     /// If set, `received` and `outgoing` hold plain bytes, and the stream carries encrypted ones.
     @exclusivity(unchecked) private var tls: TLSSession?
@@ -166,8 +166,8 @@ extension ConnectionIO {
             // Input may have arrived together with the connection.
             inputWaits = true
             if let error = write() { return .failed(error) }
-        } else if readiness.contains(.writable), waitsForRoom {
-            waitsForRoom = false
+        } else if readiness.contains(.writable), waitsForCapacity {
+            waitsForCapacity = false
             if let error = write() { return .failed(error) }
         }
         return read()
@@ -192,8 +192,8 @@ extension ConnectionIO {
     private func read() -> Input {
         // A batch can span many turns, so large output is written now rather than when the batch ends.
         if outgoing.count > limits.highWaterBytes {
-            if !waitsForRoom, let error = write() { return .failed(error) }
-            isHeldBack = waitsForRoom && outgoing.count > limits.lowWaterBytes
+            if !waitsForCapacity, let error = write() { return .failed(error) }
+            isHeldBack = waitsForCapacity && outgoing.count > limits.lowWaterBytes
         }
         guard inputWaits, !isPaused, !isHeldBack else {
             rearm()
@@ -246,7 +246,7 @@ extension ConnectionIO {
 
     private func rearm() {
         var interest: Readiness = inputWaits ? [] : .readable
-        if waitsForRoom { interest.insert(.writable) }
+        if waitsForCapacity { interest.insert(.writable) }
         watch?.rearm(for: interest)
     }
 }
@@ -254,10 +254,10 @@ extension ConnectionIO {
 // MARK: - Output
 
 extension ConnectionIO {
-    /// Writes as much as the kernel takes. The rest follows when there is room.
+    /// Writes as much as the kernel takes. The rest follows when there is free space.
     package func flush() throws(SocketError) {
         guard watch != nil, unsentBytes > 0 else { return }
-        guard connectingTo == nil, !waitsForRoom, let error = write() else { return }
+        guard connectingTo == nil, !waitsForCapacity, let error = write() else { return }
         throw error
     }
 
@@ -281,12 +281,12 @@ extension ConnectionIO {
     }
 
     /// Makes the next `flush` write even if the watch has not reported free space. Call `flush` at once.
-    func retryOutput() { waitsForRoom = false }
+    func retryOutput() { waitsForCapacity = false }
 
     /// Drops the output after sending has failed. What the other side sent before can still be read.
     package func discardOutput() {
         outgoing.removeAll()
-        waitsForRoom = false
+        waitsForCapacity = false
         isHeldBack = false
         readAgain()
     }
@@ -297,7 +297,7 @@ extension ConnectionIO {
         case .drained:
             break
         case .pending:
-            waitsForRoom = true
+            waitsForCapacity = true
             rearm()
         case .failed(let error):
             return error
@@ -342,7 +342,7 @@ extension ConnectionIO {
             try tls.decrypt(into: &received)
             return nil
         } catch {
-            // The alert tells the other side why the connection ends. It is lost if the kernel has no room.
+            // The alert tells the other side why the connection ends. It is lost if the kernel has no space.
             _ = tls.output.flush(to: stream)
             return SocketError(.receive, .protocolError)
         }

@@ -36,7 +36,7 @@ package struct ByteQueue: ~Copyable {
 
     /// The free memory after the bytes in the queue, at least `minimum` bytes. Write to its front, then call `commit`.
     @inlinable package mutating func reserve(_ minimum: Int) -> UnsafeMutableRawBufferPointer {
-        if capacity - tail < minimum { makeRoom(minimum) }
+        if capacity - tail < minimum { makeSpace(minimum) }
         // SAFETY: within the invariant of `base`. The pointer is used before the next mutation.
         return UnsafeMutableRawBufferPointer(
             rebasing: UnsafeMutableRawBufferPointer(start: base, count: capacity)[tail...]
@@ -95,8 +95,8 @@ package struct ByteQueue: ~Copyable {
         capacity = 0
     }
 
-    /// Makes room for `minimum` more bytes by moving the contents to the front or into a larger allocation.
-    @usableFromInline mutating func makeRoom(_ minimum: Int) {
+    /// Makes space for `minimum` more bytes by moving the contents to the front or into a larger allocation.
+    @usableFromInline mutating func makeSpace(_ minimum: Int) {
         let waiting = tail - head
         // Reuse the storage only if it is at most half full. This keeps the cost per byte constant.
         if let base, capacity - waiting >= minimum, waiting <= capacity / 2 {

@@ -109,14 +109,14 @@ package struct FrameCodec: Hashable, Sendable {
         return frames
     }
 
-    /// Appends a frame. Returns false and adds nothing if there is no room.
+    /// Appends a frame. Returns false and adds nothing if there is no space.
     @inlinable package func append(_ payload: [UInt8], to buffer: inout SendBuffer) -> Bool {
         append(sizeBytes: payload.count, to: &buffer) { memory in
             payload.withUnsafeBytes { memory.copyMemory(from: $0) }
         }
     }
 
-    /// Appends a frame. `encode` must write the whole payload. If there is no room, returns false without encoding.
+    /// Appends a frame. `encode` must write the whole payload. If there is no space, returns false without encoding.
     @inlinable package func append(
         sizeBytes size: Int,
         as kind: FrameKind = .whole,

@@ -13,14 +13,14 @@ package enum FrameKind: UInt32, Sendable {
 extension FrameCodec {
     static let markSizeBytes = maximumHeaderSizeBytes + 8
 
-    /// Returns false and adds nothing if there is no room.
+    /// Returns false and adds nothing if there is no space.
     func append(_ payload: ArraySlice<UInt8>, as kind: FrameKind, to buffer: inout SendBuffer) -> Bool {
         append(sizeBytes: payload.count, as: kind, to: &buffer) { memory in
             payload.withUnsafeBytes { memory.copyMemory(from: $0) }
         }
     }
 
-    /// Returns false and adds nothing if there is no room.
+    /// Returns false and adds nothing if there is no space.
     func append(mark position: UInt64, to buffer: inout SendBuffer) -> Bool {
         append(sizeBytes: 8, as: .mark, to: &buffer) { $0.storeBytes(of: position.littleEndian, as: UInt64.self) }
     }

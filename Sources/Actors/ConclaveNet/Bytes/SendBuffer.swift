@@ -20,11 +20,11 @@ package struct SendBuffer: ~Copyable {
     /// The unsent bytes, oldest first. Valid until the buffer changes.
     @inlinable package var bytes: UnsafeRawBufferPointer { queue.bytes }
 
-    @inlinable func hasRoom(for size: Int) -> Bool { size <= limitBytes - queue.count }
+    @inlinable func hasCapacity(for size: Int) -> Bool { size <= limitBytes - queue.count }
 
-    /// Returns false and adds nothing if there is no room.
+    /// Returns false and adds nothing if there is no space.
     @inlinable package mutating func append(_ bytes: UnsafeRawBufferPointer) -> Bool {
-        guard hasRoom(for: bytes.count) else { return false }
+        guard hasCapacity(for: bytes.count) else { return false }
         queue.append(bytes)
         return true
     }
@@ -34,17 +34,17 @@ package struct SendBuffer: ~Copyable {
     }
 
     @inlinable package mutating func append(_ text: StaticString) -> Bool {
-        guard hasRoom(for: text.utf8CodeUnitCount) else { return false }
+        guard hasCapacity(for: text.utf8CodeUnitCount) else { return false }
         queue.append(text)
         return true
     }
 
-    /// Appends `size` bytes, all written by `encode`. If there is no room, returns false without calling `encode`.
+    /// Appends `size` bytes, all written by `encode`. If there is no space, returns false without calling `encode`.
     @inlinable package mutating func append(
         sizeBytes size: Int,
         _ encode: (UnsafeMutableRawBufferPointer) -> Void
     ) -> Bool {
-        guard hasRoom(for: size) else { return false }
+        guard hasCapacity(for: size) else { return false }
         encode(UnsafeMutableRawBufferPointer(rebasing: queue.reserve(size)[..<size]))
         queue.commit(size)
         return true

@@ -24,11 +24,11 @@ package final class OpenSSL: @unchecked Sendable {
     typealias Make = @convention(c) (Object?) -> Object?
     typealias Method = @convention(c) () -> Object?
     typealias DataQuery = @convention(c) (Object, CInt) -> UnsafeMutableRawPointer?
-    /// Arguments: the connection, a hint, room for the identity and its size, room for the key and its size.
+    /// Arguments: the connection, a hint, space for the identity and its size, space for the key and its size.
     typealias OfferKey =
         @convention(c) (Object, Text?, UnsafeMutableRawPointer, CUnsignedInt, UnsafeMutableRawPointer, CUnsignedInt)
         -> CUnsignedInt
-    /// Arguments: the connection, the identity, room for the key and its size.
+    /// Arguments: the connection, the identity, space for the key and its size.
     typealias FindKey = @convention(c) (Object, Text?, UnsafeMutableRawPointer, CUnsignedInt) -> CUnsignedInt
 
     /// An `SSL_CTX`.
@@ -130,15 +130,15 @@ package final class OpenSSL: @unchecked Sendable {
         else { throw .handshake(errors.takeReason()) }
         _ = control(context, Number.setSessionCache, 0, nil)
         _ = clearOptions(context, Number.allowsNoKeyExchange | Number.imitatesVersion12)
-        setOffer(context) { connection, _, identity, identityRoom, key, keyRoom in
+        setOffer(context) { connection, _, identity, identityCapacity, key, keyCapacity in
             // SAFETY: OpenSSL passes memory of these sizes, which is valid during the call.
-            let identity = UnsafeMutableRawBufferPointer(start: identity, count: Int(identityRoom))
-            let key = UnsafeMutableRawBufferPointer(start: key, count: Int(keyRoom))
+            let identity = UnsafeMutableRawBufferPointer(start: identity, count: Int(identityCapacity))
+            let key = UnsafeMutableRawBufferPointer(start: key, count: Int(keyCapacity))
             return CUnsignedInt(TLSSession.owner(of: connection)?.offer(identity: identity, key: key) ?? 0)
         }
-        setFind(context) { connection, identity, key, keyRoom in
+        setFind(context) { connection, identity, key, keyCapacity in
             // SAFETY: as above. The identity ends with a zero.
-            let key = UnsafeMutableRawBufferPointer(start: key, count: Int(keyRoom))
+            let key = UnsafeMutableRawBufferPointer(start: key, count: Int(keyCapacity))
             let identity = identity.map { String(cString: $0) } ?? ""
             return CUnsignedInt(TLSSession.owner(of: connection)?.find(key: key, for: identity) ?? 0)
         }

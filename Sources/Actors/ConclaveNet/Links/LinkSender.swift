@@ -36,7 +36,7 @@ struct LinkSender {
             mark(&buffer, at: now)
             return true
         }
-        guard buffer.hasRoom(for: waitingBytes + codec.headerSizeBytes + frame.count) else { return false }
+        guard buffer.hasCapacity(for: waitingBytes + codec.headerSizeBytes + frame.count) else { return false }
         waiting.append(frame)
         waitingBytes += frame.count
         release(to: &buffer, at: now)
@@ -87,7 +87,7 @@ struct LinkSender {
     }
 
     private mutating func mark(_ buffer: inout SendBuffer, at now: UInt64) {
-        guard buffer.hasRoom(for: FrameCodec.markSizeBytes), let position = window.takeDueMark(at: now) else { return }
+        guard buffer.hasCapacity(for: FrameCodec.markSizeBytes), let position = window.takeDueMark(at: now) else { return }
         _ = codec.append(mark: position, to: &buffer)
     }
 }

@@ -177,7 +177,7 @@ package struct PeerLink: Behavior {
 
     // MARK: Connecting
 
-    /// Makes room for a new attempt. Returns false if the link is connected.
+    /// Makes space for a new attempt. Returns false if the link is connected.
     private mutating func abandonAttempt(_ context: borrowing Context<Message>) -> Bool {
         switch state {
         case .down(let retry):

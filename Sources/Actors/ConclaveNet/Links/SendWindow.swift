@@ -50,8 +50,8 @@ struct SendWindow {
     /// of the window.
     func allowance(for bytes: Int, at now: UInt64) -> Int {
         let size = sizeBytes(at: now)
-        let room = isDraining ? 0 : size - Int(sent - confirmed)
-        return bytes <= room ? bytes : room > 0 ? min(bytes, size / 4) : 0
+        let available = isDraining ? 0 : size - Int(sent - confirmed)
+        return bytes <= available ? bytes : available > 0 ? min(bytes, size / 4) : 0
     }
 
     mutating func add(bytes: Int) { sent += UInt64(bytes) }
@@ -69,7 +69,7 @@ struct SendWindow {
     }
 
     /// The receiver has read everything up to a mark. Returns false if no such mark is in transit.
-    /// - Parameter hasBacklog: whether bytes wait for room in the window.
+    /// - Parameter hasBacklog: whether bytes wait for space in the window.
     mutating func confirm(_ position: UInt64, hasBacklog: Bool, at now: UInt64) -> Bool {
         guard let place = marks.firstIndex(where: { $0.position == position }) else { return false }
         if marks[0].measures { roundTrip = longestRoundTrip }

@@ -99,7 +99,7 @@ final class EpollWatch: SocketWatch {
     }
 
     /// Readability is always reported. Only a change of the interest in writing costs a system call. When that
-    /// interest begins, the kernel reports room that is already there.
+    /// interest begins, the kernel reports space that is already there.
     package func rearm(for interest: Readiness) {
         let writing = interest.contains(.writable)
         guard !isCancelled.load(ordering: .acquiring), isWriting.exchange(writing, ordering: .relaxed) != writing

@@ -6,7 +6,7 @@ package struct Readiness: OptionSet, Hashable, Sendable {
 
     /// Bytes, the end of the stream, an error or a connection to accept.
     package static let readable = Readiness(rawValue: 1)
-    /// Room for bytes to send, or the end of an attempt to connect.
+    /// Space for bytes to send, or the end of an attempt to connect.
     package static let writable = Readiness(rawValue: 2)
     /// The other side has closed, or the connection failed. The owner must read until it sees the end or the error,
     /// even after a short read.

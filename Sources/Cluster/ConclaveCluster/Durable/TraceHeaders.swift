@@ -30,9 +30,9 @@ public struct TraceHeaders: Hashable, Sendable {
         guard let parent, (1...DurableLimit.traceBytes).contains(parent.utf8.count),
             !parent.utf8.contains(UInt8(ascii: " "))
         else { return nil }
-        let room = DurableLimit.traceBytes - parent.utf8.count - 1
-        var kept = Array((state ?? "").utf8.prefix(room + 1))
-        if kept.count > room { kept = Array(kept[..<(kept.lastIndex(of: UInt8(ascii: ",")) ?? 0)]) }
+        let available = DurableLimit.traceBytes - parent.utf8.count - 1
+        var kept = Array((state ?? "").utf8.prefix(available + 1))
+        if kept.count > available { kept = Array(kept[..<(kept.lastIndex(of: UInt8(ascii: ",")) ?? 0)]) }
         return kept.isEmpty ? parent : parent + " " + String(decoding: kept, as: UTF8.self)
     }
 }

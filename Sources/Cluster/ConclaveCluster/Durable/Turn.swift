@@ -46,8 +46,8 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     /// If the receiver's inbox is full, the whole turn waits and runs again. The message waits until a server hosts the
     /// receiver.
     ///
-    /// Where the wait for room would never end, the inbox takes up to twice its limit, and beyond that the turn fails
-    /// with `limit`. There are three such cases:
+    /// Where the wait for capacity would never end, the inbox takes up to twice its limit, and beyond that the turn
+    /// fails with `limit`. There are three such cases:
     ///
     /// - Actors with full inboxes wait for each other in a cycle.
     /// - An actor sends to itself while it handles a send or a timer.

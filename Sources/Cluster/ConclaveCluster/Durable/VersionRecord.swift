@@ -29,13 +29,13 @@ struct VersionRecord: Sendable {
         digests.contains(beganMark) && !digests.contains(FieldPath.surveyMark)
     }
 
-    /// Each start adds a mark. They must leave room for the fields of later builds.
-    var hasRoomForHosts: Bool { digests.count < DurableLimit.fields / 2 }
+    /// Each start adds a mark. They must leave space for the fields of later builds.
+    var hasCapacityForHosts: Bool { digests.count < DurableLimit.fields / 2 }
 
     /// The active hosts of this version. While the survey is open, each of them works on it.
     var activeHosts: [MembershipEntry] { hosts.filter { $0.phase == .active && isMarked($0) } }
 
-    /// They have another version, or run a release without these marks, or have found no room for theirs.
+    /// They have another version, or run a release without these marks, or have found no space for theirs.
     var unmarkedHosts: [MembershipEntry] { hosts.filter { !isMarked($0) } }
 
     private func isMarked(_ host: MembershipEntry) -> Bool { digests.contains(Self.mark(of: host.holder)) }

@@ -34,7 +34,7 @@ struct MigrationConditions: Sendable {
         guard !record.digests.isEmpty, isSurveyRunning || !record.isSurveyOpen else {
             return ClusterError(.conflict, "no server hosts version \(version) of \(kind). Deploy that build first")
         }
-        guard !isForced, record.hasRoomForHosts, let doubt else { return nil }
+        guard !isForced, record.hasCapacityForHosts, let doubt else { return nil }
         return ClusterError(.conflict, "\(doubt). Finish the deployment, or force the migration (--force)")
     }
 

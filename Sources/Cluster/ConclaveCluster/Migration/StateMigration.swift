@@ -70,7 +70,7 @@ package struct StateMigration: Sendable {
         let conditions = try await conditions()
         if repairs.isDryRun, let obstacle = conditions.obstacle(isForced: repairs.isForced) {
             warnings.append("the migration would be refused now: \(obstacle)")
-        } else if repairs.isForced || !conditions.record.hasRoomForHosts, let doubt = conditions.doubt {
+        } else if repairs.isForced || !conditions.record.hasCapacityForHosts, let doubt = conditions.doubt {
             warnings.append(doubt)
         }
         if replica.memberStatus(replica.view.content.ownership).isAnyAbsent {

@@ -79,7 +79,7 @@ final class RouteDestination<Message: Sendable>: Sendable {
     private struct State {
         var target: ActorRef<Message>?
         var isSending = false
-        /// The router has waited for room on the way to another server, and has not caught up.
+        /// The router has waited for capacity on the way to another server, and has not caught up.
         var isBlocked = false
         /// The router, while it waits for a target.
         var waiter: CheckedContinuation<Void, Never>?
@@ -151,7 +151,7 @@ final class RouteDestination<Message: Sendable>: Sendable {
     }
 }
 
-/// Forwards one message after the other. While it waits for a target or for room, its mailbox is the buffer.
+/// Forwards one message after the other. While it waits for a target or for capacity, its mailbox is the buffer.
 struct SingletonRouter<Message: Sendable>: AsyncBehavior {
     let destination: RouteDestination<Message>
     let membershipActor: ActorRef<MembershipActor.Message>

@@ -53,7 +53,7 @@ package enum CommitResult: UInt8, Sendable {
 
     // The following results occur only after the upgrade.
 
-    /// A receiver's inbox is full. The turns can run again when it has room.
+    /// A receiver's inbox is full. The turns can run again when it has capacity.
     case noRoom
     /// A timer is not due by the leader's time, or a send must be delivered before it.
     case outOfOrder
@@ -61,7 +61,7 @@ package enum CommitResult: UInt8, Sendable {
     case tooLate
     /// Applied, although a receiver's inbox is full, because that receiver waits for the sender.
     case appliedInCycle
-    /// Such a cycle has used up its extra room.
+    /// Such a cycle has used up its extra capacity.
     case cycleFull
     /// A call has run before a send that is in the inbox. See `SendOrder`.
     case overtakesSend

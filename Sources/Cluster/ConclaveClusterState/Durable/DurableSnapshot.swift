@@ -185,7 +185,7 @@ extension DurableTable {
             let answer = try from.blob(atMost: RequestLog.answerLimitBytes)
             if map.version.guardsRequestIDs { entry.digest = try from.digest() }
             remember(entry, answer: answer, of: actor)
-        case 7 where map.version.waitsForRoom:
+        case 7 where map.version.waitsForCapacity:
             let actor = try from.actor()
             let delayedThrough = try from.short()
             var waitsFor: ActorKey?

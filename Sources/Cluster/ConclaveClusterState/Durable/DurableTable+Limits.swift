@@ -1,16 +1,16 @@
 // Whether a commit fits the inboxes and the cluster's space.
 
-package struct InboxRoom: Sendable {
+package struct InboxCapacity: Sendable {
     package var free: Int
-    /// Whether the inbox has sends, whose turns will make more room.
+    /// Whether the inbox has sends, whose turns will make more space.
     package let isDraining: Bool
 }
 
 extension DurableTable {
     /// What the inboxes say to a commit.
-    enum Room: Equatable {
+    enum CapacityCheck: Equatable {
         case enough
-        /// It fits only because a cycle of full inboxes has extra room.
+        /// It fits only because a cycle of full inboxes has extra capacity.
         case inCycle
         /// It fits once this receiver has handled messages.
         case lacking(ActorKey)
@@ -19,17 +19,17 @@ extension DurableTable {
 
     /// A sender waits while its receiver's inbox is full. Where that wait would not end, the inbox takes up to twice
     /// its limit: if the receiver is the sender, waits for the sender, or has no sends to handle.
-    func room(for commit: Commit) -> Room {
+    func capacity(for commit: Commit) -> CapacityCheck {
         let actor = commit.actor
         let limit = settings.inboxLimit
         let (added, newTimers) = additions(of: commit)
         let exceeding = added.filter { $0.value > 0 && $0.value + (inbox(of: $0.key)?.count ?? 0) > limit }
         guard !exceeding.isEmpty else { return .enough }
-        guard map.version.waitsForRoom, exceeding.values.allSatisfy({ $0 <= limit }) else {
+        guard map.version.waitsForCapacity, exceeding.values.allSatisfy({ $0 <= limit }) else {
             return .refused(.inboxFull)
         }
         let isDelivery = commit.steps.contains { $0.deliveredItem != nil }
-        var room = Room.enough
+        var capacity = CapacityCheck.enough
         for (receiver, count) in exceeding.sorted(by: { $0.key < $1.key }) {
             let inbox = inbox(of: receiver) ?? Inbox()
             if receiver == actor, isDelivery || count == newTimers || inbox.mail.isEmpty {
@@ -37,24 +37,24 @@ extension DurableTable {
                 if hasTooManyTimers || count + inbox.count > 2 * limit { return .refused(.inboxFull) }
             } else if isDelivery, waits(receiver, for: actor) {
                 guard count + inbox.count <= 2 * limit else { return .refused(.cycleFull) }
-                room = .inCycle
-            } else if count > self.room(of: receiver).free {
+                capacity = .inCycle
+            } else if count > self.capacity(of: receiver).free {
                 return .lacking(receiver)
             }
         }
-        return room
+        return capacity
     }
 
     /// How many messages a sender may add, unless it is in a cycle.
-    func room(of receiver: ActorKey) -> InboxRoom {
+    func capacity(of receiver: ActorKey) -> InboxCapacity {
         let inbox = inbox(of: receiver) ?? Inbox()
         let limit = settings.inboxLimit
         let free = inbox.mail.isEmpty ? min(limit, 2 * limit - inbox.count) : limit - inbox.count
-        return InboxRoom(free: free, isDraining: !inbox.mail.isEmpty)
+        return InboxCapacity(free: free, isDraining: !inbox.mail.isEmpty)
     }
 
-    package func rooms(of receivers: Set<ActorKey>) -> [ActorKey: InboxRoom] {
-        Dictionary(uniqueKeysWithValues: receivers.map { ($0, room(of: $0)) })
+    package func capacities(of receivers: Set<ActorKey>) -> [ActorKey: InboxCapacity] {
+        Dictionary(uniqueKeysWithValues: receivers.map { ($0, capacity(of: $0)) })
     }
 
     private func waits(_ first: ActorKey, for last: ActorKey) -> Bool {

@@ -229,7 +229,7 @@ package struct DurableTable: Sendable {
         }
         if changesAnInbox {
             guard isInOrder(commit, at: now) else { return .outOfOrder }
-            switch room(for: commit) {
+            switch capacity(for: commit) {
             case .enough: break
             case .inCycle: result = .appliedInCycle
             case .refused(let refusal): return refusal

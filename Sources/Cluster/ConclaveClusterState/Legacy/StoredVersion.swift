@@ -30,8 +30,8 @@ package enum StoredVersion: UInt8, Sendable {
     var ordersInboxes: Bool { includes(.v1) }
     /// Cancelling a timer also removes it from the set-aside messages.
     var cancelsSetAsideTimers: Bool { includes(.v1) }
-    /// A turn waits for room in a full inbox, instead of failing.
-    var waitsForRoom: Bool { includes(.v1) }
+    /// A turn waits for capacity in a full inbox, instead of failing.
+    var waitsForCapacity: Bool { includes(.v1) }
     /// Request ids have digests and deadlines, and shards note which ids they have forgotten.
     var guardsRequestIDs: Bool { includes(.v1) }
     var namesFailedOwners: Bool { includes(.v1) }

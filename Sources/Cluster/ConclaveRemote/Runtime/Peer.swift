@@ -58,12 +58,12 @@ final class Peer: Sendable {
             var reader = RecordReader(frame)
             let header = try FrameHeader(from: &reader)
             let records = try reader.take(reader.remaining)
-            let (actor, hasRoom) = state.withLock { state in
-                let hasRoom = state.inboxBytes < Self.inboxLimitBytes
-                if hasRoom { state.inboxBytes += Self.cost(records.count) }
-                return (state.actor, hasRoom)
+            let (actor, hasCapacity) = state.withLock { state in
+                let hasCapacity = state.inboxBytes < Self.inboxLimitBytes
+                if hasCapacity { state.inboxBytes += Self.cost(records.count) }
+                return (state.actor, hasCapacity)
             }
-            guard hasRoom else { throw .malformed("it exceeds the peer's credit") }
+            guard hasCapacity else { throw .malformed("it exceeds the peer's credit") }
             actor?.send(.frame(header, Array(records)))
         } catch {
             tell(.end(error))

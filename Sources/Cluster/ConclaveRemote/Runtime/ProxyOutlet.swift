@@ -10,7 +10,7 @@ final class Original: @unchecked Sendable {
     var creditsTaken = 0
     /// The senders that wait for a credit. Invariant: empty unless all are taken, so that no new sender passes them.
     var creditWaiters = WaitingLine()
-    /// All its senders in the session's `WaitingRoom`, by their numbers.
+    /// All its senders in the session's `BlockedSenders`, by their numbers.
     var waiters: [UInt64: WaitingSender] = [:]
     /// What this server holds of a mapped reference. See `Weight`.
     var weight: UInt64 = 0
@@ -79,7 +79,7 @@ final class ProxyOutlet: Outlet, @unchecked Sendable {
         return true
     }
 
-    func sendWhenRoom(_ message: UnsafeMutableRawPointer, to proxy: ActorHandle) throws -> RoomWait? {
+    func sendWhenRoom(_ message: UnsafeMutableRawPointer, to proxy: ActorHandle) throws -> CapacityWait? {
         let (outgoing, session) = try take(message, proxy)
         let kind: MessageHeader.Kind = original.address.credits > 0 ? .waitingSend : .message
         guard let refusal = session.admit(outgoing, kind, to: original) else { return nil }

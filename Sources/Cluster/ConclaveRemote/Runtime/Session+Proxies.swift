@@ -40,7 +40,7 @@ extension Session {
     func endProxies(of export: UInt64, _ reason: ExitReason) {
         let (proxies, waiters) = state.withLock { state in
             let proxies = state.proxies.removeValue(forKey: export) ?? []
-            return (proxies, proxies.first.map { state.room.end($0.outlet.original, reason) } ?? [])
+            return (proxies, proxies.first.map { state.blockedSenders.end($0.outlet.original, reason) } ?? [])
         }
         for proxy in proxies { proxy.actor.endProxy(reason) }
         for waiter in waiters { waiter.wake() }

@@ -54,12 +54,12 @@ extension Session {
         case .value(let value):
             do {
                 let outgoing = try OutgoingMessage(value, for: self)
-                var hasRoom = true
+                var hasCapacity = true
                 endRelay(number) { state in
-                    hasRoom = post(outgoing, toReply: number, &state)
-                    if !hasRoom { post(.thrown(reply: number, .other(.replyRefused)), .after(outgoing.sender), &state) }
+                    hasCapacity = post(outgoing, toReply: number, &state)
+                    if !hasCapacity { post(.thrown(reply: number, .other(.replyRefused)), .after(outgoing.sender), &state) }
                 }
-                if !hasRoom {
+                if !hasCapacity {
                     directory.root.noteDeadLetter(for: "/\(server)", of: Value.self, .failed(RemoteError.replyRefused))
                 }
             } catch {
@@ -77,7 +77,7 @@ extension Session {
         var bytes: [UInt8] = []
         record.write(to: &bytes)
         endRelay(number) { state in
-            let fits = hasRoom(forReply: record, sizeBytes: bytes.count, order, state)
+            let fits = hasCapacity(forReply: record, sizeBytes: bytes.count, order, state)
             post(fits ? record : .thrown(reply: number, .other(.replyRefused)), order, &state)
         }
     }

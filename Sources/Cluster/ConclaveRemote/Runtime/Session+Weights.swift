@@ -54,7 +54,7 @@ extension Session {
         for _ in 0..<state.withLock({ $0.weighted.takeCheckCount() }) {
             // Destroyed outside the lock.
             _ = update { state -> (original: Original, proxies: State.Proxies?)? in
-                guard hasRoomForRelease(state), let original = state.weighted.popFirst() else { return nil }
+                guard hasCapacityForRelease(state), let original = state.weighted.popFirst() else { return nil }
                 guard original.endReason == nil, !original.isKept else { return (original, nil) }
                 guard state.isUnused(original) else {
                     state.weighted.checkLater(original)
@@ -67,8 +67,8 @@ extension Session {
         }
     }
 
-    /// Releases can wait, so they must not reach the hard limit. Messages alone never take all of this room.
-    private func hasRoomForRelease(_ state: State) -> Bool {
+    /// Releases can wait, so they must not reach the hard limit. Messages alone never take all of this capacity.
+    private func hasCapacityForRelease(_ state: State) -> Bool {
         state.queue.backlog(for: .release(export: 0, weight: 0), .afterAll) < directory.options.replyLimitBytes
     }
 }

@@ -25,7 +25,7 @@ final class Session: Sendable {
         var messagesSent = 0
         /// See `FrameRecord.takesEncodedErrors`.
         var takesEncodedErrors = false
-        var room = WaitingRoom()
+        var blockedSenders = BlockedSenders()
         /// How often the session has tried to queue a waiting sender's message.
         var waitersTried = 0
         /// By export number. An original has one proxy for each message type that it was resolved with.
@@ -34,7 +34,7 @@ final class Session: Sendable {
         /// Replies that the peer owes.
         var replies: [UInt64: any OpenReply] = [:]
         var nextReply: UInt64 = 0
-        /// Replies that this server owes, each with its request if that may still wait for room.
+        /// Replies that this server owes, each with its request if that may still wait for capacity.
         var relays: [UInt64: (relay: ReplyRelay, request: (number: UInt64, message: WaitingMessage)?)] = [:]
         /// The waiting sends that have arrived, and how many wait for each export.
         var waitingSends: [UInt64: WaitingMessage] = [:]
@@ -108,18 +108,18 @@ final class Session: Sendable {
         return nil
     }
 
-    /// Queues the value of a reply, unless the session is over. Returns false if there is no room for it.
+    /// Queues the value of a reply, unless the session is over. Returns false if there is no space for it.
     func post(_ outgoing: OutgoingMessage, toReply number: UInt64, _ state: inout State) -> Bool {
         let record = outgoing.record(.value, target: number, firstReply: state.nextReply)
         let order = Order.after(outgoing.sender)
         guard state.replies.count + outgoing.replies.count <= 2 * directory.options.openReplyLimit,
-            hasRoom(forReply: record, sizeBytes: outgoing.payload.count, order, state)
+            hasCapacity(forReply: record, sizeBytes: outgoing.payload.count, order, state)
         else { return false }
         if isBelowHardLimit(record, order, &state) { append(record, outgoing, &state) }
         return true
     }
 
-    func hasRoom(forReply record: FrameRecord, sizeBytes: Int, _ order: Order, _ state: State) -> Bool {
+    func hasCapacity(forReply record: FrameRecord, sizeBytes: Int, _ order: Order, _ state: State) -> Bool {
         sizeBytes <= WireLimit.shortReplyBytes
             || state.queue.backlog(for: record, order) < directory.options.replyLimitBytes
     }
@@ -169,7 +169,7 @@ final class Session: Sendable {
         let (ended, waiters) = state.withLock { state in
             defer { state = State(phase: .ended, messagesSent: state.messagesSent) }
             let originals = state.proxies.inOrder.compactMap(\.first?.outlet.original)
-            let waiters = originals.flatMap { state.room.end($0, .noConnection) }
+            let waiters = originals.flatMap { state.blockedSenders.end($0, .noConnection) }
             return (state, waiters)
         }
         var waiting = ended.waitingSends

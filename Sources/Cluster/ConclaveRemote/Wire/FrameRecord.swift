@@ -5,9 +5,10 @@ struct MessageHeader: Hashable {
     enum Kind: UInt8 {
         /// A full mailbox applies its overflow rule.
         case message
-        /// The request of an ask, whose reply is the first. It waits for room if the rule is `suspendSender`.
+        /// The request of an ask, whose reply is the first. It waits for capacity if the rule is `suspendSender`.
         case request
-        /// A message that waits for room in a bounded mailbox. It takes a credit, which `FrameRecord.credit` returns.
+        /// A message that waits for capacity in a bounded mailbox. It takes a credit, which `FrameRecord.credit`
+        /// returns.
         case waitingSend
         /// The value of a reply.
         case value

@@ -49,8 +49,8 @@ struct SendQueue<Sender: Equatable & Sendable> {
 
     /// The bytes that count against a limit for this record.
     ///
-    /// Small records and lanes count separately, so that a large message takes no room from other senders. The oldest
-    /// large message does not count, like the message that an actor is handling.
+    /// Small records and lanes count separately, so that a large message takes no capacity from other senders. The
+    /// oldest large message does not count, like the message that an actor is handling.
     func backlog(for record: FrameRecord, _ order: Order) -> Int {
         guard takesLane(record, order) else { return smallBytesAppended - smallBytesSent }
         return laneBytes - (lanes.first?.large.sizeBytes ?? 0)

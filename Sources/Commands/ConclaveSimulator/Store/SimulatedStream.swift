@@ -3,7 +3,7 @@ internal import ConclaveKeyValue
 internal import ConclaveNet
 internal import Synchronization
 
-/// Replaces the socket between a client and its server. It has no faults of its own, but little room.
+/// Replaces the socket between a client and its server. It has no faults of its own, but little space.
 final class SimulatedStream: Sendable {
     private struct State {
         var toServer: [UInt8] = []
@@ -21,14 +21,14 @@ final class SimulatedStream: Sendable {
 
     private let world: SimulatedWorld
     private let number: UInt64
-    private let roomBytes: Int
+    private let capacityBytes: Int
     private let state = Mutex(State())
 
-    /// `number` is unique in the run. `roomBytes` limits the bytes that wait for the client.
-    init(_ world: SimulatedWorld, number: UInt64, roomBytes: Int) {
+    /// `number` is unique in the run. `capacityBytes` limits the bytes that wait for the client.
+    init(_ world: SimulatedWorld, number: UInt64, capacityBytes: Int) {
         self.world = world
         self.number = number
-        self.roomBytes = roomBytes
+        self.capacityBytes = capacityBytes
     }
 
     // MARK: The client's end
@@ -59,7 +59,7 @@ final class SimulatedStream: Sendable {
             defer { state.toClient = [] }
             return (state.toClient, state.hasServerClosed)
         }
-        if bytes.count == roomBytes { again(.writable) }
+        if bytes.count == capacityBytes { again(.writable) }
         return bytes.isEmpty && hasEnded ? nil : bytes
     }
 
@@ -78,8 +78,8 @@ extension SimulatedStream: SimulatedClientStream {
     }
 
     func receive(into buffer: UnsafeMutableRawBufferPointer) -> Transfer {
-        let (bytes, hasEnded) = state.withLock { [room = buffer.count] state in
-            let bytes = Array(state.toServer.prefix(room))
+        let (bytes, hasEnded) = state.withLock { [capacity = buffer.count] state in
+            let bytes = Array(state.toServer.prefix(capacity))
             state.toServer.removeFirst(bytes.count)
             return (bytes, state.hasClientClosed)
         }
@@ -89,11 +89,11 @@ extension SimulatedStream: SimulatedClientStream {
     }
 
     func send(_ bytes: UnsafeRawBufferPointer) -> Transfer {
-        let bytes = Array(bytes.prefix(roomBytes))
+        let bytes = Array(bytes.prefix(capacityBytes))
         defer { wakeClient() }
         return state.withLock { state in
             guard !state.hasClientClosed else { return .failed(SocketError(.send, code: Self.brokenPipe)) }
-            let taken = bytes.prefix(roomBytes - state.toClient.count)
+            let taken = bytes.prefix(capacityBytes - state.toClient.count)
             state.toClient += taken
             return taken.isEmpty ? .wouldBlock : .bytes(taken.count)
         }

@@ -76,7 +76,7 @@ package final class StoreWorkload: ClusterWorkload {
 
     private func connect(to id: NodeID, _ random: SimulationRandom) -> StoreConnection? {
         let number = UInt64(uniqueNumber())
-        let stream = SimulatedStream(simulation.world, number: number, roomBytes: number % 4 == 0 ? 32 : 4096)
+        let stream = SimulatedStream(simulation.world, number: number, capacityBytes: number % 4 == 0 ? 32 : 4096)
         guard let service = state.withLock({ $0.services[id] }), service.serve(stream) else { return nil }
         return StoreConnection(stream, simulation, random)
     }

@@ -130,7 +130,7 @@ struct Story: Sendable {
         if isTooLong() { lines = focused(related(lines) ?? lines) }
         let isCrowded = isTooLong()
         lines = Self.thinned(lines, keepingLast: 2, ignoringNumbers: isCrowded)
-        // The last ticks may be the cause, so they go only if that makes room for all other lines.
+        // The last ticks may be the cause, so they go only if that makes space for all other lines.
         let bare = Self.thinned(lines, keepingLast: 0, ignoringNumbers: true)
         if isTooLong(), folded(bare).count <= limit { lines = bare }
         lines = folded(lines)

@@ -60,9 +60,9 @@ final class DepthFirstSearch<Rules: SearchRules>: OrderSearch {
         arrive(in: rules.initialState)
     }
 
-    func run(until end: Int, room: Int) -> SearchOutcome? {
+    func run(until end: Int, capacity: Int) -> SearchOutcome? {
         while !frontier.open.isEmpty {
-            guard steps < end, size <= room else { return nil }
+            guard steps < end, size <= capacity else { return nil }
             let top = frames.count - 1
             let state = state(ofFrame: top)
             if frames[top].cursor < 2 * frontier.open.count {

@@ -99,8 +99,9 @@ protocol OrderSearch: AnyObject {
     /// Its memory, in the unit of `Limits.configurations`.
     var size: Int { get }
 
-    /// Returns nil soon after `steps` reaches `end`, or `size` exceeds `room`. Do not call it again after an outcome.
-    func run(until end: Int, room: Int) -> SearchOutcome?
+    /// Returns nil soon after `steps` reaches `end`, or `size` exceeds `capacity`. Do not call it again after an
+    /// outcome.
+    func run(until end: Int, capacity: Int) -> SearchOutcome?
 }
 
 enum SearchOutcome {

@@ -124,8 +124,8 @@ struct SearchTeam<Rules: SearchRules> {
             return nil
         }
         members[index].search = search
-        let room = budget.configurations - (size - search.size)
-        let outcome = search.run(until: steps + min(budget.steps, 20_000), room: room)
+        let capacity = budget.configurations - (size - search.size)
+        let outcome = search.run(until: steps + min(budget.steps, 20_000), capacity: capacity)
         let spent = search.steps - steps + setup
         budget.steps -= spent
         if role != .lenient, role != .local { hint.explained = max(hint.explained, search.furthest) }

@@ -71,9 +71,9 @@ final class SweepSearch<Rules: SearchRules>: OrderSearch {
         add(Path(frontier: Frontier(rules.schedule), state: rules.initialState), after: nil)
     }
 
-    func run(until end: Int, room: Int) -> SearchOutcome? {
+    func run(until end: Int, capacity: Int) -> SearchOutcome? {
         while !layers.isEmpty {
-            guard steps < end, size <= room else { return nil }
+            guard steps < end, size <= capacity else { return nil }
             let last = layers.count - 1
             guard cursor < layers[last].layer.paths.count else {
                 layersSize -= layers.removeLast().layer.size
@@ -87,7 +87,7 @@ final class SweepSearch<Rules: SearchRules>: OrderSearch {
             guard let chains = chains(from: path, until: limit) else { return .inconclusive }
             addMoves(after: path, origin: nil)
             for chain in chains {
-                guard steps < limit, size <= room else { return .inconclusive }
+                guard steps < limit, size <= capacity else { return .inconclusive }
                 addMoves(after: chain, origin: path.state)
             }
         }

@@ -17,7 +17,7 @@ struct StoryWitness: DurableWitness {
     func turnCannotBegin(_ turn: WitnessedTurn) {
         guard world.noteTurn() else { return }
         let message = turn.origin == .caller ? "a message" : "a stored message"
-        // A line has no room for the advice before the cause.
+        // A line has no space for the advice before the cause.
         let cause = turn.failure?.split(separator: "Cause: ", maxSplits: 1).last ?? ""
         let parts = turn.effects.map { text(of: $0, starter: turn.key) } + ["fails: " + cause]
         tell(turn, message: message, parts: parts)

@@ -51,8 +51,8 @@ struct SurprisePlan {
         let place = Self.hash(of: "\(kind.rawValue) \(surprise.subject)", salt: seed)
         let count = offerCounts[place, default: 0]
         offerCounts[place] = count + 1
-        let room = time.left - surprise.aftermath
-        guard room >= .milliseconds(1) else { return nil }
+        let spareTime = time.left - surprise.aftermath
+        guard spareTime >= .milliseconds(1) else { return nil }
 
         var dice = SimulationRandom(seed: place ^ UInt64(count))
         var delay = Duration.zero
@@ -60,7 +60,7 @@ struct SurprisePlan {
             // Callers wait for turns and watches, and most of them should still get an answer.
             let longest = [.lateTurn, .lateTimer, .lateWatch].contains(kind) ? min(lease, time.all) : time.all
             let scale = max(1, Int(longest / .milliseconds(1)) / [16, 4, 1, 1][Int(dice.next() % 4)])
-            delay = min(room, .milliseconds(Int.random(in: (scale + 1) / 2...scale, using: &dice)))
+            delay = min(spareTime, .milliseconds(Int.random(in: (scale + 1) / 2...scale, using: &dice)))
         }
         return Candidate(place: place, offer: count, delay: delay, isDrawn: draws(surprise))
     }

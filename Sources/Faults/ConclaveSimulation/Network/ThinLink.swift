@@ -35,7 +35,7 @@ struct ThinLink {
 
     var isEmpty: Bool { waitingBytes == 0 }
 
-    /// Drops the frame if a real link would have no room for it.
+    /// Drops the frame if a real link would have no space for it.
     mutating func add(_ frame: [UInt8], isUrgent: Bool) {
         guard waitingBytes + frame.count <= ConnectionLimits().sendBytes else { return }
         waitingBytes += frame.count

@@ -8,7 +8,7 @@ extension OperatedCluster {
     /// Moves one of a server's batches to the wrong place, and restarts the server. Never moves the last batch, because
     /// its loss looks like an interrupted write (see `TornTail`).
     func misdirectWrite(_ place: NodeID) {
-        guard let id = id(place), mayLose(id), hasRoomForTask, let host = host(id) else { return }
+        guard let id = id(place), mayLose(id), hasCapacityForTask, let host = host(id) else { return }
         crash(id, losesPower: false, isFault: false)
         defer { launch(id) }
         guard let before = host.recovery(of: host.disk), before.lost == nil else { return }
@@ -70,7 +70,7 @@ extension OperatedCluster {
     /// can replace the snapshot. Otherwise the server finds the damage at its next start, or when it must send the
     /// snapshot.
     func rotSnapshot(_ place: NodeID) {
-        guard let id = id(place), mayLose(id), hasRoomForTask, let host = host(id) else { return }
+        guard let id = id(place), mayLose(id), hasCapacityForTask, let host = host(id) else { return }
         let startsAnew = site.draw { Bool.random(using: &$0) }
         if startsAnew { crash(id, losesPower: false, isFault: false) }
         defer { if startsAnew { launch(id) } }

@@ -37,7 +37,7 @@ extension OperatedCluster {
     /// The cluster survives such a loss only if the server hears from the leader first (see `Quarantine`). So at first
     /// it exchanges messages with the leader only. If that leader fails too early, operators replace the server.
     private func lose(_ place: NodeID, _ change: (MemoryDisk) -> MemoryDisk) {
-        guard let id = id(place), mayLose(id), hasRoomForTask, let host = host(id), quarantined.isEmpty,
+        guard let id = id(place), mayLose(id), hasCapacityForTask, let host = host(id), quarantined.isEmpty,
             site.withRecord({ $0.unawareOfLoss.isEmpty })
         else { return }
         crash(id, losesPower: false, isFault: false)

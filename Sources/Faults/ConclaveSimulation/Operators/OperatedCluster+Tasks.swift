@@ -10,7 +10,7 @@ extension OperatedCluster {
     private static var mostTasks: Int { 4 }
 
     func addTask(_ task: OperatorTask) {
-        guard hasRoomForTask else { return }
+        guard hasCapacityForTask else { return }
         site.withRecord { $0.operatorTasks.append(task) }
         site.withRecord { $0.orders += 1 }
     }
@@ -25,7 +25,7 @@ extension OperatedCluster {
         }
     }
 
-    var hasRoomForTask: Bool {
+    var hasCapacityForTask: Bool {
         allows(
             site.withRecord { $0.operatorTasks.count < Self.mostTasks },
             else: "the operators have too many open tasks"

@@ -39,7 +39,7 @@ extension OperatedCluster {
         case .demote: if hasAcknowledgedData { addTask(.demote(servers[0])) }
         case .transfer: addTask(.transfer(servers[0]))
         case .remove: if mayChangeMembers { addTask(OperatorTask(servers: servers, kind: .remove)) }
-        case .join: if mayChangeMembers, hasRoomForTask { addJoiningServer() }
+        case .join: if mayChangeMembers, hasCapacityForTask { addJoiningServer() }
         default: break
         }
     }
@@ -80,7 +80,7 @@ extension OperatedCluster {
     }
 
     private func wipe(_ place: NodeID) {
-        guard let id = id(place), mayLose(id), hasRoomForTask, let host = host(id) else { return }
+        guard let id = id(place), mayLose(id), hasCapacityForTask, let host = host(id) else { return }
         // The others can only refuse the server if they know its incarnation, which a leader must have recorded first.
         let isKnown = places.allSatisfy {
             server($0)?.status.current.configuration.record(of: id)?.incarnation == host.incarnation

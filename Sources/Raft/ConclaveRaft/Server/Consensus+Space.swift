@@ -5,19 +5,19 @@ extension Consensus {
     /// How often a leader with a full disk tries to transfer leadership to a server with space.
     static var handoverInterval: Duration { .seconds(10) }
 
-    private enum Room {
+    private enum SpaceCheck {
         case enough
-        /// Pending commands may need the room, unless they overwrite existing values.
+        /// Pending commands may need the space, unless they overwrite existing values.
         case uncertain
         case none(RaftError.Refusal)
     }
 
     /// Whether a command of this size fits. Checked before appending, because servers cannot refuse a logged command.
-    private mutating func room(for sizeBytes: Int) -> Room {
+    private mutating func spaceCheck(for sizeBytes: Int) -> SpaceCheck {
         if disk.space != .ample { return .none(.diskFull) }
         // The state of a follower may be old, so only the leader compares it with the limit.
         guard core.role == .leader, let limit = options.memoryLimit?.stateBytes else { return .enough }
-        // A committed deletion that this leader has not applied yet may make room, and a follower may already have
+        // A committed deletion that this leader has not applied yet may make space, and a follower may already have
         // confirmed it to the client. Also, a new leader does not know at first which entries are committed.
         let hasAppliedAll = core.hasCommittedInTerm && status.appliedIndex >= core.commitIndex
         // The size must be read between the two reads of the applied index. See `StatusBoard.setApplied`.
@@ -32,7 +32,7 @@ extension Consensus {
     /// Why this server refuses a command of its client. Nil if it proposes the command.
     mutating func refusal(of purpose: ProposalPurpose, _ command: [UInt8]) -> RaftError.Refusal? {
         if options.forwardsWithFullDisk, core.role != .leader { return nil }
-        guard case .none(let refusal) = room(for: command.count), adds(purpose, command[...]) else { return nil }
+        guard case .none(let refusal) = spaceCheck(for: command.count), adds(purpose, command[...]) else { return nil }
         return refusal
     }
 
@@ -50,25 +50,25 @@ extension Consensus {
     /// Why a leader does not append an entry now.
     enum Obstacle {
         case refusal(RaftError.Refusal)
-        /// Commands in progress or a snapshot may make room.
+        /// Commands in progress or a snapshot may make space.
         case wait
     }
 
     /// Checks a leader's memory and disk. Waiting for snapshots keeps the log from crowding out the state.
     mutating func obstacle(to payload: [UInt8]) -> Obstacle? {
         guard core.role == .leader else { return nil }
-        if disk.isRoomExhausted || lacksQuorum(withRoomFor: payload) { return .refusal(.diskFull) }
-        let room = self.room(for: payload.count)
+        if disk.isReserveExhausted || lacksQuorum(withCapacityFor: payload) { return .refusal(.diskFull) }
+        let spaceCheck = self.spaceCheck(for: payload.count)
         let isLogFull = self.isLogFull
-        if case .enough = room, !isLogFull { return nil }
+        if case .enough = spaceCheck, !isLogFull { return nil }
         guard adds(payload) else { return nil }
-        if case .none(let refusal) = room { return .refusal(refusal) }
+        if case .none(let refusal) = spaceCheck { return .refusal(refusal) }
         if isLogFull { askForSnapshot() }
         return .wait
     }
 
     func reportFullDisk(to leader: NodeID) {
-        outbox.send(.diskFull(takesDeletions: disk.space == .low && !disk.isRoomExhausted), to: leader)
+        outbox.send(.diskFull(takesDeletions: disk.space == .low && !disk.isReserveExhausted), to: leader)
     }
 
     mutating func noteFullDisk(of peer: NodeID, takesDeletions: Bool) {
@@ -76,9 +76,9 @@ extension Consensus {
         space.fullDisks[peer] = (takesDeletions, now + UInt64(options.timing.electionTicks.lowerBound))
     }
 
-    /// Whether the entry would need a follower that has no room for it. A leader cannot commit past an entry that most
+    /// Whether the entry would need a follower that has no space for it. A leader cannot commit past an entry that most
     /// servers cannot store, so after the next election it would answer no reads.
-    private mutating func lacksQuorum(withRoomFor payload: [UInt8]) -> Bool {
+    private mutating func lacksQuorum(withCapacityFor payload: [UInt8]) -> Bool {
         if space.fullDisks.isEmpty { return false }
         space.fullDisks = space.fullDisks.filter { [now] in $0.value.until > now }
         let addsData = adds(payload)

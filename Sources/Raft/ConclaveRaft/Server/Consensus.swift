@@ -39,7 +39,7 @@ struct Consensus: Behavior {
     private(set) var now: UInt64 = 0
     private var applierDeadline: UInt64 = 0
     private(set) var proposals = PendingProposals<Completion>()
-    /// Commands wait for room in memory, see `obstacle(to:)`.
+    /// Commands wait for space in memory, see `obstacle(to:)`.
     private var isHoldingBack = false
     var remoteRequests: RemoteRequests<Completion>
     /// Queries that wait for a read index. All queries of a batch share one read of the core.

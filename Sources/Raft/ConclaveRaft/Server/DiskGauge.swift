@@ -5,7 +5,7 @@ package final class DiskGauge: Sendable {
     package enum Space: Int, Sendable, AtomicRepresentable {
         /// Another segment is allocated in advance.
         case ample
-        /// There is no space for another segment. The current one has room for deletions, which free space.
+        /// There is no space for another segment. The current one still takes deletions, which free space.
         case low
         /// The log no longer fits. Entries wait for space, unacknowledged.
         case none
@@ -20,9 +20,9 @@ package final class DiskGauge: Sendable {
 
     private let exhausted = Atomic(false)
 
-    /// Whether the room for deletions is nearly used up. A leader then appends no command, because entries that wait
+    /// Whether the space for deletions is nearly used up. A leader then appends no command, because entries that wait
     /// for space would keep the servers from electing a leader. Relaxed: like `space`.
-    var isRoomExhausted: Bool { exhausted.load(ordering: .relaxed) }
+    var isReserveExhausted: Bool { exhausted.load(ordering: .relaxed) }
 
-    func setRoomExhausted(_ isExhausted: Bool) { exhausted.store(isExhausted, ordering: .relaxed) }
+    func setReserveExhausted(_ isExhausted: Bool) { exhausted.store(isExhausted, ordering: .relaxed) }
 }

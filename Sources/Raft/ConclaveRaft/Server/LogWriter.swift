@@ -44,9 +44,9 @@ enum LogWriterMessage: Sendable {
 /// fails and the server stops. The content of the disk is then unknown, so nothing may be acknowledged (rule P32).
 ///
 /// A full disk is not a failure: writes that do not fit wait, unacknowledged, until there is space. A segment is always
-/// allocated in advance, so that a full disk is noticed while there is still room for deletions. If a snapshot runs out
-/// of space, the spare segment is released, or else a part of the last one. Snapshots free more than they use, and a
-/// follower may need one to catch up.
+/// allocated in advance, so that a full disk is noticed while there is still space for deletions. If a snapshot runs
+/// out of space, the spare segment is released, or else a part of the last one. Snapshots free more than they use, and
+/// a follower may need one to catch up.
 struct LogWriter: Behavior {
     typealias Message = LogWriterMessage
 
@@ -215,8 +215,8 @@ struct LogWriter: Behavior {
         // No client waits for the following steps.
         publish()
         log.stateBytes = status.stateBytes
-        let isRoomEnding = gauge.space == .low && !gauge.isRoomExhausted && log.isNearItsEnd
-        if gauge.space == .none || isRoomEnding || (log.needsSpareSegment && !isLookingForSpace) {
+        let isReserveLow = gauge.space == .low && !gauge.isReserveExhausted && log.isNearItsEnd
+        if gauge.space == .none || isReserveLow || (log.needsSpareSegment && !isLookingForSpace) {
             try usingDisk { try provideSpace(context) }
         }
         if log.hasUnsyncedMark { try usingDisk { try log.syncMark() } }
@@ -410,7 +410,7 @@ struct LogWriter: Behavior {
     private mutating func provideSpace(_ context: borrowing Context<LogWriterMessage>) throws {
         if gauge.space != .ample {
             // A snapshot may need the space that the log would take.
-            gauge.setRoomExhausted(isSnapshotUnderWay ? log.isNearItsEnd : try !log.extendAhead())
+            gauge.setReserveExhausted(isSnapshotUnderWay ? log.isNearItsEnd : try !log.extendAhead())
         }
         // The disk stays full until the waiting writes fit. `acknowledge` then calls this again.
         let staysFull = gauge.space == .none && !isCaughtUp
@@ -422,7 +422,7 @@ struct LogWriter: Behavior {
         if gauge.space != .ample, !log.isLowOnSpace { reclaimSpaceLater(context) }
         if !staysFull { gauge.setSpace(log.isLowOnSpace ? .low : .ample) }
         forgetLackOfSpace()
-        guard log.isLowOnSpace else { return gauge.setRoomExhausted(false) }
+        guard log.isLowOnSpace else { return gauge.setReserveExhausted(false) }
         lookForSpaceLater(context)
         let applied = status.appliedIndex
         guard log.segmentCount > 1, applied > max(sparingUpTo, log.snapshot?.position.index ?? .zero) else { return }

@@ -18,7 +18,7 @@ final class RawStorage {
 
     deinit { bytes.deallocate() }
 
-    /// Makes room for `count` bytes. Growing discards the content.
+    /// Makes space for `count` bytes. Growing discards the content.
     func require(_ count: Int) {
         guard count > bytes.count else { return }
         bytes.deallocate()

@@ -3,7 +3,7 @@ import RaftCore
 /// The segment files of a log. Appends batches to the last one, starts the next one when it is full, removes old ones.
 ///
 /// Each batch is padded to whole physical sectors, so that a power failure during one write cannot destroy an earlier
-/// batch (rule P33). `makeRoom` has the one exception.
+/// batch (rule P33). `makeSpace` has the one exception.
 ///
 /// If a method throws `LogError.failed`, the content of the files is unknown, and no other method may be called.
 struct SegmentFiles {
@@ -136,7 +136,7 @@ extension SegmentFiles {
         payloadBytes: Int = 0
     ) throws(LogError) {
         let length = FrameHeader.lengthBytes(purpose, entryCount: entries.count, payloadBytes: payloadBytes)
-        try makeRoom(for: length, before: payloadBytes > 0 ? payloadEnd : active.sizeBytes)
+        try makeSpace(for: length, before: payloadBytes > 0 ? payloadEnd : active.sizeBytes)
         let whole = (active.end + length).roundedUp(to: sectorBytes) - active.end
         let padded = payloadBytes > 0 ? paddedLength(length) ?? whole : whole
         let encoded = encode(purpose, after: base, hardState, snapshot, entries, lengthBytes: padded)
@@ -159,14 +159,14 @@ extension SegmentFiles {
     ///
     /// If there is no space for that, a batch that fits shares a sector with the one before it. Otherwise the server
     /// could not even store a vote or a deletion. The batch ends with a whole sector, so later ones share none.
-    private mutating func makeRoom(for length: Int, before limit: Int) throws(LogError) {
+    private mutating func makeSpace(for length: Int, before limit: Int) throws(LogError) {
         let fits = (active.end + length).roundedUp(to: sectorBytes) <= limit
         if fits, acceptsBatches { return }
         let padded = length.roundedUp(to: sectorBytes)
         do { try startNextSegment(atLeast: padded) } catch {
             if case .diskFull = error, hasSpare, !fitsSpare(padded) {
                 removeSpares()
-                return try makeRoom(for: length, before: limit)
+                return try makeSpace(for: length, before: limit)
             }
             guard case .diskFull = error, fits, tornTail == nil || !disk.medium.copiesOnWrite else { throw error }
             try eraseTornTail()
@@ -531,7 +531,7 @@ extension SegmentFiles {
         return true
     }
 
-    /// By default the room for 256 small batches.
+    /// By default the space for 256 small batches.
     private var marginBytes: Int { max(sizes.activeBytes / 64, sectorBytes) }
 
     /// Whether less than `marginBytes` is left for batches with payload.

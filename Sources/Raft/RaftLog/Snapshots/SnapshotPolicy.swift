@@ -30,8 +30,8 @@ package struct SnapshotPolicy: Hashable, Sendable {
         )
     }
 
-    /// - Parameter hasRoom: whether the disk has space for a longer log. Called only if that decides.
-    package func isDue(after log: LogGrowth, of state: StateSize, hasRoom: () -> Bool) -> Bool {
+    /// - Parameter hasCapacity: whether the disk has space for a longer log. Called only if that decides.
+    package func isDue(after log: LogGrowth, of state: StateSize, hasCapacity: () -> Bool) -> Bool {
         let base = baseLimits(forStateBytes: state.memoryBytes)
         // Small batches are mostly padding. It must not cause snapshots that are larger than the log that they free.
         let bytes = log.bytes < state.snapshotBytes ? log.bytes - log.paddingBytes : log.bytes
@@ -47,7 +47,7 @@ package struct SnapshotPolicy: Hashable, Sendable {
             if log.appliedPart(of: log.bytes) >= state.paddedLogBytes { return true }
         }
         if hasEntries, entries != nil || log.appliedEntries >= min(interval / entryBytes, mostEntries) { return true }
-        return !hasRoom()
+        return !hasCapacity()
     }
 }
 

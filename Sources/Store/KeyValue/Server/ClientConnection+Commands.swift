@@ -92,7 +92,7 @@ extension ClientConnection {
     private mutating func propose(_ first: KeyValueWrite, _ io: ConnectionIO, _ requests: inout SharedRequests) {
         let version = state.version
         state.meter.outcome = .write
-        // Reserve room for a typical write plus the input that is waiting in the parser.
+        // Reserve space for a typical write plus the input that is waiting in the parser.
         var batch = WriteBatch(reservingBytes: 384 + parser.unusedCount)
         batch.append(first)
         var costlyWrites = first.isCostly ? 1 : 0

@@ -10,7 +10,7 @@ struct BatchStamp: Hashable, Sendable {
     /// The leader's limit for the state. Rounded down to whole MiB in the log.
     var memoryLimitBytes: Int?
 
-    /// Does nothing to a batch of version 1, which has no room for a stamp.
+    /// Does nothing to a batch of version 1, which has no space for a stamp.
     func write(into batch: UnsafeMutableRawBufferPointer) {
         guard batch.count > Self.sizeBytes, batch[0] == WriteBatch.version else { return }
         let limit = UInt32(clamping: (memoryLimitBytes ?? 0) >> 20)

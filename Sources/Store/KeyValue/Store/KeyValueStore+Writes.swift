@@ -107,7 +107,7 @@ extension KeyValueStore {
         let place = locate(key)
         let old = pairs[place]?.value ?? [ASCII.zero]
         let sum = try FixedPoint.sum(old, amount)[...]
-        try requireRoom(forBytes: sum.count - old.count)
+        try requireCapacity(forBytes: sum.count - old.count)
         put(key, sum, deadline: pairs[place]?.deadline, at: place)
         emit(.incrbyfloat, key)
         return .bulk(sum)
@@ -133,7 +133,7 @@ extension KeyValueStore {
         if part.isEmpty { return .integer(Int64(size)) }
         guard offset <= Self.valueSizeBytesLimit - part.count else { return .failure(.tooLongValue) }
         let end = Int(offset) + part.count
-        try requireRoom(forBytes: end - size)
+        try requireCapacity(forBytes: end - size)
         try work.spend(bytes: Int(offset) - size)
         if !place.isOccupied { put(key, [], deadline: nil, at: place) }
         change(at: pairs.find(key)) { $0.overwriteValue(from: Int(offset), with: part) }
@@ -157,7 +157,7 @@ extension KeyValueStore {
         if let deadline, deadline <= time {
             remove(at: place, .del)
         } else {
-            if current == nil { try requireRoomForDeadline() }
+            if current == nil { try requireCapacityForDeadline() }
             change(at: place) { $0.deadline = deadline }
             emit(deadline == nil ? .persist : .expire, key)
         }
@@ -179,7 +179,7 @@ extension KeyValueStore {
     private mutating func copy(_ key: Bytes, to target: Bytes, replaces: Bool) throws(ReplyError) -> RESPReply {
         let replacedBytes = record(of: target)?.valueCount
         guard let source = record(of: key), replaces || replacedBytes == nil else { return .integer(0) }
-        try requireRoom(forBytes: source.valueCount - (replacedBytes ?? 0))
+        try requireCapacity(forBytes: source.valueCount - (replacedBytes ?? 0))
         let isOverwritten = try create(target, like: source)
         emit(.copyTo, target)
         if isOverwritten { emit(.overwritten, target) }

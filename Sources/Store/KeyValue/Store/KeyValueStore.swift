@@ -172,12 +172,12 @@ extension KeyValueStore {
     }
 
     /// For writes that can add far more bytes than their entry has. The leader cannot check these before it appends.
-    func requireRoom(forBytes growth: Int) throws(ReplyError) {
+    func requireCapacity(forBytes growth: Int) throws(ReplyError) {
         if let memoryLimitBytes, growth > 0, pairs.dataBytes + growth > memoryLimitBytes { throw .outOfMemory }
     }
 
     /// Deadlines free memory later, so they may exceed the limit by an eighth. Without a bound they could double it.
-    func requireRoomForDeadline() throws(ReplyError) {
+    func requireCapacityForDeadline() throws(ReplyError) {
         if let limit = memoryLimitBytes, pairs.dataBytes > limit + limit / 8 { throw .outOfMemory }
     }
 }

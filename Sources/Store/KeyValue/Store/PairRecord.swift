@@ -7,7 +7,7 @@ import ConclaveSystem
 struct PairRecord: Sendable {
     private static let headerSizeBytes = 12
     private static let lengthOffset = 8
-    /// Set in the key's length if there is room for a deadline.
+    /// Set in the key's length if there is space for a deadline.
     private static let deadlineFlag: UInt32 = 1 << 31
     /// The header of an array, and of each `malloc` block.
     private static let allocationOverheadBytes = 32 + 8

@@ -3,7 +3,7 @@ public import ConclavePlatform
 /// A set of watched descriptors. Its own descriptor is readable while it has events. The owner closes it.
 @usableFromInline
 package struct Epoll: Sendable {
-    /// Room for the events of one wait.
+    /// Space for the events of one wait.
     @usableFromInline
     package struct Events {
         @inlinable package static var capacity: Int { Int(CONCLAVE_EPOLL_BATCH) }

@@ -141,7 +141,7 @@ import Testing
         case 2: rig.hungKey = rig.hungKey == nil ? key : nil
         case 3..<12: rig.tick(count: rig.random.below(4) == 0 ? 30 : 1)
         case 12..<20:
-            guard rig.table.room(of: rig.keys[key]).free > 0 else { return }
+            guard rig.table.capacity(of: rig.keys[key]).free > 0 else { return }
             rig.send(key, rig.random.below(20) == 0 ? .fail : [.write, send][rig.random.below(2)])
         default:
             let action = [.read, .read, .write, .fail, send][rig.random.below(5)]

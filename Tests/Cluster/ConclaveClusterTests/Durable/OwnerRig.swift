@@ -199,8 +199,8 @@ final class OwnerRig {
                     }
                 }
             case .readInboxes(let shards): read { $0.noteWakes(shards.flatMap($1.dueTimes)) }
-            case .readRooms(let receivers):
-                read { [unowned self] in $0.endWaits($1.rooms(of: receivers), at: time.now) }
+            case .readCapacities(let receivers):
+                read { [unowned self] in $0.endWaits($1.capacities(of: receivers), at: time.now) }
             case .release(let turns, _):
                 for turn in turns { if let call = turn.call { end(call, turn.outcome) } }
             case .finish(let call, let outcome): end(call, outcome)

@@ -96,7 +96,7 @@ import Testing
             }
             await world.pass()
             let session = try #require(world.node(1).directory.peers[0].session)
-            let (tried, left) = session.state.withLock { ($0.waitersTried, $0.room.count) }
+            let (tried, left) = session.state.withLock { ($0.waitersTried, $0.blockedSenders.count) }
             #expect(world.log.lines.count == count)
             #expect(left == 0)
             #expect(tried > 0)

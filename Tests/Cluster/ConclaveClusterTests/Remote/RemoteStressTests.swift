@@ -156,7 +156,7 @@ private final class Mesh: Sendable {
         var holdsNothing: Bool {
             let counts = node.directory.peers.compactMap(\.session).flatMap { session in
                 session.state.withLock { state -> [Int] in
-                    [state.proxies.count, state.replies.count, state.relays.count, state.room.count]
+                    [state.proxies.count, state.replies.count, state.relays.count, state.blockedSenders.count]
                         + [state.waitingSends.count, state.waitingSendCounts.count, state.queue.sizeBytes]
                 }
             }

@@ -47,7 +47,7 @@ import Testing
             written.snapshotBytes += state.snapshotBytes
         }
 
-        func isDue(hasRoom: Bool = true) -> Bool { policy.isDue(after: log, of: state) { hasRoom } }
+        func isDue(hasCapacity: Bool = true) -> Bool { policy.isDue(after: log, of: state) { hasCapacity } }
     }
 
     @Test(
@@ -77,7 +77,7 @@ import Testing
     func limits() {
         var shop = Shop(orders: 1_000_000)
         shop.run(200_000)
-        #expect(!shop.isDue() && shop.isDue(hasRoom: false))
+        #expect(!shop.isDue() && shop.isDue(hasCapacity: false))
         let changes: [(inout SnapshotPolicy) -> Void] = [
             { $0.logBytes = $0.leastLogBytes }, { $0.entries = $0.leastEntries },
             { $0.mostLogBytes = 256 << 20 }, { $0.mostEntries = 200_000 },

@@ -140,7 +140,7 @@ extension Agent {
     ///
     /// If the action throws or the validator refuses its state, nothing changes. The caller and the error handler get
     /// the error, and the agent continues in either mode. The action is skipped if the caller gives up before it
-    /// begins. Like `get`, it needs no room in the mailbox.
+    /// begins. Like `get`, it needs no capacity in the mailbox.
     ///
     /// - Throws: that error. `AgentError.failed` if the agent has failed, or `AskError`, like `ActorRef.ask`.
     public func ask<Value: Sendable, Failure: Error>(

@@ -26,7 +26,7 @@ struct ChannelState<Element, Sender, Receiver> {
     @inlinable var count: Int { frontCount + buffer.count }
 
     /// Whether a task that cannot continue should try once more before it waits. With a large buffer, a running task at
-    /// the other end makes room or values for many calls in less time than a suspension takes.
+    /// the other end makes space or values for many calls in less time than a suspension takes.
     @inlinable var favorsRetry: Bool { capacity >= 16 && senders.isEmpty && receivers.isEmpty }
 
     // MARK: Sending
@@ -36,7 +36,7 @@ struct ChannelState<Element, Sender, Receiver> {
         case stored
         /// The value goes to the receiver that has waited longest.
         case hand(Element, to: Receiver)
-        /// There is no room. The sender keeps the value.
+        /// There is no space. The sender keeps the value.
         case full(Element)
         /// The channel is closed. The sender keeps the value.
         case closed(Element)

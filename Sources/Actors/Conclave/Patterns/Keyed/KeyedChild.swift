@@ -45,7 +45,7 @@ class KeyedChild: ReplyHolder, @unchecked Sendable {
 
     override func actorEnded(_ cell: ActorCell) {
         unreceived += cell.bounded.takeMessages(of: cell).map { KeyedParcel(node: $0, mustNotBeDropped: true) }
-        // The last messages keep their room. Otherwise `offer` would accept more with each actor of this key.
+        // The last messages keep their capacity. Otherwise `offer` would accept more with each actor of this key.
         for (index, ticket) in zip(unreceived.indices.reversed(), cell.bounded.takeOfferTickets()) {
             unreceived[index].ticket = ticket
         }
@@ -64,7 +64,7 @@ class KeyedChild: ReplyHolder, @unchecked Sendable {
     }
 
     @usableFromInline
-    final func send(_ node: NodePointer, ticket: RoomTicket?) {
+    final func send(_ node: NodePointer, ticket: CapacityTicket?) {
         send(KeyedParcel(node: node, mustNotBeDropped: ticket != nil, ticket: ticket))
     }
 
@@ -76,7 +76,7 @@ class KeyedChild: ReplyHolder, @unchecked Sendable {
             if cell.sendUnlessEnded(parcel.node) != nil { refused.append(parcel) }
             return
         }
-        let waiter = RoomWaiter(parcel.node)
+        let waiter = CapacityWaiter(parcel.node)
         waiter.isSenderRunning = true
         waiter.ticket = parcel.ticket
         switch lane.addOrWait(waiter, for: cell) {
@@ -194,7 +194,7 @@ final class KeyedEntry<Key: Hashable & Sendable, ChildMessage>: KeyedChild, @unc
 /// A message on its way to a keyed actor.
 struct KeyedParcel {
     let node: NodePointer
-    /// The message waits for room in a full mailbox, whatever the overflow rule.
+    /// The message waits for capacity in a full mailbox, whatever the overflow rule.
     var mustNotBeDropped = false
-    var ticket: RoomTicket?
+    var ticket: CapacityTicket?
 }

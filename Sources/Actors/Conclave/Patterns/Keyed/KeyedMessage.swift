@@ -2,7 +2,7 @@
 public struct KeyedMessage<Key: Hashable & Sendable, ChildMessage> {
     @usableFromInline
     enum Request {
-        case deliver(Key, ChildMessage, RoomTicket? = nil, HandlerWait? = nil)
+        case deliver(Key, ChildMessage, CapacityTicket? = nil, HandlerWait? = nil)
         /// Only for durable actors.
         case deliverOnce(Key, ChildMessage, RequestID)
         case news(KeyedNews, Key, KeyedChild)
@@ -37,7 +37,7 @@ extension KeyedMessage {
 
     /// Passes on what a caller has sent, for the durable actors that take the same messages.
     ///
-    /// A caller of `sendWhenRoom` waits until the ticket is released: see `ActorHandle.issueRoomTickets`. The
+    /// A caller of `sendWhenRoom` waits until the ticket is released: see `ActorHandle.issueCapacityTickets`. The
     /// ticket of an offered message comes from `ActorRef.checkOffers`.
     package consuming func open(
         message: (Key, ChildMessage, RequestID?, _ ticket: (any AnyObject & Sendable)?) -> Void,
@@ -79,7 +79,7 @@ extension KeyedMessage.Request: Sendable where ChildMessage: Sendable {}
 
 extension KeyedMessage: ForwardedMessage {
     @inlinable
-    static func attach(ticket: RoomTicket?, wait: HandlerWait?, to message: UnsafeMutableRawPointer) {
+    static func attach(ticket: CapacityTicket?, wait: HandlerWait?, to message: UnsafeMutableRawPointer) {
         let message = message.assumingMemoryBound(to: Self.self)
         guard case .deliver(let key, let forwarded, _, _) = message.pointee.request else { return }
         message.pointee = Self(request: .deliver(key, forwarded, ticket, wait))
@@ -124,7 +124,8 @@ extension ActorRef {
 extension ActorRef {
     /// Makes `offer` call `reserve` on the sender's thread, and refuse the message if the result is nil.
     ///
-    /// Otherwise the result travels with the message as its ticket. The actor is a supervisor, or issues room tickets.
+    /// Otherwise the result travels with the message as its ticket. The actor is a supervisor, or issues capacity
+    /// tickets.
     package func checkOffers<Key, ChildMessage>(
         _ reserve: @escaping @Sendable (Key, ChildMessage) -> (any AnyObject & Sendable)?
     ) where Message == KeyedMessage<Key, ChildMessage> {
@@ -133,7 +134,7 @@ extension ActorRef {
             let message = address.assumingMemoryBound(to: KeyedMessage<Key, ChildMessage>.self)
             guard case .deliver(let key, let child, _, _) = message.pointee.request else { return true }
             guard let reservation = reserve(key, child) else { return false }
-            message.pointee = KeyedMessage(request: .deliver(key, child, RoomTicket(reservation: reservation)))
+            message.pointee = KeyedMessage(request: .deliver(key, child, CapacityTicket(reservation: reservation)))
             return true
         }
         let system = cell.system

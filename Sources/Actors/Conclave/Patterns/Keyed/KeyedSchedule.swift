@@ -231,9 +231,9 @@ struct KeyedSchedule {
 
     private mutating func nextStop(at now: UInt64) -> Step? {
         // Guests alone cause no stop. Its hook might bring the next guest, without end.
-        let needsRoom = unplaced > 0 && unplaced + guestCount > stopping
-        guard stopping < stopsAtOnce, needsRoom || now >= idleTime else { return nil }
-        while let entry = byUse.popDue(at: needsRoom ? .max : now - idleTime) {
+        let needsCapacity = unplaced > 0 && unplaced + guestCount > stopping
+        guard stopping < stopsAtOnce, needsCapacity || now >= idleTime else { return nil }
+        while let entry = byUse.popDue(at: needsCapacity ? .max : now - idleTime) {
             let child = unsafeDowncast(entry, to: Child.self)
             if child.lastUse > child.deadline {
                 byUse.insert(child, deadline: child.lastUse)

@@ -37,8 +37,8 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     /// The ticket in a line of `OpenAsks`, whose lock guards it until `releaseParts`. 0 if the ask has joined none.
     @exclusivity(unchecked) final var place: UInt64 = 0
 
-    /// The request, if it may have to wait for room in a bounded mailbox.
-    @exclusivity(unchecked) private final var request: RoomWaiter?
+    /// The request, if it may have to wait for capacity in a bounded mailbox.
+    @exclusivity(unchecked) private final var request: CapacityWaiter?
     /// Fired when the ask fails. See `onFailure`. Retained. Releasing and acquiring: it publishes the notice.
     /// The thread sanitizer cannot see the ordering of an `AtomicLazyReference` in a debug build.
     private final let failureNotice = Atomic<Unmanaged<TimerEntry>?>(nil)
@@ -194,8 +194,8 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         }
     }
 
-    /// Lets the request wait for room, if the overflow rule is `suspendSender`. Call it before `startTimer`.
-    final func allowWaiting() { if withAsked({ $0.lane?.overflow == .suspendSender }) { request = RoomWaiter(nil) } }
+    /// Lets the request wait for capacity, if the overflow rule is `suspendSender`. Call it before `startTimer`.
+    final func allowWaiting() { if withAsked({ $0.lane?.overflow == .suspendSender }) { request = CapacityWaiter(nil) } }
 
     @usableFromInline
     final func send(_ node: NodePointer) {
@@ -205,7 +205,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         asked.addOrWait(request)
     }
 
-    /// Called when the ask has ended. Destroys the request and returns true if it still waits for room.
+    /// Called when the ask has ended. Destroys the request and returns true if it still waits for capacity.
     @discardableResult
     final func withdrawRequest() -> Bool { request.map { asked.withdraw($0) } ?? false }
 

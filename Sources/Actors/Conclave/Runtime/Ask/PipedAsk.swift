@@ -102,7 +102,8 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
 
     /// Ends the ask, so that the asker receives no result. The caller has the asker's scheduling right.
     ///
-    /// - Parameter isChosen: the actor has called `cancel`. Otherwise a request that waits for room is a dead letter.
+    /// - Parameter isChosen: the actor has called `cancel`. Otherwise a request that waits for capacity is a dead
+    ///   letter.
     func withdraw(isChosen: Bool) {
         unlist()
         // The closure may own a reply token, whose error depends on why it is dropped. So it must not stay with an

@@ -80,7 +80,7 @@ extension ActorCell {
         return nil
     }
 
-    /// Returns false if there is no room. The caller then keeps the message.
+    /// Returns false if there is no space. The caller then keeps the message.
     @usableFromInline
     func offer(_ message: NodePointer) -> Bool {
         if let proxy, !ThreadState.current.isDiscarding { return proxy.offer(message, to: self) }

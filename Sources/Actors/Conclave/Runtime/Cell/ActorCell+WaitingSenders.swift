@@ -1,11 +1,11 @@
-// Senders that wait for room in a bounded mailbox.
+// Senders that wait for capacity in a bounded mailbox.
 
 extension ActorCell {
     @usableFromInline
     func sendWhenRoom(_ message: Transferred<NodePointer>) async throws {
         if let original { return try await original.sendWhenRoom(message) }
         if let proxy, !ThreadState.current.isDiscarding { return try await proxy.sendWhenRoom(message, to: self) }
-        let forwarding = attachRoomTicket(to: message.value)
+        let forwarding = attachCapacityTicket(to: message.value)
         try await sendWhenRoomHere(message)
         if let forwarding { for await _ in forwarding {} }
     }
@@ -20,7 +20,7 @@ extension ActorCell {
             refuse(message.value, .ended(reason))
             throw SendError.ended(reason)
         }
-        let waiter = RoomWaiter(message.value)
+        let waiter = CapacityWaiter(message.value)
         defer { noteEndOfWait() }
         try await withTaskCancellationHandler {
             try await withUnsafeThrowingContinuation { continuation in
@@ -32,8 +32,9 @@ extension ActorCell {
         }
     }
 
-    /// Adds the waiter's message to the bounded mailbox, at once or when there is room, and then resumes the waiter.
-    func addOrWait(_ waiter: RoomWaiter) {
+    /// Adds the waiter's message to the bounded mailbox, at once or when there is free space, and then resumes the
+    /// waiter.
+    func addOrWait(_ waiter: CapacityWaiter) {
         if let message = waiter.message, sendAheadIfStarting(message) {
             waiter.message = nil
             return waiter.resume()
@@ -55,7 +56,7 @@ extension ActorCell {
 
     /// Withdraws a sender that waits or is about to wait. Returns true if it was waiting.
     @discardableResult
-    func withdraw(_ waiter: RoomWaiter) -> Bool {
+    func withdraw(_ waiter: CapacityWaiter) -> Bool {
         guard let message = bounded.withdraw(waiter) else { return false }
         destroy(message)
         return true

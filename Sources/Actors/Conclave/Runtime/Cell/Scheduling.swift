@@ -26,8 +26,8 @@ enum BatchLimit {
 
     /// Nanoseconds in one batch.
     @inlinable static var nanoseconds: UInt64 { 500_000 }
-    /// A batch ends at its next clock check once it has added this many actors to the run queue. The queue has room for
-    /// twice as many actors, but far fewer fit in the processor's caches.
+    /// A batch ends at its next clock check once it has added this many actors to the run queue. The queue has capacity
+    /// for twice as many actors, but far fewer fit in the processor's caches.
     static var wakes: Int { 128 }
     /// How many times a batch polls for a node that its sender has enqueued but not yet linked.
     @inlinable static var linkSpins: Int { 64 }

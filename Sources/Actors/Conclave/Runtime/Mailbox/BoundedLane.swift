@@ -11,10 +11,10 @@ final class BoundedLane: @unchecked Sendable {
     private let lock = SpinLock()
     @exclusivity(unchecked) private var queue: BoundedQueue
     @exclusivity(unchecked) private var wasMessageTaken = false
-    private var offerTickets: [RoomTicket] = []
+    private var offerTickets: [CapacityTicket] = []
     @exclusivity(unchecked) private var isPaused = false
     let overflow: Mailbox.Overflow
-    /// See `ActorHandle.issueRoomTickets`. Relaxed: set before the actor's reference is passed on.
+    /// See `ActorHandle.issueCapacityTickets`. Relaxed: set before the actor's reference is passed on.
     let issuesTickets = Atomic(false)
     /// How many messages `started` has sent ahead of this queue. Relaxed: it guards no other data.
     let aheadCount = Atomic(0)
@@ -46,7 +46,7 @@ final class BoundedLane: @unchecked Sendable {
     }
 
     /// Returns `withdrawn` if the waiter had already given up. The caller then keeps the message.
-    func addOrWait(_ waiter: RoomWaiter, for cell: ActorCell) -> WaitVerdict {
+    func addOrWait(_ waiter: CapacityWaiter, for cell: ActorCell) -> WaitVerdict {
         change(for: cell) {
             if waiter.isWithdrawn { return .withdrawn }
             if waiter.isSendWhenRoom, queue.end == nil, cell.isMailEnding { return .decided(.ended(.shutdown)) }
@@ -61,7 +61,7 @@ final class BoundedLane: @unchecked Sendable {
     }
 
     /// Marks the waiter as withdrawn, even before it begins to wait. Returns its message if it was waiting.
-    func withdraw(_ waiter: RoomWaiter) -> NodePointer? {
+    func withdraw(_ waiter: CapacityWaiter) -> NodePointer? {
         lock.lock()
         defer { lock.unlock() }
         waiter.isWithdrawn = true
@@ -81,7 +81,7 @@ final class BoundedLane: @unchecked Sendable {
     }
 
     /// See `ActorHandle.setCapacity`. The doorbell has rung already, because senders wait only behind messages.
-    func setCapacity(_ new: Int) -> [RoomWaiter] { lock.withLock { queue.setCapacity(new) } }
+    func setCapacity(_ new: Int) -> [CapacityWaiter] { lock.withLock { queue.setCapacity(new) } }
 
     /// Runs `body` under the lock, and then rings the doorbell if necessary.
     @inline(__always)
@@ -134,7 +134,7 @@ final class BoundedLane: @unchecked Sendable {
         return messages
     }
 
-    /// Like `takeMessages`, but makes no room. The caller removes the doorbell, so that the next message wakes it.
+    /// Like `takeMessages`, but frees no capacity. The caller removes the doorbell, so that the next message wakes it.
     func takeMessagesDuringBackoff() -> [NodePointer] {
         lock.withLock {
             queue.dropDoorbell()
@@ -151,7 +151,7 @@ final class BoundedLane: @unchecked Sendable {
     }
 
     /// The tickets of the offered messages that waited when the mailbox was closed.
-    func takeOfferTickets() -> [RoomTicket] { lock.withLock { exchange(&offerTickets, with: []) } }
+    func takeOfferTickets() -> [CapacityTicket] { lock.withLock { exchange(&offerTickets, with: []) } }
 
     /// Records that the receiver has handled an overflow, so that the next overflow is reported too.
     func noteFailure() { lock.withLock { queue.noteFailure() } }
@@ -167,7 +167,7 @@ final class BoundedLane: @unchecked Sendable {
     /// Whether nothing waits here.
     var isQuiet: Bool { counts.waiting == 0 }
 
-    /// How many messages wait for room.
+    /// How many messages wait for capacity.
     var waiterCount: Int { lock.withLock { queue.waiters.count } }
 
     var isFull: Bool { lock.withLock { queue.messageCount >= queue.capacity } }

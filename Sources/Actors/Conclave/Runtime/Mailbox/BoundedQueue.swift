@@ -19,7 +19,7 @@ struct BoundedQueue {
     /// How the actor ended. Nothing is added after that.
     private(set) var end: ExitReason?
     /// Invariant: empty while `messageCount` is below both capacities.
-    private(set) var waiters = RoomWaiterList()
+    private(set) var waiters = CapacityWaiterList()
 
     private(set) var first: NodePointer?
     private var last: NodePointer?
@@ -32,9 +32,9 @@ struct BoundedQueue {
 
     enum Verdict {
         case accepted
-        /// The message was added. The caller now owns the older message that was removed to make room.
+        /// The message was added. The caller now owns the older message that was removed to make space.
         case displaced(NodePointer)
-        /// There is no room. The caller keeps the message. The same holds for the next two cases.
+        /// There is no space. The caller keeps the message. The same holds for the next two cases.
         case full
         /// The caller must tell the receiver to fail.
         case overflowed
@@ -72,7 +72,7 @@ struct BoundedQueue {
     }
 
     /// Adds the message of `waiter`, or returns nil and queues the sender. Never returns `full`.
-    mutating func addOrWait(_ waiter: RoomWaiter) -> Verdict? {
+    mutating func addOrWait(_ waiter: CapacityWaiter) -> Verdict? {
         let limit = waiter.isSendWhenRoom ? min(capacity, firstCapacity) : capacity
         if end == nil, messageCount >= limit, overflow != .dropOldest {
             overflowCount += 1
@@ -86,7 +86,7 @@ struct BoundedQueue {
 
     /// Adds a signal, even beyond the capacity. Returns false if the actor has ended; the caller then keeps the signal.
     ///
-    /// The signal does not overtake an actor's request that waits for room, because it may be from the same actor.
+    /// The signal does not overtake an actor's request that waits for capacity, because it may be from the same actor.
     mutating func addSignal(_ signal: NodePointer, followsAllSenders: Bool = false) -> Bool {
         if end != nil { return false }
         if followsAllSenders { waiters.holdSignalsBehindLast() }
@@ -104,7 +104,7 @@ struct BoundedQueue {
     /// The receiver removes its doorbell although the queue is not empty.
     mutating func dropDoorbell() { hasDoorbell = false }
 
-    mutating func remove(_ waiter: RoomWaiter) -> Bool {
+    mutating func remove(_ waiter: CapacityWaiter) -> Bool {
         let previous = waiter.previous
         guard waiters.remove(waiter) else { return false }
         while let signal = waiter.signals.popFirst() { place(signal, behind: previous) }
@@ -116,13 +116,13 @@ struct BoundedQueue {
     /// Takes the oldest message or signal. `served` is a waiting sender whose message took the free place.
     ///
     /// When the queue is empty, the caller removes its doorbell, and the next sender rings again.
-    mutating func take() -> (node: NodePointer?, served: RoomWaiter?) {
+    mutating func take() -> (node: NodePointer?, served: CapacityWaiter?) {
         guard let node = first else {
             hasDoorbell = false
             return (nil, nil)
         }
         remove(node, after: nil)
-        var served: RoomWaiter?
+        var served: CapacityWaiter?
         if node.pointee.kind == .message {
             messageCount -= 1
             served = serveWaiter()
@@ -131,14 +131,15 @@ struct BoundedQueue {
         return (node, served)
     }
 
-    mutating func takeMessages() -> (messages: [NodePointer], served: [RoomWaiter]) {
+    mutating func takeMessages() -> (messages: [NodePointer], served: [CapacityWaiter]) {
         let messages = takeMessagesKeepingPlaces()
         messageCount = 0
         keptPlaces = 0
         return (messages, setCapacity(capacity))
     }
 
-    /// The places stay occupied until `takeMessages`. Otherwise senders that wait for room would lose all they have.
+    /// The places stay occupied until `takeMessages`. Otherwise senders that wait for capacity would lose all they
+    /// have.
     mutating func takeMessagesKeepingPlaces() -> [NodePointer] {
         let messages = (Int(keptPlaces)..<messageCount).map { _ in removeOldestMessage() }
         // With `dropOldest`, no sender waits, and a full queue must have a message to drop.
@@ -148,9 +149,9 @@ struct BoundedQueue {
     }
 
     /// Refuses everything from now on. Returns the waiting senders, whose messages join the queue's end.
-    mutating func close(_ reason: ExitReason) -> [RoomWaiter] {
+    mutating func close(_ reason: ExitReason) -> [CapacityWaiter] {
         end = reason
-        var left: [RoomWaiter] = []
+        var left: [CapacityWaiter] = []
         while let waiter = waiters.popFirst() {
             admit(waiter)
             left.append(waiter)
@@ -158,10 +159,10 @@ struct BoundedQueue {
         return left
     }
 
-    /// Keeps all messages. Returns the waiting senders whose messages have found room.
-    mutating func setCapacity(_ new: Int) -> [RoomWaiter] {
+    /// Keeps all messages. Returns the waiting senders whose messages have found free space.
+    mutating func setCapacity(_ new: Int) -> [CapacityWaiter] {
         capacity = new
-        var served: [RoomWaiter] = []
+        var served: [CapacityWaiter] = []
         while let waiter = serveWaiter() { served.append(waiter) }
         return served
     }
@@ -170,20 +171,20 @@ struct BoundedQueue {
 
     // MARK: The list
 
-    private mutating func serveWaiter() -> RoomWaiter? {
+    private mutating func serveWaiter() -> CapacityWaiter? {
         guard messageCount < capacity, let waiter = waiters.popFirst() else { return nil }
         admit(waiter)
         return waiter
     }
 
-    private mutating func admit(_ waiter: RoomWaiter) {
+    private mutating func admit(_ waiter: CapacityWaiter) {
         append(waiter.message.unsafelyUnwrapped)
         waiter.message = nil
         messageCount += 1
         while let signal = waiter.signals.popFirst() { append(signal) }
     }
 
-    private mutating func place(_ signal: NodePointer, behind waiter: RoomWaiter?) {
+    private mutating func place(_ signal: NodePointer, behind waiter: CapacityWaiter?) {
         if let waiter { waiter.signals.append(signal) } else { append(signal) }
     }
 

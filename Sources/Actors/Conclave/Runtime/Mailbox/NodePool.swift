@@ -31,7 +31,7 @@ enum SizeClass {
 /// An array, because to follow a list of nodes that another processor has used would miss the cache at each step.
 @usableFromInline
 struct FreeList {
-    /// Room for two magazines. The node that was freed last is used next.
+    /// Space for two magazines. The node that was freed last is used next.
     @usableFromInline let nodes = UnsafeMutablePointer<NodePointer>.allocate(capacity: 2 * NodePool.magazineSize)
     @usableFromInline var count = 0
 }

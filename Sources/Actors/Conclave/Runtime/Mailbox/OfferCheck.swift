@@ -1,4 +1,4 @@
-// Lets `offer` refuse a message at the call, if the receiver would forward it to a key that has no room.
+// Lets `offer` refuse a message at the call, if the receiver would forward it to a key that has no capacity.
 
 internal import Synchronization
 

@@ -96,11 +96,11 @@ extension ActorSystem {
         var parents: [Int32] = [-1]
         var next = 0
         while next < cells.count {
-            let room = max(limit, cells.count) - cells.count
-            let found = cells[next].childTable?.takeUnretainedValue().oldest(room + 1) ?? []
-            cells += found.prefix(room)
-            parents += repeatElement(Int32(next), count: min(found.count, room))
-            if found.count > room { return (cells, parents, true) }
+            let available = max(limit, cells.count) - cells.count
+            let found = cells[next].childTable?.takeUnretainedValue().oldest(available + 1) ?? []
+            cells += found.prefix(available)
+            parents += repeatElement(Int32(next), count: min(found.count, available))
+            if found.count > available { return (cells, parents, true) }
             next += 1
         }
         return (cells, parents, false)

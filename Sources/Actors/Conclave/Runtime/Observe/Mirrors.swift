@@ -16,7 +16,7 @@ extension TimerEntry: Unreflected {}
 extension TimerService: Unreflected {}
 extension Watch: Unreflected {}
 extension MessageWork: Unreflected {}
-extension RoomTicket: Unreflected {}
+extension CapacityTicket: Unreflected {}
 
 extension DispatchScheduler: CustomReflectable {
     package var customMirror: Mirror { Mirror(self, children: [:]) }

@@ -40,7 +40,7 @@ package struct RecentFailures: Sendable {
     ///
     /// - Parameter first: the streak that begins if the subject has none.
     mutating func note(_ subject: Subject, _ first: Streak, at now: UInt64) -> Bool {
-        if streaks[subject] == nil, streaks.count == Self.limit { makeRoom(at: now) }
+        if streaks[subject] == nil, streaks.count == Self.limit { makeSpace(at: now) }
         var streak = streaks[subject].flatMap { $0.isOver(at: now) ? nil : $0 } ?? first
         defer { streaks[subject] = streak }
         streak.number = first.number
@@ -55,7 +55,7 @@ package struct RecentFailures: Sendable {
     ///
     /// Of the recent streaks with the fewest failures, the middle one leaves. The older half so stays long enough to
     /// repeat if very many actors fail in turn, and a new actor still gets its chance in the newer half.
-    private mutating func makeRoom(at now: UInt64) {
+    private mutating func makeSpace(at now: UInt64) {
         let all = streaks.sorted { $0.value.lastAt < $1.value.lastAt }
         guard let oldest = all.first, let fewest = all.map(\.value.count).min() else { return }
         let least = all.filter { $0.value.count == fewest }

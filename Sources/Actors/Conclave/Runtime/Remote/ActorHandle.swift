@@ -54,14 +54,14 @@ package struct ActorHandle: Hashable, Sendable {
 
     /// Makes `sendWhenRoom` to this actor wait for a ticket, as for `KeyedActors`. The actor has a bounded mailbox and
     /// takes a `KeyedMessage`. `offer` then also refuses a message if the actor has ended or is finishing its mail.
-    package func issueRoomTickets() { cell.lane?.issuesTickets.store(true, ordering: .relaxed) }
+    package func issueCapacityTickets() { cell.lane?.issuesTickets.store(true, ordering: .relaxed) }
 
     /// The messages and signals in a bounded mailbox.
     package var waitingCount: Int { cell.lane?.counts.waiting ?? 0 }
 
     /// Changes how many messages a bounded mailbox takes from now on. `mailbox` still reports the original number.
     ///
-    /// - Returns: resumes the senders that have found room. Call it once, outside any lock.
+    /// - Returns: resumes the senders that have found free space. Call it once, outside any lock.
     package func setCapacity(_ capacity: Int) -> @Sendable () -> Void {
         guard let served = cell.lane?.setCapacity(capacity), !served.isEmpty else { return {} }
         return { for waiter in served { waiter.resume() } }
@@ -140,7 +140,7 @@ package struct LinkHandle: Hashable, Sendable {
 /// A message from another server that waits in line if it finds a bounded mailbox full.
 package struct WaitingMessage: Sendable {
     private let cell: ActorCell
-    private let waiter = RoomWaiter(nil)
+    private let waiter = CapacityWaiter(nil)
 
     /// Nil unless the mailbox is bounded.
     /// - Parameter done: called when the message is in the mailbox or is a dead letter, but not if it was withdrawn.

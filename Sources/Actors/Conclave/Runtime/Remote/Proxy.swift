@@ -5,10 +5,10 @@ internal import Synchronization
 /// `message` points to a value of the proxy's message type. The outlet moves it out, unless stated otherwise.
 package protocol Outlet: AnyObject, Sendable {
     func send(_ message: UnsafeMutableRawPointer, to proxy: ActorHandle)
-    /// Returns false, and leaves the message in place, if there is no room.
+    /// Returns false, and leaves the message in place, if there is no space.
     func offer(_ message: UnsafeMutableRawPointer, to proxy: ActorHandle) -> Bool
-    /// Returns what the sender must await, or nil if there was room.
-    func sendWhenRoom(_ message: UnsafeMutableRawPointer, to proxy: ActorHandle) throws -> RoomWait?
+    /// Returns what the sender must await, or nil if there was free space.
+    func sendWhenRoom(_ message: UnsafeMutableRawPointer, to proxy: ActorHandle) throws -> CapacityWait?
     func stop(_ order: StopOrder)
     /// Returns false if the connection is lost.
     func link(_ link: LinkHandle, from actor: ActorHandle) -> Bool
@@ -16,7 +16,7 @@ package protocol Outlet: AnyObject, Sendable {
     /// The local end of the link has ended.
     func exit(_ link: LinkHandle, of actor: ActorHandle, _ reason: ExitReason)
 
-    typealias RoomWait = @Sendable () async throws -> Void
+    typealias CapacityWait = @Sendable () async throws -> Void
 }
 
 /// The ways in which a reference stops its actor.
@@ -59,7 +59,7 @@ final class Proxy: @unchecked Sendable {
 
     /// Never inlined: the task may resume on another thread, and the compiler must not reuse the old thread's state.
     @inline(never)
-    fileprivate func begin(_ node: NodePointer, _ cell: ActorCell) throws -> Outlet.RoomWait? {
+    fileprivate func begin(_ node: NodePointer, _ cell: ActorCell) throws -> Outlet.CapacityWait? {
         cell.noteSender(ThreadState.current)
         defer { NodePool.free(node, ThreadState.current) }
         return try outlet.sendWhenRoom(node.payload, to: ActorHandle(cell))
@@ -151,7 +151,7 @@ extension ActorHandle {
     /// Notifies the proxy's monitors, groups and topics.
     package func endProxy(_ reason: ExitReason) { cell.proxy?.end(cell, reason) }
 
-    /// Counts a message that found no room behind this proxy.
+    /// Counts a message that found no space behind this proxy.
     package func noteProxyOverflow() {
         guard let count = cell.proxy?.overflows.add(1, ordering: .relaxed).newValue else { return }
         cell.system.counters.withLock { $0.overflows += 1 }
@@ -160,7 +160,7 @@ extension ActorHandle {
 }
 
 extension ActorRef {
-    /// Like `sendWhenRoom`. Calls `willWait` before it waits for room on the way to another server.
+    /// Like `sendWhenRoom`. Calls `willWait` before it waits for capacity on the way to another server.
     nonisolated(nonsending) package func sendWhenRoom(_ message: consuming sending Message, willWait: () -> Void)
         async throws
     {

@@ -102,7 +102,7 @@ extension DispatchScheduler {
     /// Moves work from the shared queue and the poller to the end of this worker's queue.
     private func admitWaiting(_ worker: WorkerPointer) {
         var count: UInt32 = 0
-        while count < Self.sharedQueueInterval, worker.pointee.runQueue.hasRoom, let item = takeShared() {
+        while count < Self.sharedQueueInterval, worker.pointee.runQueue.hasCapacity, let item = takeShared() {
             worker.push(item)
             count += 1
         }

@@ -25,7 +25,7 @@ struct RunQueue: ~Copyable {
     var isEmpty: Bool { count(from: loadHead()) <= 0 }
 
     /// For the owner only. Relaxed: no other thread changes `tail`.
-    var hasRoom: Bool { tail.load(ordering: .relaxed) &- loadHead().position < Self.capacity }
+    var hasCapacity: Bool { tail.load(ordering: .relaxed) &- loadHead().position < Self.capacity }
 
     /// Adds an item. Returns false if the ring is full. Called by the owner only.
     func push(_ item: WorkItem) -> Bool {

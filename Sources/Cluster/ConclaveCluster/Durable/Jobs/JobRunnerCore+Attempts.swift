@@ -20,7 +20,7 @@ extension JobRunnerCore {
     mutating func begin(_ work: Work) {
         if work.record.needsSlot {
             // The table learns of an abandoned worker only with the next batch.
-            guard slots.hasRoom else { return report(.returned, of: work) }
+            guard slots.hasCapacity else { return report(.returned, of: work) }
             // Without these limits, a job whose work always hangs would take one more slot with each attempt.
             let hungHere = slots.abandoned[work.key] ?? 0
             guard hungHere < JobLimit.hungAttempts else {

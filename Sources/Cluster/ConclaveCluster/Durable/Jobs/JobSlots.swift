@@ -18,10 +18,10 @@ struct JobSlots {
     /// How many claims the table may grant.
     var offered: Int { limit - (countsEachWorker ? abandonedWorkers : abandoned.count) }
 
-    var hasRoom: Bool { workers - abandonedWorkers < offered }
+    var hasCapacity: Bool { workers - abandonedWorkers < offered }
 
     mutating func take() {
-        precondition(hasRoom, "an attempt needs a free slot")
+        precondition(hasCapacity, "an attempt needs a free slot")
         workers += 1
     }
 

@@ -7,7 +7,7 @@ import ConclaveCoding
 /// The value of `init()` does not show the fields inside an empty collection or a nil. Calling `init(from:)` with
 /// invented values would, but it may trap.
 struct FieldSurvey<Actor: DurableBehavior>: Sendable {
-    /// Leaves room in the cluster's record for the fields of later builds.
+    /// Leaves space in the cluster's record for the fields of later builds.
     private static var mostPaths: Int { DurableLimit.fields * 3 / 4 }
     /// Of one call of `add`.
     private static var mostDecodings: Int { 256 }

@@ -24,8 +24,8 @@ struct Gate: Sendable {
     var order = SendOrder()
     /// Whether the inbox may have an item that is due.
     var hasMail = false
-    /// Whether the turn of the first call waits for room in a receiver's inbox.
-    var waitsForRoom = false
+    /// Whether the turn of the first call waits for capacity in a receiver's inbox.
+    var waitsForCapacity = false
     /// How many of the next turns are committed one at a time, to find the one that the log refuses.
     var turnsToCommitAlone = 0
 
@@ -45,7 +45,7 @@ struct Gate: Sendable {
         if order.groupCount > 0, !(heldCallCount + startedCount...callCount).contains(order.groupCount) {
             return "a call has run beside a group, or the group has lost a call"
         }
-        if waitsForRoom, waiting.isEmpty { return "a gate waits for room without a call" }
+        if waitsForCapacity, waiting.isEmpty { return "a gate waits for room without a call" }
         return nil
     }
 
@@ -64,11 +64,11 @@ struct Gate: Sendable {
         let mayFollowMail: Bool
     }
 
-    /// Returns nil unless the actor has work and room.
+    /// Returns nil unless the actor has work and capacity.
     mutating func beginBatch() -> NextCalls? {
-        guard case .idle = state.work, hasRoomForTurns else { return nil }
+        guard case .idle = state.work, hasCapacityForTurns else { return nil }
         let ready =
-            waitsForRoom ? 0 : order.runnableCount(waiting: waiting.count, held: heldCallCount, hasMail: hasMail)
+            waitsForCapacity ? 0 : order.runnableCount(waiting: waiting.count, held: heldCallCount, hasMail: hasMail)
         guard hasMail || ready > 0 else { return nil }
         let count = min(ready, turnsToCommitAlone > 0 ? 1 : Self.heldLimit - held.count)
         state.handle(.batchBegan(callCount: count))
@@ -77,7 +77,7 @@ struct Gate: Sendable {
         return NextCalls(count: count, requests: requests, mayFollowMail: mayFollowMail)
     }
 
-    private var hasRoomForTurns: Bool {
+    private var hasCapacityForTurns: Bool {
         turnsToCommitAlone > 0 ? held.isEmpty : held.count < Self.heldLimit && heldBytes < Self.heldLimitBytes
     }
 
@@ -86,7 +86,7 @@ struct Gate: Sendable {
         let kept = startedCount
         let removed = waiting[kept...].filter(isRemoved)
         guard !removed.isEmpty else { return [] }
-        if removed[0] === waiting[0] { waitsForRoom = false }
+        if removed[0] === waiting[0] { waitsForCapacity = false }
         if order.groupCount > 0 {
             order.leaveGroup(count: waiting[kept..<order.groupCount - heldCallCount].count(where: isRemoved))
         }
@@ -231,7 +231,7 @@ struct Gate: Sendable {
         rollBack()
         order = SendOrder()
         hasMail = false
-        waitsForRoom = false
+        waitsForCapacity = false
         return (exchange(&waiting, with: []), inFlight)
     }
 

@@ -9,7 +9,8 @@ struct GateID: Hashable, Sendable {
 /// The gates of the actors that have work or have had some lately, with their activations.
 ///
 /// A gate keeps its slot at least until it is idle. So its load, its turns and its commit can refer to it without
-/// hashing a key. An idle gate with stored state then rests, if there is room, so that its next turn needs no load.
+/// hashing a key. An idle gate with stored state then rests, if there is free space, so that its next turn needs no
+/// load.
 struct Gates {
     typealias Slot = Int
 

@@ -41,7 +41,7 @@ struct Outboxes {
         }
     }
 
-    /// Sends the packets for which there is room, and the outcomes for this server.
+    /// Sends the packets for which there is free space, and the outcomes for this server.
     mutating func send() {
         for index in outboxes.indices {
             let receiver = outboxes[index].queue.receiver

@@ -63,7 +63,7 @@ extension OwnerCore {
             gates[slot].yieldToSends()
             gates.passivate(slot)
         case .tooLate: refuse(slot, .tooOld, .ordinary)
-        case .noRoom, .outOfOrder: postpone(slot, needsRoom: result == .noRoom, at: now)
+        case .noRoom, .outOfOrder: postpone(slot, needsCapacity: result == .noRoom, at: now)
         case .noSpace:
             let text = "the cluster's memory limit is reached or its disks are full. Nothing has changed"
             refuse(slot, ClusterError(.limit, text + ". Delete actors, or give the servers more room"), .obstacle)
@@ -85,24 +85,24 @@ extension OwnerCore {
 
     // MARK: Turns that wait
 
-    private mutating func postpone(_ slot: Gates.Slot, needsRoom: Bool, at now: Nanoseconds) {
+    private mutating func postpone(_ slot: Gates.Slot, needsCapacity: Bool, at now: Nanoseconds) {
         let id = gates.id(of: slot)
         let turn = gates[slot].postpone()
         gates.passivate(slot)
         guard let turn else { return }
         // An item's turn never waits for its own inbox.
-        let receivers = turn.steps.compactMap(\.receiver).filter { needsRoom && (turn.call != nil || $0 != id.actor) }
+        let receivers = turn.steps.compactMap(\.receiver).filter { needsCapacity && (turn.call != nil || $0 != id.actor) }
         let retriesAt = now + settings.times.longWait
         waits.add(.init(id, isItem: turn.call == nil, receivers: receivers, retriesAt: retriesAt))
-        if turn.call != nil { gates[slot].waitsForRoom = true }
+        if turn.call != nil { gates[slot].waitsForCapacity = true }
     }
 
-    mutating func endWaits(_ rooms: [ActorKey: InboxRoom], at now: Nanoseconds) {
-        for wait in waits.takeEnded(rooms, at: now) {
+    mutating func endWaits(_ capacities: [ActorKey: InboxCapacity], at now: Nanoseconds) {
+        for wait in waits.takeEnded(capacities, at: now) {
             if wait.isItem {
                 ready.add(wait.id.actor)
             } else if let slot = gates.find(wait.id) {
-                gates[slot].waitsForRoom = false
+                gates[slot].waitsForCapacity = false
                 gates.markChanged(slot)
             }
             guard let receiver = wait.needs.first?.receiver else { continue }

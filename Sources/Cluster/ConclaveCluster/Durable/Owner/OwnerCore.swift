@@ -98,7 +98,7 @@ struct OwnerCore {
     mutating func tick(count: Int, at now: Nanoseconds) {
         commits.tick(at: now, &effects)
         if callCount > 0 { removeExpiredCalls(at: now) }
-        if !waits.isEmpty { effects.append(.readRooms(waits.receivers)) }
+        if !waits.isEmpty { effects.append(.readCapacities(waits.receivers)) }
         ticksSinceSweep += count
         if ticksSinceSweep >= settings.idleTicks {
             ticksSinceSweep = 0
@@ -144,14 +144,14 @@ struct OwnerCore {
         effects.append(.finish(call, outcome))
     }
 
-    /// Frees the room of asks that have timed out behind a slow turn. An ask that waits for a full inbox fails a little
-    /// earlier, so that its caller learns the reason.
+    /// Releases the capacity of asks that have timed out behind a slow turn. An ask that waits for a full inbox fails a
+    /// little earlier, so that its caller learns the reason.
     private mutating func removeExpiredCalls(at now: Nanoseconds) {
         for slot in gates.busy {
-            let waitsForRoom = gates[slot].waitsForRoom
-            let limit = waitsForRoom ? now + 3 * settings.times.tick : now
+            let waitsForCapacity = gates[slot].waitsForCapacity
+            let limit = waitsForCapacity ? now + 3 * settings.times.tick : now
             let expired = removeCalls(at: slot) { $0.expiresAt <= limit }
-            for call in expired { finish(call, waitsForRoom ? .failed(.receiverFull) : .timedOut) }
+            for call in expired { finish(call, waitsForCapacity ? .failed(.receiverFull) : .timedOut) }
         }
     }
 

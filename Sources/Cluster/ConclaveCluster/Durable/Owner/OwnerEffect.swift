@@ -9,8 +9,8 @@ enum OwnerEffect {
     case load([(slot: Gates.Slot, actor: ActorKey, calls: Gate.NextCalls)], at: Microseconds)
     /// Reads when the inboxes of these shards are due: `noteWakes`.
     case readInboxes([ShardID])
-    /// Reads the room in these inboxes: `endWaits`.
-    case readRooms(Set<ActorKey>)
+    /// Reads the capacity in these inboxes: `endWaits`.
+    case readCapacities(Set<ActorKey>)
     /// Calls the handlers: `ran`.
     case run(TurnBatch, needsIsolation: Bool)
     /// Proposes the batch: `proposed`, with a success only when this server's replica has the batch.

@@ -26,7 +26,7 @@ struct Surveyor<Actor: DurableBehavior> {
     func run(host: (Set<UInt64>) -> Void) async {
         guard let record = await recordWithoutSurveyor() else { return }
         let own = VersionRecord.mark(of: local.own)
-        let marks: Set = record.hasRoomForHosts ? [own] : []
+        let marks: Set = record.hasCapacityForHosts ? [own] : []
         guard !record.isSurveyed else { return host(marks) }
         guard var survey = FieldSurvey<Actor>() else {
             // Other servers wait while a marked host leaves a survey open.

@@ -2,15 +2,15 @@ import ConclaveClusterState
 
 /// The turns that the log has refused for now, and that run again later. A pure value.
 ///
-/// Most wait for room in a full inbox, and get it in the order of their arrival. The turn of an inbox item holds back
-/// the rest of that inbox, and the turn of a call holds back the later calls.
+/// Most wait for capacity in a full inbox, and get it in the order of their arrival. The turn of an inbox item holds
+/// back the rest of that inbox, and the turn of a call holds back the later calls.
 struct WaitingTurns {
     struct Wait {
         let id: GateID
         let isItem: Bool
         /// The messages that the turn sends, by receiver. Empty if it only waits for the next tick.
         var needs: [(receiver: ActorKey, count: Int)]
-        /// When it runs again, even without room. That run finds a cycle that has formed meanwhile.
+        /// When it runs again, even without capacity. That run finds a cycle that has formed meanwhile.
         let retriesAt: Nanoseconds
 
         init(_ id: GateID, isItem: Bool, receivers: [ActorKey], retriesAt: Nanoseconds) {
@@ -43,20 +43,20 @@ struct WaitingTurns {
     mutating func releaseInbox(of id: GateID) { if !heldInboxes.isEmpty { heldInboxes.remove(id) } }
 
     /// Removes and returns the waits that are over. Those that have only reached `retriesAt` keep the need that lacks.
-    mutating func takeEnded(_ rooms: [ActorKey: InboxRoom], at now: Nanoseconds) -> [Wait] {
-        var rooms = rooms
+    mutating func takeEnded(_ capacities: [ActorKey: InboxCapacity], at now: Nanoseconds) -> [Wait] {
+        var capacities = capacities
         var ended = [Wait]()
         for var wait in exchange(&waits, with: []) {
             // Only the first full inbox counts, as in the table's search for cycles.
-            if let lacking = wait.needs.first(where: { $0.count > rooms[$0.receiver]?.free ?? 0 }) {
-                if rooms[lacking.receiver] != nil { wait.needs = [lacking] }
-                if rooms[lacking.receiver]?.isDraining == true { rooms[lacking.receiver]?.free = 0 }
+            if let lacking = wait.needs.first(where: { $0.count > capacities[$0.receiver]?.free ?? 0 }) {
+                if capacities[lacking.receiver] != nil { wait.needs = [lacking] }
+                if capacities[lacking.receiver]?.isDraining == true { capacities[lacking.receiver]?.free = 0 }
                 guard now >= wait.retriesAt else {
                     waits.append(wait)
                     continue
                 }
             } else {
-                for need in exchange(&wait.needs, with: []) { rooms[need.receiver]?.free -= need.count }
+                for need in exchange(&wait.needs, with: []) { capacities[need.receiver]?.free -= need.count }
             }
             if wait.isItem { heldInboxes.remove(wait.id) } else { callCount -= 1 }
             ended.append(wait)

@@ -29,7 +29,7 @@ final class AcceptedOffer: Sendable {
 
 /// Shares a server's `CallBudget` between its fronts, its router and the callers of `offer`.
 final class CallAdmission: Sendable {
-    /// The room of an offered message, which is free again when this object is released.
+    /// The capacity of an offered message, which is free again when this object is released.
     private final class Reservation: Sendable {
         let admission: CallAdmission
         let actor: ActorKey
@@ -81,7 +81,7 @@ final class CallAdmission: Sendable {
 
     func addShare() -> CallBudget.Share { state.withLock { $0.budget.addShare() } }
 
-    /// Passes a call to the router, or fails it. Pauses its front if no room is left.
+    /// Passes a call to the router, or fails it. Pauses its front if no capacity is left.
     func submit(
         _ pending: consuming PendingCall,
         to router: ActorRef<DurableRouter.Message>,
@@ -114,7 +114,7 @@ final class CallAdmission: Sendable {
         }
     }
 
-    /// Frees the room of the calls that these effects end.
+    /// Releases the capacity of the calls that these effects end.
     func free(endedBy effects: [RouterCore.Effect]) {
         guard !effects.isEmpty, case .end = effects[0] else { return }
         change { state in
@@ -138,9 +138,9 @@ final class CallAdmission: Sendable {
         for (_, front) in resumed { front.setPaused(false) }
     }
 
-    /// Decides on the caller's thread whether `offer` accepts a message. No later step refuses it for lack of room.
+    /// Decides on the caller's thread whether `offer` accepts a message. No later step refuses it for lack of capacity.
     ///
-    /// Returns nil if the key has no room, or if the message can never be sent.
+    /// Returns nil if the key has no capacity, or if the message can never be sent.
     func accept(_ message: some Encodable, for key: String, of kind: ClusterName) -> AcceptedOffer? {
         do {
             let actor = try ActorKey(kind: kind, key: ClusterName(key, as: "a key"))

@@ -3,7 +3,7 @@ import ConclaveClusterState
 /// Counts a server's calls from their acceptance to their outcome: for each key, each front and the server. A pure
 /// value.
 ///
-/// A key without room refuses further calls. A server without room pauses each front that has used its share.
+/// A key without capacity refuses further calls. A server without capacity pauses each front that has used its share.
 ///
 /// A hung key counts as one key, however many calls it has. So nothing needs to know which keys are slow.
 struct CallBudget {
@@ -41,7 +41,7 @@ struct CallBudget {
         let isAsk: Bool
     }
 
-    /// The room that one key uses.
+    /// The capacity that one key uses.
     private struct Record {
         /// Nil while the key has no calls.
         var slot: Slot?
@@ -52,7 +52,7 @@ struct CallBudget {
         /// Those that have reached a front. Their bytes are in `reservedBytes`.
         var offers = 0
         var bytes = 0
-        /// An offer takes its room before it enters a front's mailbox. It counts apart, so it pauses no front.
+        /// An offer takes its capacity before it enters a front's mailbox. It counts apart, so it pauses no front.
         var reservations = 0
         var reservedBytes = 0
 
@@ -74,7 +74,7 @@ struct CallBudget {
                 record.share = charge.share
                 shares[record.share].keys += 1
                 server.keys += 1
-            } else if !hasRoom(for: charge, in: record, limits) {
+            } else if !hasCapacity(for: charge, in: record, limits) {
                 return nil
             }
             add(1, charge, to: &record)
@@ -98,8 +98,9 @@ struct CallBudget {
             reservedBytes += count * bytes
         }
 
-        private func hasRoom(for charge: Charge, in record: Record, _ limits: Limits) -> Bool {
-            // A caller of `sendWhenRoom` sends no more until its call is in the window. An offer has its room already.
+        private func hasCapacity(for charge: Charge, in record: Record, _ limits: Limits) -> Bool {
+            // A caller of `sendWhenRoom` sends no more until its call is in the window. An offer has its capacity
+            // already.
             guard charge.sender == .unconfirmed else { return true }
             let window = limits.windowWeight / Call.baseWeight + 1
             let hasFew = charge.isAsk ? record.asks - window < limits.asks : record.sends - window < 2 * limits.asks
@@ -142,7 +143,7 @@ struct CallBudget {
         return totals.server.bytes >= limits.totalBytes && totals.shares[share].bytes >= limits.share.bytes
     }
 
-    /// Returns nil if the call's key has no room. Otherwise call `free` once.
+    /// Returns nil if the call's key has no capacity. Otherwise call `free` once.
     mutating func take(_ charge: Charge) -> Slot? {
         totals.take(charge, for: &records[charge.call.actor, default: Record()], limits)
     }
@@ -165,7 +166,7 @@ struct CallBudget {
         return totals.reservedBytes < limit
     }
 
-    /// Returns false if the key has no room. Otherwise call `release` once.
+    /// Returns false if the key has no capacity. Otherwise call `release` once.
     mutating func reserve(bytes: Int, for actor: ActorKey) -> Bool {
         guard acceptsOffer(for: actor) else { return false }
         totals.addReservation(1, bytes: bytes, to: &records[actor, default: Record()])

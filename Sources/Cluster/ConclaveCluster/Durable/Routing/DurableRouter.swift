@@ -172,7 +172,7 @@ struct DurableRouter: Behavior {
     private mutating func perform(_ context: borrowing Context<Message>) {
         core.takeEffects(into: &effects)
         guard !effects.isEmpty else { return }
-        // First, so that a caller who has its answer finds the room free.
+        // First, so that a caller who has its answer finds the capacity released.
         admission.free(endedBy: effects)
         for effect in effects {
             switch effect {

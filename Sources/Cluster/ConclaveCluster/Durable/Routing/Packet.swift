@@ -31,7 +31,7 @@ enum Packet: Sendable {
     static let service: UInt8 = 1
     /// A packet with one call or outcome is at most this much larger than the message or the answers.
     static let overheadBytes = 4096
-    /// Room for the calls or outcomes of a packet. It saves the first four reallocations.
+    /// Space for the calls or outcomes of a packet. It saves the first four reallocations.
     static let usualCount = 16
     private static let targetBytes = 32 << 10
 

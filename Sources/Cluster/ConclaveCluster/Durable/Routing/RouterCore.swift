@@ -9,7 +9,7 @@ import ConclaveClusterState
 /// read a reply. So before `add`, `dispatch` or `tick`, it checks the affected calls and passes the abandoned ones.
 struct RouterCore {
     enum Effect {
-        /// Free the call's room, and answer its caller. Each call ends exactly once. These effects come first.
+        /// Free the call's capacity, and answer its caller. Each call ends exactly once. These effects come first.
         case end(PendingCall, CallOutcome)
         case send([RoutedCall], to: ServerProcess)
         /// Call `flush` after the events that wait. Their calls then share one frame to each server.

@@ -31,10 +31,10 @@ extension DurableTable {
         return jobs.change(id) { if intervention == .cancel { $0.cancel() } else { $0.resume() } }
     }
 
-    /// Moves outcomes into the inboxes of their starters. What finds no room follows when the starter has made some.
+    /// Moves outcomes into the inboxes of their starters. What finds no space follows when the starter has made some.
     mutating func deliverOutcomes(at now: Microseconds, _ output: inout Output) {
         for starter in exchange(&jobs.startersWithOutcomes, with: []) {
-            while room(of: starter).free > 0, let (job, message) = jobs.takeOutcome(for: starter) {
+            while capacity(of: starter).free > 0, let (job, message) = jobs.takeOutcome(for: starter) {
                 send(message, to: starter, fromJob: job.id.kind, trace: job.trace, at: now, &output)
             }
         }

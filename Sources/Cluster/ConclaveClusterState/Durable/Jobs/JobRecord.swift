@@ -90,7 +90,7 @@ package struct JobLoss: Equatable, Sendable {
 
 /// One job, from its start until its outcome is in the starter's inbox. A pure value.
 ///
-///                 claim                  outcome                  room in the inbox
+///                 claim                  outcome                  capacity in the inbox
 ///     waiting ───────────► running ─────────────► finished ─────────────────────────► (removed)
 ///      ▲  ▲  ▲               │ │ │
 ///      │  │  └───────────────┘ │ │ released or lost; or `end` is set, and a server must make its message

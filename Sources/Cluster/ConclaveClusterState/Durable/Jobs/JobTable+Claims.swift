@@ -24,8 +24,8 @@ extension JobTable {
         claim(batch.kind, for: batch.runner, at: now, ownership)
     }
 
-    /// Gives the process as many due jobs as it has room for, but only its share of them. So they spread over the
-    /// servers, and a process that still has room asks again.
+    /// Gives the process as many due jobs as it has capacity for, but only its share of them. So they spread over the
+    /// servers, and a process that still has capacity asks again.
     mutating func claim(
         _ kind: ClusterName,
         for process: ServerProcess,
@@ -72,10 +72,10 @@ extension JobTable {
         // No retry waits for a server whose slots all hang.
         func canRun(_ runner: ServerProcess) -> Bool { !version.recordsJobEndings || jobs.runners[runner]?.slots != 0 }
         return jobs.queues.compactMap { conditions, queue in
-            let hasRoom =
+            let hasCapacity =
                 conditions.needsSlot
                 ? claims.takenSlots < slots : claims.keys.count - claims.takenSlots < JobLimit.endings
-            guard hasRoom, conditions.admits(process, among: runners.filter(canRun)), let first = queue.first,
+            guard hasCapacity, conditions.admits(process, among: runners.filter(canRun)), let first = queue.first,
                 let time = beginsAt(conditions.separation, on: process, waitingCount: queue.count)
             else { return nil }
             return (conditions.needsSlot ? max(time, allowedAt ?? 0) : time, first.standing, first.job)
@@ -168,7 +168,7 @@ extension JobRecord {
         if isCancelled, state != .paused { makeWaiting() }
     }
 
-    /// A large value takes the memory of the job, even while it waits for room in the starter's inbox.
+    /// A large value takes the memory of the job, even while it waits for capacity in the starter's inbox.
     private mutating func forgetInput() {
         let stored = StoredJob(job.id, bytes: [], trace: job.stored.trace)
         job = StartedJob(stored, starter: job.starter, number: job.number, startedAt: job.startedAt)

@@ -31,7 +31,7 @@ struct Desk: Behavior {
     }
 }
 
-/// Has a small mailbox, so that its senders wait for room.
+/// Has a small mailbox, so that its senders wait for capacity.
 struct Clerk: Behavior {
     static let options = SpawnOptions(mailbox: .bounded(2, overflow: .suspendSender))
 

@@ -25,7 +25,7 @@ struct IsolationProbe {
         try Unsettled.unless(refusalCount > 0, "\(program.process) lets any number of asks wait for a hung key")
     }
 
-    /// Asks and sends more than the server has room for. Returns how many asks were refused.
+    /// Asks and sends more than the server has capacity for. Returns how many asks were refused.
     private func flood() async -> Int {
         let excess = limits.router + limits.router / 4
         for _ in 0..<excess { program.services.send(.ping(nil), to: Self.hungKey) }

@@ -67,7 +67,7 @@ import Testing
     }
 
     @Test("a waiting sender gets the room of a value that a receiver takes from the front")
-    func roomInFront() async throws {
+    func spaceInFront() async throws {
         let channel = Channel<Int>(capacity: 4)
         for number in 0..<4 { try await channel.send(number) }
         #expect(channel.tryReceive() == 0 && channel.trySend(4))

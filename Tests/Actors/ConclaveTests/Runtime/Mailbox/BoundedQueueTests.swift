@@ -46,7 +46,7 @@ private struct QueuePair {
     let overflow: Mailbox.Overflow
     /// Waiting nodes: positive numbers are messages, negative ones signals.
     var expected: [Int] = []
-    var waiting: [(waiter: RoomWaiter, number: Int)] = []
+    var waiting: [(waiter: CapacityWaiter, number: Int)] = []
     var isFailing = false
     var hasDoorbell = false
     var next = 1
@@ -113,7 +113,7 @@ private struct QueuePair {
 
     private mutating func wait() {
         let number = nextNumber()
-        let waiter = RoomWaiter(numbered(.message, number))
+        let waiter = CapacityWaiter(numbered(.message, number))
         switch queue.addOrWait(waiter) {
         case nil: waiting.append((waiter, number))
         case .accepted: expected.append(number)
@@ -155,7 +155,7 @@ private struct QueuePair {
         ring()
     }
 
-    private mutating func serve() -> RoomWaiter? {
+    private mutating func serve() -> CapacityWaiter? {
         guard messages < capacity, !waiting.isEmpty else { return nil }
         let (waiter, number) = waiting.removeFirst()
         expected.append(number)

@@ -25,7 +25,7 @@ final class EntrySorter {
     }
 
     private static let runBytes = 64 << 10
-    /// Holds the longest key. A freed block has room for a leaf of the set.
+    /// Holds the longest key. A freed block has space for a leaf of the set.
     private static let blockBytes = 4608
 
     /// Of the keys and their lengths.

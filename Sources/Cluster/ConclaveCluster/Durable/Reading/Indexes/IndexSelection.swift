@@ -58,16 +58,16 @@ struct IndexSelection: Sendable {
                 return nil
             }
             let earlier = keys(before: number, in: entries)
-            let room = limit - page.count
+            let available = limit - page.count
             let part = entries.page(
                 of: ranges[number],
                 descending: descending,
                 after: position,
-                limit: room + earlier.count,
+                limit: available + earlier.count,
                 skippingAtMost: skipLimit
             )
             guard let part else { return nil }
-            page += earlier.isEmpty ? part[...] : part.filter { !earlier.contains($0.listedKey) }.prefix(room)
+            page += earlier.isEmpty ? part[...] : part.filter { !earlier.contains($0.listedKey) }.prefix(available)
         }
         return page
     }

@@ -22,7 +22,7 @@ struct PackedSet: Sendable {
             bytes.withUnsafeBytes { body(UnsafeRawBufferPointer(rebasing: $0[start(of: index)..<Int(ends[index])])) }
         }
 
-        /// A copy without spare room.
+        /// A copy without spare capacity.
         func part(_ range: Range<Int>) -> Leaf {
             let offset = start(of: range.lowerBound)
             let copy = bytes.withUnsafeBytes { Array($0[offset..<start(of: range.upperBound)]) }
@@ -31,7 +31,7 @@ struct PackedSet: Sendable {
 
         mutating func insert(_ key: [UInt8], at index: Int) {
             let offset = start(of: index)
-            // An array would double its room.
+            // An array would double its capacity.
             if bytes.capacity < bytes.count + key.count { bytes.reserveCapacity(bytes.count + key.count + 512) }
             bytes.insert(contentsOf: key, at: offset)
             ends.insert(UInt16(offset), at: index)
@@ -146,7 +146,7 @@ struct PackedSet: Sendable {
 }
 
 extension PackedSet {
-    /// Makes a set of keys that arrive in ascending order. It searches nothing, and leaves no spare room.
+    /// Makes a set of keys that arrive in ascending order. It searches nothing, and leaves no spare capacity.
     struct Packer {
         private var set = PackedSet()
         private var last = Leaf(bytes: [], ends: [])

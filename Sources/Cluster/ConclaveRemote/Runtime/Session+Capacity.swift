@@ -1,9 +1,9 @@
-// Waiting for room, on both servers.
+// Waiting for capacity, on both servers.
 //
-// A sender waits here for room in the queue. If the receiver's mailbox is bounded, it also waits for a credit. There is
-// one for each message that the mailbox holds. The message may then wait in line on the other server, which returns the
-// credit afterwards. So a slow actor slows only its own senders, loses nothing that `offer` or `sendWhenRoom` has
-// accepted, and holds at most one more mailbox's worth of messages for each peer.
+// A sender waits here for capacity in the queue. If the receiver's mailbox is bounded, it also waits for a credit.
+// There is one for each message that the mailbox holds. The message may then wait in line on the other server, which
+// returns the credit afterwards. So a slow actor slows only its own senders, loses nothing that `offer` or
+// `sendWhenRoom` has accepted, and holds at most one more mailbox's worth of messages for each peer.
 
 import Conclave
 
@@ -12,9 +12,9 @@ extension Session {
 
     func add(_ waiter: WaitingSender) {
         serveWaiters { state in
-            state.room.add(waiter)
+            state.blockedSenders.add(waiter)
             guard let reason = waiter.original.endReason else { return [] }
-            return state.room.end(waiter.original, reason)
+            return state.blockedSenders.end(waiter.original, reason)
         }
     }
 
@@ -24,7 +24,7 @@ extension Session {
         var outcome = WaitingSender.Outcome.waiting
         serveWaiters { state in
             outcome = waiter.outcome
-            if case .waiting = outcome { state.room.withdraw(waiter) }
+            if case .waiting = outcome { state.blockedSenders.withdraw(waiter) }
             return []
         }
         return outcome
@@ -32,27 +32,27 @@ extension Session {
 
     func returnCredit(at export: UInt64) {
         serveWaiters { state in
-            if let original = state.proxies[export]?.first?.outlet.original { state.room.returnCredit(of: original) }
+            if let original = state.proxies[export]?.first?.outlet.original { state.blockedSenders.returnCredit(of: original) }
             return []
         }
     }
 
-    /// Called by the peer's actor after each batch, which may have made room.
+    /// Called by the peer's actor after each batch, which may have made space.
     ///
     /// - Parameter change: runs first, under the same lock. It returns further senders to wake.
     func serveWaiters(after change: (inout State) -> [WaitingSender] = { _ in [] }) {
         let served = update { state in
             var served = change(&state)
-            guard state.room.count > 0, state.phase == .open else { return served }
+            guard state.blockedSenders.count > 0, state.phase == .open else { return served }
             for shortage in Shortage.allCases {
-                while let waiter = state.room.first(lacking: shortage) {
+                while let waiter = state.blockedSenders.first(lacking: shortage) {
                     state.waitersTried += 1
                     let lacked = enqueue(waiter.outgoing, waiter.kind, to: waiter.original, &state)
                     if lacked == shortage { break }
                     if let lacked {
-                        state.room.move(waiter, to: lacked)
+                        state.blockedSenders.move(waiter, to: lacked)
                     } else {
-                        state.room.noteSent(waiter)
+                        state.blockedSenders.noteSent(waiter)
                         served.append(waiter)
                     }
                 }
@@ -64,7 +64,7 @@ extension Session {
 
     // MARK: The receiver's side
 
-    /// Holds a waiting send until there is room. Nil if the mailbox is unbounded or the peer exceeds its credits.
+    /// Holds a waiting send until there is free space. Nil if the mailbox is unbounded or the peer exceeds its credits.
     func makeWaitingSend(for export: Export, number target: UInt64) -> WaitingMessage? {
         let number = state.withLock { state in
             state.lastNumber += 1
@@ -90,7 +90,7 @@ extension Session {
         }
     }
 
-    /// Lets a request wait for room until its ask ends. Nil unless the mailbox has the rule `suspendSender`.
+    /// Lets a request wait for capacity until its ask ends. Nil unless the mailbox has the rule `suspendSender`.
     func makeWaitingRequest(for actor: ActorHandle, reply: UInt64) -> WaitingMessage? {
         guard case .bounded(_, .suspendSender) = actor.mailbox, let request = WaitingMessage(for: actor, done: nil)
         else { return nil }

@@ -1,5 +1,5 @@
-/// A sender that waits for room in a bounded mailbox, and its message.
-final class RoomWaiter: @unchecked Sendable {
+/// A sender that waits for capacity in a bounded mailbox, and its message.
+final class CapacityWaiter: @unchecked Sendable {
     // SAFETY: accessed under the lock of its lane. Before the wait only its sender uses it, and after its removal from
     // the list only the thread that removed it.
 
@@ -14,12 +14,12 @@ final class RoomWaiter: @unchecked Sendable {
     /// Signals that enter the mailbox after the message.
     var signals = NodeChain()
     /// Released with this waiter, if another actor waits on the sender's behalf.
-    var ticket: RoomTicket?
+    var ticket: CapacityTicket?
     /// Called like `continuation`, for a sender on another server.
     var onResume: (@Sendable () -> Void)?
     fileprivate var isWaiting = false
-    fileprivate var next: RoomWaiter?
-    fileprivate(set) unowned(unsafe) var previous: RoomWaiter?
+    fileprivate var next: CapacityWaiter?
+    fileprivate(set) unowned(unsafe) var previous: CapacityWaiter?
 
     var isSendWhenRoom: Bool { continuation != nil }
 
@@ -33,14 +33,14 @@ final class RoomWaiter: @unchecked Sendable {
 }
 
 /// Waiting senders in order of arrival. Doubly linked, so that a sender that gives up is removed at once.
-struct RoomWaiterList {
-    private var first: RoomWaiter?
-    private unowned(unsafe) var last: RoomWaiter?
+struct CapacityWaiterList {
+    private var first: CapacityWaiter?
+    private unowned(unsafe) var last: CapacityWaiter?
     private(set) var count = 0
     /// New signals wait behind this waiter. Invariant: no later waiter holds signals or has a running sender.
-    private(set) unowned(unsafe) var holderOfSignals: RoomWaiter?
+    private(set) unowned(unsafe) var holderOfSignals: CapacityWaiter?
 
-    mutating func append(_ waiter: RoomWaiter) {
+    mutating func append(_ waiter: CapacityWaiter) {
         waiter.isWaiting = true
         count += 1
         if waiter.isSenderRunning { holderOfSignals = waiter }
@@ -51,13 +51,13 @@ struct RoomWaiterList {
 
     mutating func holdSignalsBehindLast() { holderOfSignals = last }
 
-    mutating func popFirst() -> RoomWaiter? {
+    mutating func popFirst() -> CapacityWaiter? {
         guard let waiter = first else { return nil }
         _ = remove(waiter)
         return waiter
     }
 
-    mutating func remove(_ waiter: RoomWaiter) -> Bool {
+    mutating func remove(_ waiter: CapacityWaiter) -> Bool {
         guard waiter.isWaiting else { return false }
         waiter.isWaiting = false
         count -= 1

@@ -4,9 +4,9 @@ internal import Synchronization
 
 /// Travels with a forwarded message. Its sender waits until the ticket is released, however that happens.
 @usableFromInline
-final class RoomTicket: Sendable {
+final class CapacityTicket: Sendable {
     private let wait: AsyncStream<Never>.Continuation?
-    /// The room that `offer` has taken, instead of a sender that waits. See `ActorRef.checkOffers`.
+    /// The capacity that `offer` has taken, instead of a sender that waits. See `ActorRef.checkOffers`.
     let reservation: (any AnyObject & Sendable)?
 
     init(_ wait: AsyncStream<Never>.Continuation) {
@@ -28,7 +28,7 @@ protocol ForwardedMessage {
     /// Adds the ticket of `sendWhenRoom`, or a `wait`, which the supervisor puts into the envelope for the child.
     ///
     /// - Parameter message: an initialised value of this type, which only the caller uses.
-    static func attach(ticket: RoomTicket?, wait: HandlerWait?, to message: UnsafeMutableRawPointer)
+    static func attach(ticket: CapacityTicket?, wait: HandlerWait?, to message: UnsafeMutableRawPointer)
 }
 
 extension ActorCell {
@@ -44,10 +44,10 @@ extension ActorCell {
     ///
     /// A descendant of this actor gets no stream. It might wait for its own mailbox, or for this actor, which forwards
     /// nothing while it waits for its children to stop.
-    func attachRoomTicket(to message: NodePointer) -> AsyncStream<Never>? {
+    func attachCapacityTicket(to message: NodePointer) -> AsyncStream<Never>? {
         guard let kind = forwardedKind else { return nil }
         let (wait, end) = AsyncStream<Never>.makeStream()
-        kind.attach(ticket: RoomTicket(end), wait: nil, to: message.payload)
+        kind.attach(ticket: CapacityTicket(end), wait: nil, to: message.payload)
         var caller = HandlerTask.current?.actor
         while let cell = caller {
             if cell === self { return nil }

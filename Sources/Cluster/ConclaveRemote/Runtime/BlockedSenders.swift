@@ -64,7 +64,7 @@ struct WaitingLine {
 ///
 /// A waiting send first needs a credit, and waits in the line of its original. Then a sender waits in the line of
 /// whatever the session lacks. Only the first sender of a line is tried, so the work does not depend on how many wait.
-struct WaitingRoom {
+struct BlockedSenders {
     private var lines = Shortage.allCases.map { _ in WaitingLine() }
     private var lastNumber: UInt64 = 0
     private(set) var count = 0
