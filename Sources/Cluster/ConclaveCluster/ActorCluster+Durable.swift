@@ -95,7 +95,7 @@ extension ActorCluster {
     public func reference<Actor: DurableBehavior>(to type: Actor.Type) throws
         -> ActorRef<KeyedMessage<String, Actor.Message>>
     {
-        guard !standing.isStopped else { throw ClusterError.stopped }
+        guard !localStatus.isStopped else { throw ClusterError.stopped }
         let kind = try ClusterName(Actor.kind, as: "a kind")
         try (type as? any DurableAgentState.Type)?.checkFunctionNames()
         let errors = try registry.errors.adding(Actor.declaredErrors)

@@ -13,7 +13,7 @@ extension ActorCluster {
     ///
     /// - Throws: `ClusterError`, with `nameTaken` if this server uses the group with another type.
     public func group<Message: Codable & Sendable>(_ name: String, of type: Message.Type) throws -> Group<Message> {
-        guard !standing.isStopped else { throw ClusterError.stopped }
+        guard !localStatus.isStopped else { throw ClusterError.stopped }
         let name = try ClusterName(name)
         if let known = groups.table.withLock({ $0[name] as? TypedGroup<Message> }) { return known.group }
         guard let found = addGroup(name, of: type) else {

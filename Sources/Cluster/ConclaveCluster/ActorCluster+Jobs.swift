@@ -58,7 +58,7 @@ extension ActorCluster {
     ) throws {
         let name = try ClusterName(ofJob: kind.name)
         try options.check()
-        guard !standing.isStopped else { throw ClusterError.stopped }
+        guard !localStatus.isStopped else { throw ClusterError.stopped }
         let code = JobCode(
             kind,
             registry.options.witnessed(work, kind: kind.name),
@@ -76,9 +76,9 @@ extension ActorCluster {
         }
         // Spawned after the cluster's actors, so that a shutdown stops it first.
         let (supervisor, _) = try ActorOrigin.library.marking {
-            try system.spawnSupervisor { [local, standing, replica, registry, jobs] context in
+            try system.spawnSupervisor { [local, localStatus, replica, registry, jobs] context in
                 let runner = try context.spawn("job-runner") {
-                    JobRunner(name, options, code, local, standing, replica, registry, jobs)
+                    JobRunner(name, options, code, local, localStatus, replica, registry, jobs)
                 }
                 try context.spawn("job-drain", options: SpawnOptions(shutdown: .infinite)) {
                     StopStep(local: local) { _ in

@@ -36,7 +36,7 @@ extension ActorCluster {
         let reference = AnyReference(actor)
         func checkIsAlive(isRegistered: Bool = false) throws {
             guard ActorHandle(actor).isKnownToHaveEnded else { return }
-            guard !standing.isStopped else { throw ClusterError.stopped }
+            guard !localStatus.isStopped else { throw ClusterError.stopped }
             let text = "the actor for \(name) has ended, or has lost its lease. Register a new actor"
             var failure = ClusterError(.invalid, text)
             failure.mayFollowCommits = isRegistered
@@ -103,7 +103,7 @@ extension ActorCluster {
             guard case .bound(let binding) = try await query(.name(name.bytes), timeout: max(remaining, .zero)),
                 let address = RemoteAddress(stored: binding.address)
             else { throw ClusterError(.notFound, "no actor has the name \(name)") }
-            if standing.reaches(address.server, process: address.process) {
+            if localStatus.reaches(address.server, process: address.process) {
                 guard address.isMapped, binding.token != unknownToken else { return remote.resolve(address, of: type) }
                 switch await latestMapping(of: name, token: binding.token, at: address.server, within: remaining) {
                 case .success(let latest?): return remote.resolve(latest, of: type) ?? remote.resolve(address, of: type)

@@ -59,7 +59,7 @@ extension ActorCluster {
 
     private func route<Message: Codable & Sendable>(_ name: ClusterName, of type: Message.Type) throws -> Route<Message>
     {
-        guard !standing.isStopped else { throw ClusterError.stopped }
+        guard !localStatus.isStopped else { throw ClusterError.stopped }
         guard let route = try routers.withLock({ $0[name] }) ?? addRoute(name, of: type) else {
             throw ClusterError(.limit, "a cluster has at most \(ClusterState.singletonLimit) singletons")
         }

@@ -39,7 +39,7 @@ extension ActorCluster {
     private func holder(of binding: NameBinding, timeout: Duration) async -> Holder {
         guard let address = RemoteAddress(stored: binding.address),
             replica.view.content.ownership.membership(epoch: binding.epoch)?.phase != .suspended,
-            standing.reaches(address.server, process: address.process)
+            localStatus.reaches(address.server, process: address.process)
         else { return .unknown }
         do {
             let inbox = remote.inbox(at: address.server)

@@ -113,7 +113,7 @@ extension ActorCluster {
     private func batch(of kind: ClusterName, from start: Int) async throws -> SampleCheck.Batch {
         // A simulation has few keys, and should still put turns and faults between batches.
         let keys = registry.options.hasThreads ? 4096 : 256
-        while !standing.isStopped {
+        while !localStatus.isStopped {
             do {
                 return try await durableActors.read(.nanoseconds(local.times.lease)) {
                     SampleCheck.Batch(of: kind, from: start, keys: keys, in: $0)

@@ -31,7 +31,7 @@ public final class ActorCluster: Sendable {
     package var remote: RemoteNode { links.remote }
 
     var local: LocalServer { parts.local }
-    var standing: ServerStanding { parts.standing }
+    var localStatus: LocalStatus { parts.localStatus }
     var replica: LocalReplica { parts.replica }
     var links: PeerLinks { parts.links }
     var registry: KindRegistry { parts.registry }
@@ -124,7 +124,7 @@ public final class ActorCluster: Sendable {
     ///   time; `OutcomeUnknown`, after which it is safe to retry.
     public func add(_ server: NodeID, at address: String, timeout: Duration = .seconds(10)) async throws {
         let address = try HostAddress(ofServer: address)
-        guard !standing.isStopped else { throw ClusterError.stopped }
+        guard !localStatus.isStopped else { throw ClusterError.stopped }
         guard !local.runsAlone else { throw ClusterError.runsAlone }
         let startedAt = local.now
         var remaining: Duration { max(timeout - .nanoseconds(local.now - startedAt), .milliseconds(1)) }
@@ -136,13 +136,13 @@ public final class ActorCluster: Sendable {
         } catch let refusal as ChangeRefused where refusal.reason == .alreadyMember {
             // The query brings this server's list of members up to date. Without it, the list cannot prove a conflict.
             do { _ = try await client.query(.membership(server), timeout: remaining) } catch {
-                guard knows(server, at: address), !Task.isCancelled, !standing.isStopped else { throw error }
+                guard knows(server, at: address), !Task.isCancelled, !localStatus.isStopped else { throw error }
             }
             guard knows(server, at: address) else { throw refusal }
         } catch let error where error is NotDone || error is OutcomeUnknown {
             // A vote proves that the addition was committed.
             let isVoter = replica.raft.status.current.voters.contains(server)
-            guard isVoter, knows(server, at: address), !Task.isCancelled, !standing.isStopped else { throw error }
+            guard isVoter, knows(server, at: address), !Task.isCancelled, !localStatus.isStopped else { throw error }
         }
     }
 
@@ -182,7 +182,7 @@ public final class ActorCluster: Sendable {
             guard raft.learners.contains(where: { ownership.membership(of: $0)?.phase != .active }) else {
                 throw ClusterError(.invalid, "the only server that may vote cannot be removed. Stop it instead")
             }
-            guard !standing.isStopped else { throw ClusterError.stopped }
+            guard !localStatus.isStopped else { throw ClusterError.stopped }
             guard .nanoseconds(local.now - startedAt) < timeout else {
                 throw ClusterError(.timeout, "no active server can take over this server's vote. Start one first")
             }
@@ -222,7 +222,7 @@ public final class ActorCluster: Sendable {
         let reason = try await actors.supervisor.terminated()
         // Raft stops last.
         _ = try await replica.raft.node.terminated()
-        if let failure = standing.shared.withLock({ $0.failure }) { return failure }
+        if let failure = localStatus.shared.withLock({ $0.failure }) { return failure }
         return if case .noProcess = reason { .shutdown } else { reason }
     }
 
@@ -242,7 +242,7 @@ public final class ActorCluster: Sendable {
     }
 
     func query(_ query: ClusterQuery, timeout: Duration) async throws -> ClusterAnswer {
-        guard !standing.isStopped else { throw ClusterError.stopped }
+        guard !localStatus.isStopped else { throw ClusterError.stopped }
         do {
             return try await client.query(query, timeout: timeout)
         } catch {
@@ -250,5 +250,5 @@ public final class ActorCluster: Sendable {
         }
     }
 
-    func callError(timedOut: Bool) -> any Error { standing.callError(timedOut: timedOut) }
+    func callError(timedOut: Bool) -> any Error { localStatus.callError(timedOut: timedOut) }
 }

@@ -144,7 +144,7 @@ public struct ActorClusterOptions: Sendable {
     package var durable = DurableOptions()
     /// See `RaftStorage.restoreTime`.
     var restoreTime: Microseconds?
-    /// See `ServerStanding.leaseTime`. Nil in a simulation, whose machines never sleep.
+    /// See `LocalStatus.leaseTime`. Nil in a simulation, whose machines never sleep.
     var leaseClock: (@Sendable () -> Nanoseconds)?
     /// Nil without sockets.
     var refusals: RefusalLog?

@@ -19,13 +19,13 @@ struct ClusterActors: Sendable {
             // Not for their children, which run the program's singletons and durable actors.
             options.standby = .actor
             let names = try context.spawn("names", options: options) {
-                NameKeeper(parts.local, parts.standing, parts.replica, parts.mappedNames)
+                NameKeeper(parts.local, parts.localStatus, parts.replica, parts.mappedNames)
             }
             let groups = try context.spawn("groups", options: options) {
                 GroupKeeper(parts.local, parts.links, parts.groups)
             }
             let membershipActor = try context.spawn("steward", options: options) {
-                MembershipActor(parts.local, parts.standing, parts.replica, parts.links, names: names)
+                MembershipActor(parts.local, parts.localStatus, parts.replica, parts.links, names: names)
             }
             let inbox = try context.spawn("inbox", options: options) {
                 PeerInbox(parts: parts, groups: groups, membershipActor: membershipActor)

@@ -7,7 +7,7 @@ import RaftCore
 /// All that the actors of one server share. The code that starts an actor passes it only the parts that it needs.
 final class ClusterParts: Sendable {
     let local: LocalServer
-    let standing: ServerStanding
+    let localStatus: LocalStatus
     let replica: LocalReplica
     let links: PeerLinks
     let registry: KindRegistry
@@ -35,7 +35,7 @@ final class ClusterParts: Sendable {
             unconfirmedFounders: options.unconfirmedFounders,
             in: system
         )
-        standing = ServerStanding(local, leaseClock: options.leaseClock)
+        localStatus = LocalStatus(local, leaseClock: options.leaseClock)
         replica = LocalReplica(
             local,
             server,
@@ -45,8 +45,8 @@ final class ClusterParts: Sendable {
         )
         links = try PeerLinks(local, options.remote, transport, refusals: options.refusals)
         registry = KindRegistry(local, replicaView, durable, options.requestRetention, options.remote.errors)
-        coders = IsolatedCoders(local, standing, hasThreads: durable.hasThreads)
-        access = ReadAccess(local, standing, replica, registry, coders)
+        coders = IsolatedCoders(local, localStatus, hasThreads: durable.hasThreads)
+        access = ReadAccess(local, localStatus, replica, registry, coders)
         jobs = JobRegistry(process: process)
         if !runsAlone { server.announceCommits(at: replicaView.work) }
     }
@@ -64,11 +64,11 @@ final class ClusterParts: Sendable {
         let counters = registry.counters.withLock { $0 }
         return ClusterStatus(
             id: local.id,
-            hasMajority: standing.hasMajority,
+            hasMajority: localStatus.hasMajority,
             catchUp: replica.raft.status.current.catchUp,
             leader: replica.raft.status.current.leader,
             snapshotFailure: replica.raft.status.current.snapshotFailure,
-            members: replica.members(standing, links),
+            members: replica.members(localStatus, links),
             encryption: replica.raft.status.current.encryption,
             refusals: links.refusals?.recent.map { ClusterStatus.Refusal($0.entry, age: $0.age) } ?? [],
             singletons: singletons.map { entry($0.key, $0.value.owner, $0.value.token) },

@@ -19,7 +19,7 @@ struct DurableActors: Sendable {
         let makeOwner: @Sendable () -> DurableOwner = {
             DurableOwner(
                 parts.local,
-                parts.standing,
+                parts.localStatus,
                 parts.replica,
                 parts.links,
                 parts.registry,
@@ -36,7 +36,7 @@ struct DurableActors: Sendable {
         let router = try context.spawn("durable-router", options: options) {
             DurableRouter(
                 parts.local,
-                parts.standing,
+                parts.localStatus,
                 parts.replica,
                 parts.links,
                 parts.registry,

@@ -19,7 +19,7 @@ public struct DurableAgent<State: DurableAgentState>: Sendable {
     private let agents: DurableRef<State>
 
     fileprivate init(key: String, in cluster: ActorCluster, hosts: Bool) throws {
-        guard !cluster.standing.isStopped else { throw ClusterError.stopped }
+        guard !cluster.localStatus.isStopped else { throw ClusterError.stopped }
         actor = try ActorKey(kind: State.kind, key: key)
         let kind = actor.kind
         self.key = key

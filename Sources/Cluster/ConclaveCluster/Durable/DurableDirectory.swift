@@ -185,14 +185,14 @@ public struct DurableDirectory: Sendable {
             result.value.withLock { $0 = value }
         }
         _ = try? await client.query(.durable(query), timeout: timeout)
-        guard let value = result.value.withLock({ $0.take() }) else { throw access.standing.callError(timedOut: true) }
+        guard let value = result.value.withLock({ $0.take() }) else { throw access.localStatus.callError(timedOut: true) }
         return value
     }
 
     @discardableResult
     private func submit(_ command: DurableCommand, _ timeout: Duration) async throws -> ClusterAnswer {
         do { return try await client.submit(command.encoded, timeout: timeout) } catch {
-            throw access.standing.callError(timedOut: true)
+            throw access.localStatus.callError(timedOut: true)
         }
     }
 }

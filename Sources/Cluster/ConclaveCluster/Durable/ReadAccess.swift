@@ -3,7 +3,7 @@ import Synchronization
 /// What a read of stored states needs. It is one object, so that a `DurableDirectory` is cheap to copy.
 final class ReadAccess: Sendable {
     let local: LocalServer
-    let standing: ServerStanding
+    let localStatus: LocalStatus
     let replica: LocalReplica
     let registry: KindRegistry
     let coders: IsolatedCoders
@@ -12,13 +12,13 @@ final class ReadAccess: Sendable {
 
     init(
         _ local: LocalServer,
-        _ standing: ServerStanding,
+        _ localStatus: LocalStatus,
         _ replica: LocalReplica,
         _ registry: KindRegistry,
         _ coders: IsolatedCoders
     ) {
         self.local = local
-        self.standing = standing
+        self.localStatus = localStatus
         self.replica = replica
         self.registry = registry
         self.coders = coders

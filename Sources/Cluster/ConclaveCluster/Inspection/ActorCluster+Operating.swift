@@ -41,6 +41,6 @@ extension ActorCluster {
 
     /// Whether this server reaches a majority, and may own names and keys.
     package var isServing: Bool {
-        standing.hasMajority && replica.members(standing, links).contains { $0.id == id && $0.isActive }
+        localStatus.hasMajority && replica.members(localStatus, links).contains { $0.id == id && $0.isActive }
     }
 }

@@ -9,7 +9,7 @@ struct ClusterLog {
     private static let trafficIntervalNanoseconds: Nanoseconds = 60_000_000_000
 
     private let local: LocalServer
-    private let standing: ServerStanding
+    private let localStatus: LocalStatus
     private let replica: LocalReplica
     private let links: PeerLinks
     private let startedAt: Nanoseconds
@@ -26,9 +26,9 @@ struct ClusterLog {
     private var missing = MissingConnections()
     private var joinWarnings = WarningLimit()
 
-    init(_ local: LocalServer, _ standing: ServerStanding, _ replica: LocalReplica, _ links: PeerLinks) {
+    init(_ local: LocalServer, _ localStatus: LocalStatus, _ replica: LocalReplica, _ links: PeerLinks) {
         self.local = local
-        self.standing = standing
+        self.localStatus = localStatus
         self.replica = replica
         self.links = links
         startedAt = local.now
@@ -55,7 +55,7 @@ struct ClusterLog {
         if exchange(&voters, with: raft.voters) != raft.voters {
             local.log(.info, "the voters are \(voters.map(\.description).joined(separator: ", "))")
         }
-        if hasMajority != false, now >= startedAt + local.times.lease, !standing.hasMajority {
+        if hasMajority != false, now >= startedAt + local.times.lease, !localStatus.hasMajority {
             hasMajority = false
             local.log(.warning, "no majority answers. References and groups still work; names and singletons do not")
         }
@@ -63,7 +63,7 @@ struct ClusterLog {
         reviewSizes()
         guard now >= trafficDueAt else { return }
         trafficDueAt = now + Self.trafficIntervalNanoseconds
-        for member in replica.members(standing, links) {
+        for member in replica.members(localStatus, links) {
             let count = member.messagesSent + member.messagesReceived
             guard reportedMessages.updateValue(count, forKey: member.id) ?? 0 != count else { continue }
             local.log(.info, "traffic with \(member.id): \(member.traffic)", ["peer": "\(member.id)"])
@@ -77,14 +77,14 @@ struct ClusterLog {
     /// Stays silent while the replica may be replaying old entries.
     private mutating func reviewSizes() {
         let revision = replica.view.sizes.revision
-        guard revision != reviewedRevision || replica.view.sizes.hasDue, standing.hasMajority else { return }
+        guard revision != reviewedRevision || replica.view.sizes.hasDue, localStatus.hasMajority else { return }
         reviewedRevision = revision
         replica.reviewSizes()
     }
 
     private mutating func warnOfMissingConnections(_ raft: RaftStatus, at now: Nanoseconds) {
-        let active = standing.hasMajority ? ownership.memberships.filter { $0.phase == .active } : []
-        let unreached = active.filter { $0.server != local.id && !standing.reaches($0.server, process: $0.process) }
+        let active = localStatus.hasMajority ? ownership.memberships.filter { $0.phase == .active } : []
+        let unreached = active.filter { $0.server != local.id && !localStatus.reaches($0.server, process: $0.process) }
         for server in missing.overdue(among: unreached.map(\.server), at: now) {
             guard let address = raft.configuration.records.first(where: { $0.id == server })?.clientAddress else {
                 continue
@@ -98,7 +98,7 @@ struct ClusterLog {
 
     /// Logs what has changed. Stays silent while the replica may be replaying old entries.
     mutating func follow(_ new: Ownership, at now: Nanoseconds) {
-        guard standing.hasMajority else { return }
+        guard localStatus.hasMajority else { return }
         if exchange(&hasMajority, with: true) != true { local.log(.info, "a majority answers") }
         guard new != ownership else { return }
         let old = exchange(&ownership, with: new)
@@ -151,7 +151,7 @@ struct ClusterLog {
             let isExpected =
                 reason == .stopped || replica.view.content.ownership.membership(of: server)?.phase != .active
             let traffic =
-                replica.members(standing, links).first { $0.id == server }.map { ". Traffic: \($0.traffic)" } ?? ""
+                replica.members(localStatus, links).first { $0.id == server }.map { ". Traffic: \($0.traffic)" } ?? ""
             let text = "actors no longer reach \(server): \(reason)\(traffic)"
             local.log(isExpected ? .info : .warning, text, ["peer": "\(server)"])
         }

@@ -36,7 +36,7 @@ struct MembershipActor: Behavior {
     }
 
     private let local: LocalServer
-    private let standing: ServerStanding
+    private let localStatus: LocalStatus
     private let replica: LocalReplica
     private let links: PeerLinks
     private let names: ActorRef<NameKeeper.Message>
@@ -71,22 +71,22 @@ struct MembershipActor: Behavior {
 
     init(
         _ local: LocalServer,
-        _ standing: ServerStanding,
+        _ localStatus: LocalStatus,
         _ replica: LocalReplica,
         _ links: PeerLinks,
         names: ActorRef<NameKeeper.Message>
     ) {
         self.local = local
-        self.standing = standing
+        self.localStatus = localStatus
         self.replica = replica
         self.links = links
-        ticker = Ticker(local, standing, replica, sending: .tick)
+        ticker = Ticker(local, localStatus, replica, sending: .tick)
         self.names = names
-        basis = standing.shared.withLock { $0.lease.basis }
-        singletons = Singletons(local, standing, links)
+        basis = localStatus.shared.withLock { $0.lease.basis }
+        singletons = Singletons(local, localStatus, links)
         watch = LeaderWatch(id: local.id, times: local.times)
         voters = VoterPlan(leader: local.id, times: local.times)
-        log = ClusterLog(local, standing, replica, links)
+        log = ClusterLog(local, localStatus, replica, links)
         raft = replica.raft.status.current
     }
 
@@ -166,7 +166,7 @@ struct MembershipActor: Behavior {
 
     func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
         ticker.stop(context)
-        standing.shared.withLock {
+        localStatus.shared.withLock {
             $0.isStopped = true
             $0.lease.end(through: .max)
         }
@@ -176,7 +176,7 @@ struct MembershipActor: Behavior {
 
     private func fail(_ reason: ExitReason) throws {
         let error = ClusterError(.stopped, "Raft has stopped (\(reason)). Restart the program")
-        standing.shared.withLock { $0.failure = .failed(error) }
+        localStatus.shared.withLock { $0.failure = .failed(error) }
         singletons.killInstances()
         local.system.serverFailed(error)
         throw error
@@ -192,7 +192,7 @@ struct MembershipActor: Behavior {
         if lease.epoch == nil || now >= renewsAt { renew(at: now, context) }
         log.tick(raft, at: now)
         // Each renewal proves that the replica is current. Without them, a watch would be silent and out of date.
-        if !standing.hasMajority, now >= basis.expiry(of: local.times.lease, from: 0) {
+        if !localStatus.hasMajority, now >= basis.expiry(of: local.times.lease, from: 0) {
             replica.view.watches.fail(openedBy: now - local.times.lease, with: .noMajority)
             replica.view.changeWaits.fail(begunBy: now - local.times.lease, with: .noMajority)
         }
@@ -248,7 +248,7 @@ struct MembershipActor: Behavior {
         let myself = context.myself
         // Half a tick early, so that a tick that comes early does not skip the renewal.
         renewsAt = basis.expiry(of: local.times.renewal - local.times.tick / 2, from: now)
-        let askedAt = standing.leaseTime
+        let askedAt = localStatus.leaseTime
         replica.raft.read(
             QueryCompletion<ClusterMachine>(renewingLease: .membership(local.id)) {
                 if case .success(let answer) = $0 { myself.send(.renewed(answer, askedAt: askedAt)) }
@@ -258,8 +258,8 @@ struct MembershipActor: Behavior {
 
     private mutating func renewed(_ answer: ClusterAnswer, askedAt: Nanoseconds, now: Nanoseconds) {
         if let leader = raft.leader { watch.heard(from: leader, at: now) }
-        let time = standing.leaseTime
-        standing.shared.withLock {
+        let time = localStatus.leaseTime
+        localStatus.shared.withLock {
             $0.lease.confirm(askedAt: askedAt, for: local.times.lease)
             if case .membership(let membership) = answer { $0.lease.renew(membership, askedAt: askedAt, now: time) }
         }
@@ -271,8 +271,8 @@ struct MembershipActor: Behavior {
         _ context: borrowing Context<Message>
     ) {
         let own = own?.process == local.process ? own : nil
-        let time = standing.leaseTime
-        let (epoch, current) = standing.shared.withLock { shared in
+        let time = localStatus.leaseTime
+        let (epoch, current) = localStatus.shared.withLock { shared in
             if let own, own.phase == .suspended { shared.lease.end(through: own.epoch) }
             return (shared.lease.epoch(at: time), shared.lease)
         }
@@ -293,7 +293,7 @@ struct MembershipActor: Behavior {
 
     /// The suspended epochs whose eviction need not wait.
     private func supersededEpochs(in ownership: Ownership) -> [UInt64] {
-        let lease = standing.shared.withLock { $0.lease }
+        let lease = localStatus.shared.withLock { $0.lease }
         return ownership.memberships.filter { $0.phase == .suspended && lease.supersedes($0, on: local.id) }.map(
             \.epoch
         )
@@ -301,7 +301,7 @@ struct MembershipActor: Behavior {
 
     /// A join needs an answered query. This sends one as soon as there is a leader.
     private mutating func hurryJoin(at now: Nanoseconds, _ context: borrowing Context<Message>) {
-        guard raft.leader != nil, raft.term > hurriedTerm, !standing.hasMajority else { return }
+        guard raft.leader != nil, raft.term > hurriedTerm, !localStatus.hasMajority else { return }
         hurriedTerm = raft.term
         renew(at: now, context)
     }
@@ -312,7 +312,7 @@ struct MembershipActor: Behavior {
         guard let own else {
             guard stop == nil, raft.standing == .voter || raft.standing == .learner else { return nil }
             // An answered query proves that the replica has caught up. Until then, this server could not run its keys.
-            guard standing.hasMajority else { return nil }
+            guard localStatus.hasMajority else { return nil }
             // `mayVote` has no fallback: a leader of release 0.2.0 promotes every learner that has a membership.
             return .join(local.id, process: local.process, leaseNanoseconds: local.times.lease, mayVote: local.mayVote)
         }
@@ -342,7 +342,7 @@ struct MembershipActor: Behavior {
             case .associated(let server, let process): (server, process)
             case .lost(let server, _): (server, nil)
             }
-        standing.shared.withLock { $0.peers[server] = process }
+        localStatus.shared.withLock { $0.peers[server] = process }
         singletons.associationChanged(with: server, context)
         drainedFor[server] = nil
         log.note(event)
@@ -353,7 +353,7 @@ struct MembershipActor: Behavior {
     /// Does not wait for singletons that will get no owner.
     private func flush(_ reply: Reply<Void>) {
         let placed = replica.view.content.ownership.singletons
-        let hasMajority = standing.hasMajority
+        let hasMajority = localStatus.hasMajority
         singletons.keepBehindMail(MailMarker { reply() }) { hasMajority && (stop == nil || placed[$0]?.owner != nil) }
     }
 
@@ -361,7 +361,7 @@ struct MembershipActor: Behavior {
     private mutating func reportDrained(_ ownership: Ownership) {
         for membership in ownership.memberships
         where membership.phase == .retiring && drainedFor[membership.server] != membership.epoch {
-            guard !singletons.isDraining, standing.reaches(membership.server, process: membership.process) else {
+            guard !singletons.isDraining, localStatus.reaches(membership.server, process: membership.process) else {
                 continue
             }
             // It could overtake a message that travels in pieces. Such a message alone would exceed this size.
@@ -384,7 +384,7 @@ struct MembershipActor: Behavior {
     ) {
         let own = ownership.memberships.first { $0.server == local.id && $0.process == local.process }
         let senders = ownership.memberships.filter {
-            $0.phase != .suspended && standing.reaches($0.server, process: $0.process)
+            $0.phase != .suspended && localStatus.reaches($0.server, process: $0.process)
         }
         let hasSuccessor = ownership.memberships.contains {
             $0.server != local.id && $0.phase == .active && raft.voters.contains($0.server)
@@ -402,7 +402,7 @@ struct MembershipActor: Behavior {
             case .draining: break
             case .stoppingSingletons: singletons.stopInstances()
             case .leaving:
-                standing.shared.withLock { $0.lease.surrender() }
+                localStatus.shared.withLock { $0.lease.surrender() }
                 followLease(own, at: now, context)
             case .passingLeadership:
                 let myself = context.myself

@@ -46,7 +46,7 @@ struct NameKeeper: Behavior {
     private typealias Applicant = (address: StoredAddress, reference: AnyReference)
 
     private let local: LocalServer
-    private let standing: ServerStanding
+    private let localStatus: LocalStatus
     private let replica: LocalReplica
     private let mappedNames: MappedNames
     private var claims = NameClaims()
@@ -58,9 +58,9 @@ struct NameKeeper: Behavior {
     private var report: (lastEnded: UInt64, send: @Sendable (UInt64) -> Void)?
     private var isRetryDue = false
 
-    init(_ local: LocalServer, _ standing: ServerStanding, _ replica: LocalReplica, _ mappedNames: MappedNames) {
+    init(_ local: LocalServer, _ localStatus: LocalStatus, _ replica: LocalReplica, _ mappedNames: MappedNames) {
         self.local = local
-        self.standing = standing
+        self.localStatus = localStatus
         self.replica = replica
         self.mappedNames = mappedNames
     }
@@ -104,7 +104,7 @@ struct NameKeeper: Behavior {
     }
 
     private mutating func followLease(_ context: borrowing Context<Message>) {
-        let epoch = standing.epoch
+        let epoch = localStatus.epoch
         guard epoch != claims.epoch else { return }
         endHolders(context)
         perform(claims.setEpoch(epoch), context)
@@ -112,8 +112,8 @@ struct NameKeeper: Behavior {
 
     /// After a surrender, the actors may stop by themselves for as long as their names are safe.
     private mutating func endHolders(_ context: borrowing Context<Message>) {
-        let until = standing.shared.withLock { $0.lease.surrenderedUntil }
-        let now = standing.leaseTime
+        let until = localStatus.shared.withLock { $0.lease.surrenderedUntil }
+        let now = localStatus.leaseTime
         let myself = context.myself
         guard until > now else {
             for (_, actor) in takeHolders() { actor.kill() }
@@ -141,8 +141,8 @@ struct NameKeeper: Behavior {
         for step in steps {
             switch step {
             case .propose(let ticket, let command):
-                let completion = CommandCompletion<ClusterMachine> { [standing] in
-                    if !standing.isStopped { myself.send(.answered(ticket: ticket, $0)) }
+                let completion = CommandCompletion<ClusterMachine> { [localStatus] in
+                    if !localStatus.isStopped { myself.send(.answered(ticket: ticket, $0)) }
                 }
                 replica.raft.propose(command.encoded, completion)
             case .grant(let request, let name, let token):

@@ -11,12 +11,12 @@ final class IsolatedCoders: Sendable {
     let trappedStates = Guarded<[ClusterName: [StoredState]]>([:])
     private let calls = CoderCalls()
     private let local: LocalServer
-    private let standing: ServerStanding
+    private let localStatus: LocalStatus
     private let hasThreads: Bool
 
-    init(_ local: LocalServer, _ standing: ServerStanding, hasThreads: Bool) {
+    init(_ local: LocalServer, _ localStatus: LocalStatus, hasThreads: Bool) {
         self.local = local
-        self.standing = standing
+        self.localStatus = localStatus
         self.hasThreads = hasThreads
     }
 
@@ -51,7 +51,7 @@ final class IsolatedCoders: Sendable {
         } catch AskError.timeout {
             throw ClusterError(.timeout, "the program's Codable code has not returned in time. Try again")
         } catch {
-            throw standing.callError(timedOut: false)
+            throw localStatus.callError(timedOut: false)
         }
         return try result.get()
     }

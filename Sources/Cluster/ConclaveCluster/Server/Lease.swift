@@ -1,7 +1,7 @@
 import ConclaveClusterState
 import RaftCore
 
-/// This process's right to run named actors and singletons. A pure value; times are `ServerStanding.leaseTime`.
+/// This process's right to run named actors and singletons. A pure value; times are `LocalStatus.leaseTime`.
 ///
 /// A renewal is a linearizable query that finds the membership unsuspended. So it began before any suspension was
 /// committed, and the lease ends at most one length after that commit. `LeaderWatch` waits longer before it evicts.

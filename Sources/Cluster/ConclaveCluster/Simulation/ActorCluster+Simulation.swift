@@ -37,9 +37,9 @@ extension ActorCluster {
         if table.map.version.hasUpkeep { times += [table.reviewsJobsAt(ownership), table.upkeepAt].compactMap { $0 } }
         let now = replica.view.logTime
         let areConnected = ownership.memberships.allSatisfy {
-            $0.phase == .active && standing.reaches($0.server, process: $0.process)
+            $0.phase == .active && localStatus.reaches($0.server, process: $0.process)
         }
-        let isMember = standing.hasMajority && ownership.membership(of: local.own) != nil
+        let isMember = localStatus.hasMajority && ownership.membership(of: local.own) != nil
         return Agenda(
             runsAttempt: isMember && table.jobs.kinds.values.contains { $0.claims[local.own] != nil },
             isSettled: isMember && areConnected && times.allSatisfy { $0 > now },

@@ -27,14 +27,14 @@ struct Singletons {
     }
 
     private let local: LocalServer
-    private let standing: ServerStanding
+    private let localStatus: LocalStatus
     private let links: PeerLinks
     /// In the order of their first use.
     private var slots: [Slot] = []
 
-    init(_ local: LocalServer, _ standing: ServerStanding, _ links: PeerLinks) {
+    init(_ local: LocalServer, _ localStatus: LocalStatus, _ links: PeerLinks) {
         self.local = local
-        self.standing = standing
+        self.localStatus = localStatus
         self.links = links
     }
 
@@ -88,7 +88,7 @@ struct Singletons {
             let name = slots[index].name
             guard isCurrent, let placement = ownership.singletons[name], !placement.address.isEmpty,
                 let owner = ownership.membership(epoch: placement.owner), owner.phase == .active,
-                standing.reaches(owner.server, process: owner.process)
+                localStatus.reaches(owner.server, process: owner.process)
             else {
                 pauseRoute(index, context)
                 continue

@@ -8,7 +8,7 @@ import ConclaveClusterState
 /// its own ticks: see `wakeSleepers`.
 struct Ticker<Message: Sendable> {
     private let local: LocalServer
-    private let standing: ServerStanding
+    private let localStatus: LocalStatus
     private let replica: LocalReplica
     private let tick: Message
     private var timer: ActorTimer?
@@ -20,9 +20,9 @@ struct Ticker<Message: Sendable> {
     /// Whether this batch has a tick, the replica has not changed since the tick before it, and the server is steady.
     private(set) var maySleep = false
 
-    init(_ local: LocalServer, _ standing: ServerStanding, _ replica: LocalReplica, sending tick: Message) {
+    init(_ local: LocalServer, _ localStatus: LocalStatus, _ replica: LocalReplica, sending tick: Message) {
         self.local = local
-        self.standing = standing
+        self.localStatus = localStatus
         self.replica = replica
         self.tick = tick
         countedUntil = local.now
@@ -68,7 +68,7 @@ struct Ticker<Message: Sendable> {
     private static var clockCheckInterval: Microseconds { 5_000_000 }
 
     /// Whether the server has a lease, and knows of no step of the clocks that the log lacks.
-    private var isSteady: Bool { standing.epoch != nil && replica.view.steadyClock.isSettled }
+    private var isSteady: Bool { localStatus.epoch != nil && replica.view.steadyClock.isSettled }
 
     /// In a cluster, one actor calls this at each tick. It wakes the actors that need their own ticks again.
     func wakeSleepers() {

@@ -127,7 +127,7 @@ extension SystemSnapshot {
 }
 
 extension LocalReplica {
-    func members(_ standing: ServerStanding, _ links: PeerLinks) -> [ClusterStatus.Member] {
+    func members(_ localStatus: LocalStatus, _ links: PeerLinks) -> [ClusterStatus.Member] {
         let raft = raft.status.current
         let configuration = raft.configuration
         let ownership = view.content.ownership
@@ -139,7 +139,7 @@ extension LocalReplica {
                 id: member,
                 isVoter: configuration.isVoter(member),
                 isActive: ownership.membership(of: member)?.phase == .active
-                    && (member != local.id || standing.epoch != nil),
+                    && (member != local.id || localStatus.epoch != nil),
                 isConnected: member == local.id || traffic.process != nil,
                 isEncrypted: member == local.id ? raft.encryption != .off : isEncrypted,
                 messagesSent: traffic.messagesSent,

@@ -252,6 +252,6 @@ private struct AlarmClock: DurableBehavior {
         try world.servers.crashFirst(andRunAlone: runsAlone)
         try world.register("a", on: n1)
         time.value = 60_000_000_000
-        #expect(try (world.cluster(n1).standing.epoch != nil) == runsAlone)
+        #expect(try (world.cluster(n1).localStatus.epoch != nil) == runsAlone)
     }
 }

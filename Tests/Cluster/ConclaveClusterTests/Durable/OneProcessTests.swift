@@ -167,7 +167,7 @@ import Testing
         try FileManager.default.removeItem(atPath: directory)
         while (try? await add(1, on: cluster)) != nil {}
         _ = try? await named.terminated()
-        #expect(cluster.standing.epoch == nil)
+        #expect(cluster.localStatus.epoch == nil)
         #expect(system.serverFailure is ClusterError)
         snapshot.signal()
         await system.shutdown()

@@ -68,7 +68,7 @@ private struct Office: Sendable {
     /// What an election, a lost lease or a lost connection would change.
     var standing: [String] {
         servers.servers.compactMap(servers.cluster).map {
-            "\($0.replica.raft.status.current.term) \($0.standing.epoch ?? 0) \($0.status.singletons)"
+            "\($0.replica.raft.status.current.term) \($0.localStatus.epoch ?? 0) \($0.status.singletons)"
                 + "\($0.status.members.map(\.isConnected)) \($0.replica.view.clock.problem ?? "")"
         }
     }

@@ -71,9 +71,9 @@ extension BasketSuites {
             try #require(try world.record().isSurveyOpen)
             // Prolongs the moment of a stop in which Raft still accepts commands.
             let server = try world.cluster()
-            server.standing.shared.withLock { $0.isStopped = true }
+            server.localStatus.shared.withLock { $0.isStopped = true }
             try world.simulation.advance(by: .seconds(1))
-            server.standing.shared.withLock { $0.isStopped = false }
+            server.localStatus.shared.withLock { $0.isStopped = false }
             #expect(try world.record().isSurveyOpen)
             try world.deploy(Remarked.self)
             try world.visit("today", as: Remarked.self)

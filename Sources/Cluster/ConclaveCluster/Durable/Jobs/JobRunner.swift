@@ -31,7 +31,7 @@ struct JobRunner: Behavior {
     }
 
     let local: LocalServer
-    let standing: ServerStanding
+    let localStatus: LocalStatus
     let replica: LocalReplica
     let registry: KindRegistry
     let jobs: JobRegistry
@@ -52,7 +52,7 @@ struct JobRunner: Behavior {
         _ options: JobOptions,
         _ code: JobCode,
         _ local: LocalServer,
-        _ standing: ServerStanding,
+        _ localStatus: LocalStatus,
         _ replica: LocalReplica,
         _ registry: KindRegistry,
         _ jobs: JobRegistry
@@ -60,12 +60,12 @@ struct JobRunner: Behavior {
         self.kind = kind
         self.code = code
         self.local = local
-        self.standing = standing
+        self.localStatus = localStatus
         self.replica = replica
         self.registry = registry
         self.jobs = jobs
         core = JobRunnerCore(kind, options, local.own, local.times)
-        ticker = Ticker(local, standing, replica, sending: .tick)
+        ticker = Ticker(local, localStatus, replica, sending: .tick)
         log = JobLog(kind, local, registry)
     }
 
@@ -125,7 +125,7 @@ struct JobRunner: Behavior {
         performEffects(context)
         let sleeps = ticker.maySleep && core.isIdle
         ticker.batchEnded(rest: sleeps ? Rest(logTime: core.outbox.claimsAt) : nil, context)
-        if drained != nil, core.isDrained(at: now, hasMajority: standing.hasMajority) { drained.take()?() }
+        if drained != nil, core.isDrained(at: now, hasMajority: localStatus.hasMajority) { drained.take()?() }
     }
 
     func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
@@ -147,8 +147,8 @@ struct JobRunner: Behavior {
     }
 
     private mutating func readLease() {
-        let now = standing.leaseTime
-        let (isHeld, deadline) = standing.shared.withLock { ($0.lease.epoch(at: now) != nil, $0.lease.latestDeadline) }
+        let now = localStatus.leaseTime
+        let (isHeld, deadline) = localStatus.shared.withLock { ($0.lease.epoch(at: now) != nil, $0.lease.latestDeadline) }
         // The grace of a stall counts from the last renewal, which this actor may have missed in its sleep.
         if ticker.isAsleep { core.followLease(until: deadline, at: now) }
         core.followLease(until: isHeld ? deadline : nil, at: now)
@@ -158,7 +158,7 @@ struct JobRunner: Behavior {
         let now = local.now
         let half = local.system.shutdownPlan?.deadline.map { Nanoseconds(count: $0).since(now) / 2 } ?? .max
         // A server that has failed can commit no result.
-        core.stop(within: standing.isStopped ? 0 : half, at: now)
+        core.stop(within: localStatus.isStopped ? 0 : half, at: now)
     }
 
     // MARK: Effects

@@ -12,7 +12,7 @@ struct Backlogs {
     }
 
     private let local: LocalServer
-    private let standing: ServerStanding
+    private let localStatus: LocalStatus
     private let replica: LocalReplica
     private var countsAt: Nanoseconds = 0
     private var countedRevision = 0
@@ -21,9 +21,9 @@ struct Backlogs {
     private var warnings: [ClusterName: WarningLimit] = [:]
     private var unhosted: UnhostedKinds
 
-    init(_ local: LocalServer, _ standing: ServerStanding, _ replica: LocalReplica) {
+    init(_ local: LocalServer, _ localStatus: LocalStatus, _ replica: LocalReplica) {
         self.local = local
-        self.standing = standing
+        self.localStatus = localStatus
         self.replica = replica
         unhosted = UnhostedKinds(local)
     }
@@ -31,7 +31,7 @@ struct Backlogs {
     mutating func follow(_ content: ReplicaView.Content, _ owner: ActorRef<DurableOwner.Message>) {
         guard content.ownership.membership(of: local.own)?.phase == .active else { return }
         let now = local.now
-        guard now >= countsAt, standing.hasMajority else { return }
+        guard now >= countsAt, localStatus.hasMajority else { return }
         countsAt = now + local.times.backlogCount
         countedRevision = content.revision
         replica.read(

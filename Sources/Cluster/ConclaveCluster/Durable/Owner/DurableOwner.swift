@@ -39,7 +39,7 @@ struct DurableOwner: Behavior {
     }
 
     let local: LocalServer
-    let standing: ServerStanding
+    let localStatus: LocalStatus
     let replica: LocalReplica
     var core: OwnerCore
     /// The last reading of the clocks. Messages that may come once for each call do not renew it.
@@ -57,21 +57,21 @@ struct DurableOwner: Behavior {
 
     init(
         _ local: LocalServer,
-        _ standing: ServerStanding,
+        _ localStatus: LocalStatus,
         _ replica: LocalReplica,
         _ links: PeerLinks,
         _ registry: KindRegistry,
         noticeSender: ActorRef<Notice>
     ) {
         self.local = local
-        self.standing = standing
+        self.localStatus = localStatus
         self.replica = replica
         core = OwnerCore(registry.ownerSettings(on: local))
         runners = TurnRunners(local, registry.options)
         releaser = TurnReleaser(local, registry.options, noticeSender: noticeSender)
         outboxes = Outboxes(local, links)
-        backlogs = Backlogs(local, standing, replica)
-        ticker = Ticker(local, standing, replica, sending: .tick)
+        backlogs = Backlogs(local, localStatus, replica)
+        ticker = Ticker(local, localStatus, replica, sending: .tick)
     }
 
     func started(_ context: borrowing Context<Message>) { context.runAfterReadyActors() }
@@ -145,7 +145,7 @@ struct DurableOwner: Behavior {
         releaser.record()
         outboxes.send()
         if outboxes.hasOutcomes || core.commits.canStart { pendingFlush.request(.flush, context) }
-        if shutdownWait?.routers.contains(where: { standing.reaches($0.server, process: $0.process) }) == false {
+        if shutdownWait?.routers.contains(where: { localStatus.reaches($0.server, process: $0.process) }) == false {
             shutdownWait.take()?.reply()
         }
         ticker.batchEnded(rest: rest, context)

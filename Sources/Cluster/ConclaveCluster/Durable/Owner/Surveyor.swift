@@ -36,12 +36,12 @@ struct Surveyor<Actor: DurableBehavior> {
         if record.isSurveyOpen { isSound = await addCurrentStates(to: &survey) }
         var states = olderStates
         if isSound { isSound = await advance(&survey, through: &states, skips: true) }
-        guard !access.standing.isStopped else { return }
+        guard !access.localStatus.isStopped else { return }
         if isSound, !states.isEmpty {
             host(survey.paths.union([VersionRecord.beganMark, own]))
             isSound = await finish(&survey, through: &states, skips: true, rest: local.times.tick / 50)
             // The next host must repeat a survey that a stop has interrupted.
-            guard !access.standing.isStopped else { return }
+            guard !access.localStatus.isStopped else { return }
             await add([FieldPath.surveyMark])
         } else {
             host(survey.paths.union(marks).union([FieldPath.surveyMark]))
@@ -124,7 +124,7 @@ struct Surveyor<Actor: DurableBehavior> {
             return true
         } catch {
             let text = "decoding an older state of \(kind) has trapped or hung. Fields that were not surveyed are kept"
-            if !access.standing.isStopped { local.log(.warning, text, printed: true) }
+            if !access.localStatus.isStopped { local.log(.warning, text, printed: true) }
             return false
         }
     }
@@ -148,9 +148,9 @@ struct Surveyor<Actor: DurableBehavior> {
 
     /// Returns false if this server has stopped.
     private func pause(_ time: Nanoseconds) async -> Bool {
-        guard !access.standing.isStopped, (try? await local.system.clock.sleep(for: .nanoseconds(time))) != nil else {
+        guard !access.localStatus.isStopped, (try? await local.system.clock.sleep(for: .nanoseconds(time))) != nil else {
             return false
         }
-        return !access.standing.isStopped
+        return !access.localStatus.isStopped
     }
 }

@@ -38,7 +38,7 @@ struct ReadCall {
             return value
         }
         if isFirst {
-            guard !access.standing.isStopped else { throw ClusterError.stopped }
+            guard !access.localStatus.isStopped else { throw ClusterError.stopped }
             let value = try await directory.read(timeout) { table in
                 reads.open(table)
                 return reads.attempt(lookup)
@@ -46,7 +46,7 @@ struct ReadCall {
             if let value { return value }
         }
         if let value = try await wait(for: lookup) { return value }
-        let error = access.standing.callError(timedOut: reads.isOpen)
+        let error = access.localStatus.callError(timedOut: reads.isOpen)
         throw (error as? ClusterError)?.reason == .timeout ? ClusterError(.timeout, obstacle() + ". Try again") : error
     }
 

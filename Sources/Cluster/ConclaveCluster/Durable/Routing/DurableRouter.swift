@@ -26,7 +26,7 @@ struct DurableRouter: Behavior {
     /// Empty outside of `perform`.
     private var effects: [RouterCore.Effect] = []
     private let local: LocalServer
-    private let standing: ServerStanding
+    private let localStatus: LocalStatus
     private let replica: LocalReplica
     private let links: PeerLinks
     private let registry: KindRegistry
@@ -43,7 +43,7 @@ struct DurableRouter: Behavior {
 
     init(
         _ local: LocalServer,
-        _ standing: ServerStanding,
+        _ localStatus: LocalStatus,
         _ replica: LocalReplica,
         _ links: PeerLinks,
         _ registry: KindRegistry,
@@ -52,11 +52,11 @@ struct DurableRouter: Behavior {
     ) {
         core = RouterCore(own: local.own, local.times, registry.options)
         self.local = local
-        self.standing = standing
+        self.localStatus = localStatus
         self.replica = replica
         self.links = links
         self.registry = registry
-        ticker = Ticker(local, standing, replica, sending: .tick)
+        ticker = Ticker(local, localStatus, replica, sending: .tick)
         self.owner = owner
         self.admission = admission
         unhosted = UnhostedKinds(local)
@@ -150,11 +150,11 @@ struct DurableRouter: Behavior {
         // A shutdown stops the fronts before it reaches the cluster. A paused front then waits for this actor.
         if let plan = local.system.shutdownPlan { core.beginDrain(plan, at: local.now) }
         if drained != nil || admission.hasPausedFronts {
-            core.checkDrain(at: local.now, hasMajority: standing.hasMajority, hasFailed: standing.isStopped)
+            core.checkDrain(at: local.now, hasMajority: localStatus.hasMajority, hasFailed: localStatus.isStopped)
         }
         follow()
         // Without a majority, the replica may be out of date.
-        unhosted.follow(standing.hasMajority ? core.unhostedKinds : [])
+        unhosted.follow(localStatus.hasMajority ? core.unhostedKinds : [])
     }
 
     private func abandoned(among calls: some Sequence<PendingCall>) -> Set<UInt64> {

@@ -33,7 +33,7 @@ extension ActorCluster {
                 return nil
             }
             if case let state?? = try await group.next() { return state }
-            guard standing.hasMajority else { throw callError(timedOut: true) }
+            guard localStatus.hasMajority else { throw callError(timedOut: true) }
             throw ClusterError(.timeout, "no state of the durable actor met the condition in time. Wait again")
         }
     }

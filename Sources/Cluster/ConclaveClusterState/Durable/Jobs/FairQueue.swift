@@ -1,7 +1,7 @@
 /// Jobs that wait. The starter with the fewest running attempts comes first, and equals take turns. A pure value.
 struct FairQueue: Sendable {
     /// A starter's place in the rotation. The lowest comes first.
-    struct Standing: Comparable, Sendable {
+    struct RotationPosition: Comparable, Sendable {
         var running: Int
         var rank: UInt64
 
@@ -24,60 +24,60 @@ struct FairQueue: Sendable {
     }
 
     private struct Place: Comparable {
-        let standing: Standing
+        let position: RotationPosition
         /// The starter's first job.
         let job: StartedJob
 
-        static func < (a: Self, b: Self) -> Bool { a.standing < b.standing }
+        static func < (a: Self, b: Self) -> Bool { a.position < b.position }
     }
 
     private var entries = SortedSet<Entry>()
     private var rotation = SortedSet<Place>()
     /// By the number of each starter's first job.
-    private var standings: [UInt64: Standing] = [:]
+    private var positions: [UInt64: RotationPosition] = [:]
 
     var count: Int { entries.count }
 
-    var first: (standing: Standing, job: StartedJob)? { rotation.first.map { ($0.standing, $0.job) } }
+    var first: (position: RotationPosition, job: StartedJob)? { rotation.first.map { ($0.position, $0.job) } }
 
-    func rank(of starter: ActorKey) -> UInt64? { first(of: starter).flatMap { standings[$0.job.number]?.rank } }
+    func rank(of starter: ActorKey) -> UInt64? { first(of: starter).flatMap { positions[$0.job.number]?.rank } }
 
-    /// - Parameter standing: for a starter that has no other job here. Ranks must be distinct.
-    mutating func add(_ record: JobRecord, _ standing: @autoclosure () -> Standing) {
+    /// - Parameter position: for a starter that has no other job here. Ranks must be distinct.
+    mutating func add(_ record: JobRecord, _ position: @autoclosure () -> RotationPosition) {
         let entry = Entry(record)
         let first = first(of: entry.job.starter)
         entries.insert(entry)
-        guard let first else { return enter(entry.job, standing()) }
-        if entry < first, let standing = leave(first.job) { enter(entry.job, standing) }
+        guard let first else { return enter(entry.job, position()) }
+        if entry < first, let position = leave(first.job) { enter(entry.job, position) }
     }
 
     /// - Parameter rank: the starter's new rank, if it has had its turn.
     mutating func remove(_ record: JobRecord, thenRank rank: UInt64?) {
         entries.remove(Entry(record))
         guard let old = leave(record.job), let next = first(of: record.job.starter) else { return }
-        enter(next.job, Standing(running: old.running, rank: rank ?? old.rank))
+        enter(next.job, RotationPosition(running: old.running, rank: rank ?? old.rank))
     }
 
     /// Does nothing if the starter has no job here.
-    mutating func changeStanding(of starter: ActorKey, _ change: (inout Standing) -> Void) {
-        guard let first = first(of: starter), var standing = leave(first.job) else { return }
-        change(&standing)
-        enter(first.job, standing)
+    mutating func changeStanding(of starter: ActorKey, _ change: (inout RotationPosition) -> Void) {
+        guard let first = first(of: starter), var position = leave(first.job) else { return }
+        change(&position)
+        enter(first.job, position)
     }
 
     private func first(of starter: ActorKey) -> Entry? {
         entries.first { $0.job.starter < starter }.flatMap { $0.job.starter == starter ? $0 : nil }
     }
 
-    private mutating func enter(_ job: StartedJob, _ standing: Standing) {
-        standings[job.number] = standing
-        rotation.insert(Place(standing: standing, job: job))
+    private mutating func enter(_ job: StartedJob, _ position: RotationPosition) {
+        positions[job.number] = position
+        rotation.insert(Place(position: position, job: job))
     }
 
-    private mutating func leave(_ job: StartedJob) -> Standing? {
-        guard let standing = standings.removeValue(forKey: job.number) else { return nil }
-        standings.shrinkIfSparse()
-        rotation.remove(Place(standing: standing, job: job))
-        return standing
+    private mutating func leave(_ job: StartedJob) -> RotationPosition? {
+        guard let position = positions.removeValue(forKey: job.number) else { return nil }
+        positions.shrinkIfSparse()
+        rotation.remove(Place(position: position, job: job))
+        return position
     }
 }

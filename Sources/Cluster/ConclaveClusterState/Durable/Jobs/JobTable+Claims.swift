@@ -38,7 +38,7 @@ extension JobTable {
         let pace = kinds[kind]?.pace(among: runners)
         for _ in 0..<share {
             let due = offers(of: kind, to: process, among: runners).filter { $0.time <= now }
-            guard let job = due.min(by: { $0.standing < $1.standing })?.job else { return }
+            guard let job = due.min(by: { $0.position < $1.position })?.job else { return }
             if let record = self[job.id] { kinds[kind]?.endTurnOfOtherRetries(after: record, counter: &counter) }
             let token = next()
             change(job.id, endsTurn: true) {
@@ -62,7 +62,7 @@ extension JobTable {
 
     /// The first job of each queue from which the process may claim, and from when it may.
     private func offers(of kind: ClusterName, to process: ServerProcess, among runners: [ServerProcess])
-        -> [(time: Microseconds, standing: FairQueue.Standing, job: StartedJob)]
+        -> [(time: Microseconds, position: FairQueue.RotationPosition, job: StartedJob)]
     {
         guard let jobs = kinds[kind], !jobs.queues.isEmpty, let slots = jobs.runners[process]?.slots else { return [] }
         let claims = jobs.claims[process] ?? JobsOfKind.Claims()
@@ -78,7 +78,7 @@ extension JobTable {
             guard hasCapacity, conditions.admits(process, among: runners.filter(canRun)), let first = queue.first,
                 let time = beginsAt(conditions.separation, on: process, waitingCount: queue.count)
             else { return nil }
-            return (conditions.needsSlot ? max(time, allowedAt ?? 0) : time, first.standing, first.job)
+            return (conditions.needsSlot ? max(time, allowedAt ?? 0) : time, first.position, first.job)
         }
     }
 

@@ -137,7 +137,7 @@ package struct JobsOfKind: Sendable {
             let running = running
             queues[Conditions(record), default: FairQueue()].add(
                 record,
-                FairQueue.Standing(running: running[record.job.starter] ?? 0, rank: rank)
+                FairQueue.RotationPosition(running: running[record.job.starter] ?? 0, rank: rank)
             )
         case .running(let claim):
             claims[claim.holder, default: Claims()].keys.insert(record.job.id.key)

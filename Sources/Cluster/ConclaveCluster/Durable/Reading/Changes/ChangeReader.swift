@@ -118,7 +118,7 @@ struct ChangeReader: Sendable {
             throw ClusterError(.limit, "the cluster cannot begin to follow \(kind); \(error)")
         } catch {
             // The command can be repeated, so an unknown outcome is like a timeout.
-            throw access.standing.callError(timedOut: true)
+            throw access.localStatus.callError(timedOut: true)
         }
         guard answer == .done else {
             throw ClusterError(.limit, "a cluster follows at most \(DurableLimit.kinds) kinds, and cannot add \(kind)")
@@ -168,7 +168,7 @@ struct ChangeReader: Sendable {
             defer { noteEndOfWait() }
             found = try await view.reads.wait(for: lookup)
         }
-        guard var moment = found.take() else { throw access.standing.callError(timedOut: false) }
+        guard var moment = found.take() else { throw access.localStatus.callError(timedOut: false) }
         try await beginRound(at: &moment, after: progress.position, origin: progress.origin)
     }
 

@@ -30,7 +30,7 @@ struct IndexBuilder: Sendable {
             let outcomes = try await definition.converter.convert(others, for: .indexes, access)
             _ = await enter(others, in: shard) { definition.listing(of: others[$0], converted: outcomes[$0]) }
         } catch {
-            guard !access.standing.isStopped else { return false }
+            guard !access.localStatus.isStopped else { return false }
             access.local.log(.warning, "\(definition) cannot decode older states, and tries again: \(error)")
             guard (try? await access.local.system.clock.sleep(for: .nanoseconds(access.local.times.lease))) != nil
             else {

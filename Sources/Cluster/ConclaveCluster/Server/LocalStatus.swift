@@ -5,7 +5,7 @@ import RaftCore
 /// What this server may do at the moment: its lease, its peers, and whether it has stopped.
 ///
 /// The membership actor keeps it current. Any thread may read it.
-final class ServerStanding: Sendable {
+final class LocalStatus: Sendable {
     struct Shared {
         var lease: Lease
         /// The process of each associated peer.
