@@ -27,7 +27,7 @@ enum PoolMessage: Sendable {
 /// Starts a worker, as a child of the pool.
 typealias WorkerStart =
     @Sendable (
-        PoolSeat, SpawnOptions, borrowing Context<PoolMessage>
+        PoolSlot, SpawnOptions, borrowing Context<PoolMessage>
     ) throws -> ActorRef<PoolWorkerMessage>
 
 struct PoolBehavior: Behavior, QueueingBehavior {
@@ -69,8 +69,8 @@ struct PoolBehavior: Behavior, QueueingBehavior {
             runsOn: options.runsOn
         )
         for number in 0..<workerCount {
-            let seat = PoolSeat(number: number, pool: context.myself, siblings: children, board: board)
-            workers.append(try startWorker(seat, workerOptions, context))
+            let slot = PoolSlot(number: number, pool: context.myself, siblings: children, board: board)
+            workers.append(try startWorker(slot, workerOptions, context))
         }
     }
 

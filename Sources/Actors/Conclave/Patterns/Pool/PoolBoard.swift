@@ -36,7 +36,7 @@ final class TypedJob<Job: Sendable, Output: Sendable>: PooledJob, @unchecked Sen
 /// The queue of a pool, which its actor and its workers share.
 ///
 /// The actor adds jobs and gives them to idle workers. A worker whose job has succeeded takes the next one itself, so a
-/// busy pool needs no message between the two. See `PoolSeat.pullNext`.
+/// busy pool needs no message between the two. See `PoolSlot.pullNext`.
 final class PoolBoard: Sendable, Unreflected {
     struct State {
         var queue: PoolQueue<PooledJob>

@@ -18,7 +18,7 @@ struct PoolAssignment: Sendable {
 }
 
 /// A worker's connection to its pool. Each incarnation has its own copy.
-struct PoolSeat: Sendable {
+struct PoolSlot: Sendable {
     let number: Int
     let pool: ActorRef<PoolMessage>
     let siblings: ChildTable
@@ -100,20 +100,20 @@ struct PoolSeat: Sendable {
 struct PoolWorkerBehavior<Worker: PoolWorker>: Behavior {
     typealias Message = PoolWorkerMessage
 
-    var seat: PoolSeat
+    var slot: PoolSlot
     var worker: Worker
 
-    mutating func started(_ context: borrowing Context<Message>) { seat.pool.send(.started(worker: seat.number)) }
+    mutating func started(_ context: borrowing Context<Message>) { slot.pool.send(.started(worker: slot.number)) }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-        guard let assignment = seat.accept(message) else { return }
+        guard let assignment = slot.accept(message) else { return }
         let job = unsafeDowncast(assignment.job, to: TypedJob<Worker.Job, Worker.Output>.self)
         do {
             try assignment.attempt?.begin(in: nil)
             let output = try worker.perform(job.job)
-            if seat.finish(assignment, nil, context) { job.reply(output) }
+            if slot.finish(assignment, nil, context) { job.reply(output) }
         } catch {
-            _ = seat.finish(assignment, error, context)
+            _ = slot.finish(assignment, error, context)
         }
     }
 }
@@ -121,20 +121,20 @@ struct PoolWorkerBehavior<Worker: PoolWorker>: Behavior {
 struct AsyncPoolWorkerBehavior<Worker: AsyncPoolWorker>: AsyncBehavior {
     typealias Message = PoolWorkerMessage
 
-    var seat: PoolSeat
+    var slot: PoolSlot
     var worker: Worker
 
-    mutating func started(_ context: borrowing Context<Message>) { seat.pool.send(.started(worker: seat.number)) }
+    mutating func started(_ context: borrowing Context<Message>) { slot.pool.send(.started(worker: slot.number)) }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async {
-        guard let assignment = seat.accept(message) else { return }
+        guard let assignment = slot.accept(message) else { return }
         let job = unsafeDowncast(assignment.job, to: TypedJob<Worker.Job, Worker.Output>.self)
         do {
             try assignment.attempt?.begin(in: context.handlerTask())
             let output = try await worker.perform(job.job)
-            if seat.finish(assignment, nil, context) { job.reply(output) }
+            if slot.finish(assignment, nil, context) { job.reply(output) }
         } catch {
-            _ = seat.finish(assignment, error, context)
+            _ = slot.finish(assignment, error, context)
         }
     }
 }

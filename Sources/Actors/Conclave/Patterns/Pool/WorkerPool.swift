@@ -41,9 +41,9 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
         options: PoolOptions = PoolOptions(),
         _ make: @escaping @Sendable () throws -> Worker
     ) throws where Worker.Job == Job, Worker.Output == Output {
-        try self.init(workers, system, name, options) { seat, workerOptions, context in
-            try context.spawn("worker-\(seat.number)", options: workerOptions) {
-                PoolWorkerBehavior(seat: seat, worker: try make())
+        try self.init(workers, system, name, options) { slot, workerOptions, context in
+            try context.spawn("worker-\(slot.number)", options: workerOptions) {
+                PoolWorkerBehavior(slot: slot, worker: try make())
             }
         }
     }
@@ -57,9 +57,9 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
         options: PoolOptions = PoolOptions(),
         _ make: @escaping @Sendable () throws -> Worker
     ) throws where Worker.Job == Job, Worker.Output == Output {
-        try self.init(workers, system, name, options) { seat, workerOptions, context in
-            try context.spawn("worker-\(seat.number)", options: workerOptions) {
-                AsyncPoolWorkerBehavior(seat: seat, worker: try make())
+        try self.init(workers, system, name, options) { slot, workerOptions, context in
+            try context.spawn("worker-\(slot.number)", options: workerOptions) {
+                AsyncPoolWorkerBehavior(slot: slot, worker: try make())
             }
         }
     }

@@ -64,8 +64,8 @@ private final class LateReplacement: @unchecked Sendable {
         let thread = UInt(bitPattern: ThreadState.current)
         ticket = scheduler.whenThreadIsTaken { [self] in
             mutex.withLock { _ in
-                // After a trap in the blocking code, the seat belongs to another thread.
-                guard let worker = self.worker, scheduler.isSeat(of: worker, heldBy: thread) else {
+                // After a trap in the blocking code, the worker slot belongs to another thread.
+                guard let worker = self.worker, scheduler.isSlot(of: worker, heldBy: thread) else {
                     return ThreadBudget.giveBack()
                 }
                 scheduler.replaceBlocked(worker)
@@ -81,7 +81,7 @@ private final class LateReplacement: @unchecked Sendable {
 }
 
 extension DispatchScheduler {
-    /// Called before the calling thread, which has `worker`'s seat, blocks.
+    /// Called before the calling thread, which has `worker`'s slot, blocks.
     fileprivate func beginBlocking(_ worker: WorkerPointer) -> LateReplacement? {
         shareItems(of: worker)
         if ThreadBudget.take() {
@@ -92,14 +92,14 @@ extension DispatchScheduler {
         return LateReplacement(worker)
     }
 
-    fileprivate func isSeat(of worker: WorkerPointer, heldBy thread: UInt) -> Bool {
-        lock.withLock { UInt(bitPattern: seats[worker.pointee.index].thread) == thread }
+    fileprivate func isSlot(of worker: WorkerPointer, heldBy thread: UInt) -> Bool {
+        lock.withLock { UInt(bitPattern: workerSlots[worker.pointee.index].thread) == thread }
     }
 
     /// Lets another thread take over. The caller has reserved it in `ThreadBudget`.
     fileprivate func replaceBlocked(_ worker: WorkerPointer) {
         lock.lock()
-        updateSeating { $0.block(worker.pointee.index) }
+        updateWorkerStates { $0.block(worker.pointee.index) }
         handOnPolling()
         lock.unlock()
         if isWorkQueued { notifyOfWork() }
@@ -108,7 +108,7 @@ extension DispatchScheduler {
     /// Called when the thread resumes. If it was replaced and is now surplus, it parks after the batch.
     fileprivate func endBlocking(_ worker: WorkerPointer) {
         lock.lock()
-        if updateSeating({ $0.unblock(worker.pointee.index) }) {
+        if updateWorkerStates({ $0.unblock(worker.pointee.index) }) {
             worker.pointee.needsCheckIn.store(true, ordering: .relaxed)
         }
         let mustWatch = watch.begin()

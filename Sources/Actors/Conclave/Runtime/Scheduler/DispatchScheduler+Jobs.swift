@@ -34,7 +34,7 @@ extension DispatchScheduler {
 
     private func runOnOwnThread(swiftActor call: SwiftActorJob) {
         let thread = ThreadState.current
-        lock.withLock { updateSeating { $0.beginSwiftActor(onOwnThread: UInt(bitPattern: thread)) } }
+        lock.withLock { updateWorkerStates { $0.beginSwiftActor(onOwnThread: UInt(bitPattern: thread)) } }
         call.run(on: thread)
     }
 
@@ -44,19 +44,19 @@ extension DispatchScheduler {
     ///
     /// Only a system without a watchdog needs this.
     func replaceWorkersInLongJobs() {
-        let suspects = lock.withLock { seats.filter(\.isInJob).map { (seat: $0, batches: $0.batches) } }
+        let suspects = lock.withLock { workerSlots.filter(\.isInJob).map { (slot: $0, batches: $0.batches) } }
         if suspects.isEmpty { return }
         Self.watchQueue.asyncAfter(deadline: .now() + Self.longRun) { [weak self] in
-            for (seat, batches) in suspects { self?.replaceInJob(seat, ifStillIn: batches) }
+            for (slot, batches) in suspects { self?.replaceInJob(slot, ifStillIn: batches) }
         }
     }
 
-    private func replaceInJob(_ seat: Seat, ifStillIn batch: UInt32) {
+    private func replaceInJob(_ slot: WorkerSlot, ifStillIn batch: UInt32) {
         var isReplaced = false
         lock.withLock {
-            guard seating[seat.index] == .running else { return }
-            replace(seat, ifStillIn: batch) { isReplaced = $1 }
-            if isReplaced { shareItems(of: seat.worker) }
+            guard workerStates[slot.index] == .running else { return }
+            replace(slot, ifStillIn: batch) { isReplaced = $1 }
+            if isReplaced { shareItems(of: slot.worker) }
         }
         guard isReplaced, isWorkQueued else { return }
         notifyOfWork()
@@ -76,16 +76,16 @@ extension DispatchScheduler {
     var hasOnlyUnawaitedJobs: Bool {
         let now = MonotonicClock.now
         guard now >= endOfGrace else { return false }
-        let occupied = seats.filter { seating[$0.index] != .absent && seating[$0.index] != .abandoned }
+        let occupied = workerSlots.filter { workerStates[$0.index] != .absent && workerStates[$0.index] != .abandoned }
         // While tasks run, some workers are always between two jobs.
         let leavesAll = now >= taskDeadline && occupied.contains(where: \.isInJob)
         let unawaited = leavesAll ? occupied.count : occupied.count { $0.swiftActorCaller != nil }
-        return seating.threadCount == seating.abandonedCount + seating.swiftActorThreads.count + unawaited
+        return workerStates.threadCount == workerStates.abandonedCount + workerStates.swiftActorThreads.count + unawaited
     }
 }
 
 // Relaxed: the callers read again before they act, or later.
-extension Seat {
+extension WorkerSlot {
     /// Read under the scheduler's lock.
     fileprivate var isInJob: Bool { thread?.pointee.running.load(ordering: .relaxed) == ThreadState.job }
 

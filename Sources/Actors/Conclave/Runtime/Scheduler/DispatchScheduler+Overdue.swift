@@ -147,19 +147,19 @@ extension DispatchScheduler {
         lock.lock()
         defer { lock.unlock() }
         let limit = Self.abandonedLimit
-        if let seat = seats.first(where: { $0.thread == thread }) {
-            if seating[seat.index] == .abandoned { return true }
-            guard replace(seat, by: { $0.abandon(seat.index, limit: limit, reserve: ThreadBudget.take) }) else {
+        if let slot = workerSlots.first(where: { $0.thread == thread }) {
+            if workerStates[slot.index] == .abandoned { return true }
+            guard replace(slot, by: { $0.abandon(slot.index, limit: limit, reserve: ThreadBudget.take) }) else {
                 return false
             }
             lock.unlock()
             Fence.patient()  // see `wakeNext`
             lock.lock()
-            shareItems(of: seat.worker)
+            shareItems(of: slot.worker)
         } else if incarnation.pointee.header.pointee.runsOnOwnThread || thread.pointee.role.isStandby,
             thread.pointee.running.load(ordering: .relaxed) == UInt(bitPattern: incarnation)
         {
-            return updateSeating { $0.abandonOwnThread(UInt(bitPattern: thread), limit: limit) }
+            return updateWorkerStates { $0.abandonOwnThread(UInt(bitPattern: thread), limit: limit) }
         }
         // Any other thread belongs to the host program, and is starting an actor or was lent to one.
         return true

@@ -5,7 +5,7 @@ internal import Synchronization
 extension DispatchScheduler {
     /// The scheduler's poller and the right to call it.
     ///
-    /// The right belongs to one seat at a time. Its thread takes the right when it parks, and waits in the poller
+    /// The right belongs to one slot at a time. Its thread takes the right when it parks, and waits in the poller
     /// instead of on its semaphore. It keeps the right until it has delivered what it found. A worker that runs actors
     /// does not have the right, except briefly between two batches. So if all awake threads are stuck in handlers, no
     /// thread waits for events. Then `isPollingDue` wakes another worker.
@@ -13,13 +13,13 @@ extension DispatchScheduler {
     /// If the waiting thread returns to Dispatch, Dispatch watches the poller, and its next event sets `isPollingDue`.
     struct Polling {
         var poller: (any ReadinessPoller)?
-        /// The seat that has the right. If it is `parked`, its thread waits in the poller or is about to.
-        var seat: Seat?
-        /// Whether a seat has released the right since the watchdog's last check.
+        /// The slot that has the right. If it is `parked`, its thread waits in the poller or is about to.
+        var slot: WorkerSlot?
+        /// Whether a slot has released the right since the watchdog's last check.
         var wasUsed = false
         /// Like `wasUsed`, for the standby's last check.
         var wasUsedSinceStandby = false
-        /// The standby has the right, and no seat.
+        /// The standby has the right, and no slot.
         var isHeldByStandby = false
     }
 
@@ -50,7 +50,7 @@ extension DispatchScheduler {
     /// Makes another worker wait for events, unless one does already. The caller holds the lock, and then calls
     /// `notifyOfWork`, or counts as searching.
     func requirePolling() {
-        guard polling.poller != nil, polling.seat == nil, !isStopping else { return }
+        guard polling.poller != nil, polling.slot == nil, !isStopping else { return }
         // Relaxed: `notifyOfWork` has a fence between this store and its check for searching workers, as for queued
         // work.
         isPollingDue.store(true, ordering: .relaxed)
@@ -62,19 +62,19 @@ extension DispatchScheduler {
         polling.wasUsed = false
     }
 
-    /// Gives a seat the right to poll, if it is free. The caller holds the lock.
-    func claimPolling(_ seat: Seat) -> (any ReadinessPoller)? {
-        guard let poller = polling.poller, polling.seat == nil, !polling.isHeldByStandby, !isStopping else {
+    /// Gives a slot the right to poll, if it is free. The caller holds the lock.
+    func claimPolling(_ slot: WorkerSlot) -> (any ReadinessPoller)? {
+        guard let poller = polling.poller, polling.slot == nil, !polling.isHeldByStandby, !isStopping else {
             return nil
         }
-        polling.seat = seat
+        polling.slot = slot
         isPollingDue.store(false, ordering: .relaxed)
         return poller
     }
 
     /// Releases the right to poll. The caller holds the lock, and then calls `notifyOfWork`, or counts as searching.
     func returnPolling() {
-        polling.seat = nil
+        polling.slot = nil
         polling.wasUsed = true
         polling.wasUsedSinceStandby = true
         // Without a watchdog, nothing notices a handler that holds this thread. So another worker waits from now on.
@@ -85,7 +85,7 @@ extension DispatchScheduler {
     /// cannot find the right still taken.
     func handPollingToDispatch() {
         polling.poller?.notifyOnce { [weak self] in self?.resumePolling() }
-        polling.seat = nil
+        polling.slot = nil
     }
 
     private func resumePolling() {
@@ -98,53 +98,53 @@ extension DispatchScheduler {
         visitorLeft()
     }
 
-    /// Waits for events or work. The seat is `parked` and has the right to poll. The result is that of `park`.
-    func waitForEvents(_ seat: Seat, _ poller: any ReadinessPoller) -> Bool {
+    /// Waits for events or work. The slot is `parked` and has the right to poll. The result is that of `park`.
+    func waitForEvents(_ slot: WorkerSlot, _ poller: any ReadinessPoller) -> Bool {
         let hasEvents = Linger.allow { milliseconds in
             let end = MonotonicClock.now + UInt64(milliseconds) * 1_000_000
             // An interrupt may be stale: it was meant for the previous polling thread.
-            while isParked(seat) {
+            while isParked(slot) {
                 if poller.wait(milliseconds: milliseconds) { return true }
                 if MonotonicClock.now >= end { break }
             }
             return false
         }
-        if !hasEvents, leave(seat) { return false }
-        if unpark(seat) {
+        if !hasEvents, leave(slot) { return false }
+        if unpark(slot) {
             searching.add(1, ordering: .sequentiallyConsistent)
-        } else if isParked(seat) {
-            return leaveEvents(seat, poller)
+        } else if isParked(slot) {
+            return leaveEvents(slot, poller)
         }
         if hasEvents { poller.deliver() }
         lock.withLock { returnPolling() }
         return true
     }
 
-    private func isParked(_ seat: Seat) -> Bool { lock.withLock { seating[seat.index] == .parked } }
+    private func isParked(_ slot: WorkerSlot) -> Bool { lock.withLock { workerStates[slot.index] == .parked } }
 
     /// Delivers events without unparking, because enough workers are awake. Those workers run the woken actors, and
     /// poll for later events between their batches.
-    private func leaveEvents(_ seat: Seat, _ poller: any ReadinessPoller) -> Bool {
+    private func leaveEvents(_ slot: WorkerSlot, _ poller: any ReadinessPoller) -> Bool {
         let thread = ThreadState.current
         thread.pointee.worker = nil
         poller.deliver()
-        thread.pointee.worker = seat.worker
+        thread.pointee.worker = slot.worker
         lock.lock()
         returnPolling()
         requirePolling()
-        // If the seat is no longer parked, another thread woke it through the poller, and it counts as searching.
-        let isParked = seating[seat.index] == .parked
+        // If the slot is no longer parked, another thread woke it through the poller, and it counts as searching.
+        let isParked = workerStates[slot.index] == .parked
         lock.unlock()
         guard isParked else { return true }
         notifyOfWork()
-        return waitParked(seat)
+        return waitParked(slot)
     }
 
     /// Polls for events between two batches and delivers them. Does nothing if another worker has the right to poll.
     func lookForEvents(_ worker: WorkerPointer) {
         lock.lock()
         let isDue = isPollingDue.load(ordering: .relaxed)
-        let poller = claimPolling(seats[worker.pointee.index])
+        let poller = claimPolling(workerSlots[worker.pointee.index])
         lock.unlock()
         guard let poller else { return }
         if poller.look() { poller.deliver() }

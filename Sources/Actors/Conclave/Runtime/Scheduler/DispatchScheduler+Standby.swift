@@ -95,7 +95,7 @@ extension DispatchScheduler {
 
     /// Schedules the next check, if one is needed. The caller holds the lock.
     func scheduleStandbyCheck() {
-        guard !standby.isOn, !standby.slots.isEmpty, seating.awake > 0, !isStopping else { return }
+        guard !standby.isOn, !standby.slots.isEmpty, workerStates.awake > 0, !isStopping else { return }
         standby.isOn = true
         standby.queue?.asyncAfter(deadline: .now() + Self.standbyInterval) { [weak self] in self?.checkStandby() }
     }
@@ -123,7 +123,7 @@ extension DispatchScheduler {
     /// Takes the right to poll if no worker has used it since the last check. The caller holds the lock.
     private func claimPollingForStandby() -> (any ReadinessPoller)? {
         let wasUsed = exchange(&polling.wasUsedSinceStandby, with: false)
-        guard !wasUsed, polling.seat == nil, !isStopping, let poller = polling.poller else { return nil }
+        guard !wasUsed, polling.slot == nil, !isStopping, let poller = polling.poller else { return nil }
         polling.isHeldByStandby = true
         return poller
     }
@@ -136,7 +136,7 @@ extension DispatchScheduler {
         lock.withLock {
             polling.isHeldByStandby = false
             // A worker may have parked meanwhile without the right to poll.
-            if seating.awake < workerCount { requirePolling() }
+            if workerStates.awake < workerCount { requirePolling() }
         }
         if isWorkQueued { notifyOfWork() }
     }

@@ -92,7 +92,7 @@ extension DispatchScheduler {
     /// The caller holds the lock. Otherwise this could cancel the check of a worker that has just become busy.
     func cancelCheckIfIdle() {
         guard awake.load(ordering: .relaxed) == 0, let alarm = polling.poller?.watchdogAlarm,
-            !seating.seats.contains(.stuck), watch.endEarly(now: MonotonicClock.now)
+            !workerStates.workerSlots.contains(.stuck), watch.endEarly(now: MonotonicClock.now)
         else { return }
         alarm.setAlarm(at: nil) {}
     }
@@ -109,24 +109,24 @@ extension DispatchScheduler {
         var found: [(actor: ActorCell?, isReplaced: Bool)] = []
         var rescued = false
         lock.lock()
-        let othersAreStuck = seating.seats.contains(.stuck)
-        for seat in seats {
-            let occupancy = seating[seat.index]
+        let othersAreStuck = workerStates.workerSlots.contains(.stuck)
+        for slot in workerSlots {
+            let occupancy = workerStates[slot.index]
             // Relaxed: only tells whether the thread runs anything.
-            if occupancy == .running, let thread = seat.thread, thread.pointee.running.load(ordering: .relaxed) != 0 {
-                let batches = seat.batches
-                guard watch.detector.isStuck(seat.index, batches: batches, othersAreStuck: othersAreStuck) else {
+            if occupancy == .running, let thread = slot.thread, thread.pointee.running.load(ordering: .relaxed) != 0 {
+                let batches = slot.batches
+                guard watch.detector.isStuck(slot.index, batches: batches, othersAreStuck: othersAreStuck) else {
                     continue
                 }
-                replace(seat, ifStillIn: batches) { found.append(($0 ?? seat.observedSwiftActorCaller, $1)) }
+                replace(slot, ifStillIn: batches) { found.append(($0 ?? slot.observedSwiftActorCaller, $1)) }
             } else if occupancy != .stuck {
-                watch.detector.forget(seat.index)
+                watch.detector.forget(slot.index)
             }
             // This cannot race with `takeNext`: the stuck thread must first check in under the lock.
-            if seating[seat.index] == .stuck, shareItems(of: seat.worker) { rescued = true }
+            if workerStates[slot.index] == .stuck, shareItems(of: slot.worker) { rescued = true }
         }
-        let isWave = seating.seats.contains(.stuck)
-        let goesOn = isWave || seating.awake > 0
+        let isWave = workerStates.workerSlots.contains(.stuck)
+        let goesOn = isWave || workerStates.awake > 0
         if goesOn { requirePollingIfUnused() } else { watch.end() }
         let onBlocked = watch.onBlocked
         if !found.isEmpty { visitors += 1 }
@@ -141,19 +141,19 @@ extension DispatchScheduler {
 
     /// Tries to replace a worker that has not left `batch`, and calls `report` while its thread is observed.
     ///
-    /// The caller holds the lock, so that the thread cannot give its seat back in the meantime.
-    func replace(_ seat: Seat, ifStillIn batch: UInt32, report: (ActorCell?, _ isReplaced: Bool) -> Void) {
-        seat.thread?.observe { actor in
-            guard seat.batches == batch else { return }
-            report(actor, replace(seat) { $0.replace(seat.index, reserve: ThreadBudget.take) })
+    /// The caller holds the lock, so that the thread cannot give its worker slot back in the meantime.
+    func replace(_ slot: WorkerSlot, ifStillIn batch: UInt32, report: (ActorCell?, _ isReplaced: Bool) -> Void) {
+        slot.thread?.observe { actor in
+            guard slot.batches == batch else { return }
+            report(actor, replace(slot) { $0.replace(slot.index, reserve: ThreadBudget.take) })
         }
     }
 
     /// Lets another worker take this one's place, unless `change` refuses. The caller holds the lock.
-    func replace(_ seat: Seat, by change: (inout Seating) -> Bool) -> Bool {
-        guard updateSeating(change) else { return false }
+    func replace(_ slot: WorkerSlot, by change: (inout WorkerStates) -> Bool) -> Bool {
+        guard updateWorkerStates(change) else { return false }
         handOnPolling()
-        seat.worker.pointee.needsCheckIn.store(true, ordering: .relaxed)
+        slot.worker.pointee.needsCheckIn.store(true, ordering: .relaxed)
         return true
     }
 }

@@ -16,18 +16,18 @@ extension DispatchScheduler {
     /// Every N batches, the poller and the shared queue go first, so that busy workers cannot starve them.
     private static var sharedQueueInterval: UInt32 { 61 }
 
-    /// Gives a `running` seat a thread. The queue is new, because the seat's last work item may never return.
-    func start(_ seat: Seat) {
+    /// Gives a `running` slot a thread. The queue is new, because the slot's last work item may never return.
+    func start(_ slot: WorkerSlot) {
         DispatchThreads.run(on: DispatchQueue(label: "conclave.worker", qos: .default)) { [self] in
-            traps.isolate { loop(seat) }
+            traps.isolate { loop(slot) }
         }
     }
 
     /// The worker counts as searching when the loop starts.
-    private func loop(_ seat: Seat) {
-        let worker = seat.worker
+    private func loop(_ slot: WorkerSlot) {
+        let worker = slot.worker
         let thread = ThreadState.current
-        lock.withLock { seat.thread = thread }
+        lock.withLock { slot.thread = thread }
         thread.pointee.worker = worker
         defer { thread.pointee.worker = nil }
         let sliceEnd = MonotonicClock.now + Self.timeSlice
@@ -48,7 +48,7 @@ extension DispatchScheduler {
             let next = urgent.take() ?? take(worker, batches, &nextSlotRuns)
             guard let item = next ?? search(worker, &isSearching, &lastSteal) else {
                 isSearching = true
-                if (hasWorked && spin(worker, &spinBackoff)) || park(seat) { continue } else { return }
+                if (hasWorked && spin(worker, &spinBackoff)) || park(slot) { continue } else { return }
             }
             if isSearching {
                 isSearching = false
@@ -66,12 +66,12 @@ extension DispatchScheduler {
                     admitWaiting(worker)
                     worker.queue(bits: item.bits)
                 }
-            } else if let slot = item.takeSlot() {
-                if let header = slot.redeem(), RunnableCell(header).runBatch() {
+            } else if let standbySlot = item.takeSlot() {
+                if let header = standbySlot.redeem(), RunnableCell(header).runBatch() {
                     if !isUrgent { urgent = takeShared() }
                     worker.flushSpawnStack()
                     admitWaiting(worker)
-                    if let ticket = slot.offer(header) { worker.queue(bits: ticket.bits) }
+                    if let ticket = standbySlot.offer(header) { worker.queue(bits: ticket.bits) }
                 }
             } else if let job = item.takeSwiftActorJob() {
                 run(job, on: worker, thread)
@@ -82,21 +82,21 @@ extension DispatchScheduler {
             let needsCheckIn = worker.pointee.needsCheckIn.load(ordering: .relaxed)
             guard needsCheckIn || (DispatchThreads.areWanted && MonotonicClock.now > sliceEnd) else { continue }
             if let item = urgent.take() { worker.queue(bits: item.bits) }
-            guard needsCheckIn else { return passThreadOn(seat) }
-            if !checkIn(seat) {
+            guard needsCheckIn else { return passThreadOn(slot) }
+            if !checkIn(slot) {
                 isSearching = true
-                if waitParked(seat) { continue } else { return }
+                if waitParked(slot) { continue } else { return }
             }
         }
     }
 
-    /// Puts a busy seat behind the code that waits for a thread. It stays `running`, and keeps its queues.
-    private func passThreadOn(_ seat: Seat) {
+    /// Puts a busy slot behind the code that waits for a thread. It stays `running`, and keeps its queues.
+    private func passThreadOn(_ slot: WorkerSlot) {
         NodePool.flushAll(ThreadState.current)
-        lock.withLock { seat.thread = nil }
+        lock.withLock { slot.thread = nil }
         // Sequentially consistent: see `notifyOfWork`. The next loop takes this count over.
         searching.add(1, ordering: .sequentiallyConsistent)
-        start(seat)
+        start(slot)
     }
 
     /// Moves work from the shared queue and the poller to the end of this worker's queue.
@@ -159,7 +159,7 @@ extension DispatchScheduler {
 
     private func steal(_ thief: WorkerPointer) -> WorkItem? {
         // Acquiring: all workers below this number are initialised.
-        let count = seatCount.load(ordering: .acquiring)
+        let count = slotCount.load(ordering: .acquiring)
         for offset in 1..<max(count, 1) {
             let victim = workers[(thief.pointee.index + offset) % count]
             if let item = thief.pointee.runQueue.steal(from: victim.pointee.runQueue) { return item }
@@ -172,73 +172,73 @@ extension DispatchScheduler {
 
     /// Waits for work. Returns true if there may be some; the worker then counts as searching. Returns false if the
     /// thread must return to Dispatch.
-    private func park(_ seat: Seat) -> Bool {
+    private func park(_ slot: WorkerSlot) -> Bool {
         lock.lock()
-        seat.worker.pointee.needsCheckIn.store(false, ordering: .relaxed)
-        updateSeating { $0.park(seat.index) }
-        let poller = claimPolling(seat)
+        slot.worker.pointee.needsCheckIn.store(false, ordering: .relaxed)
+        updateWorkerStates { $0.park(slot.index) }
+        let poller = claimPolling(slot)
         cancelCheckIfIdle()
         lock.unlock()
         searching.subtract(1, ordering: .sequentiallyConsistent)
-        if isWorkQueued, unpark(seat) {
+        if isWorkQueued, unpark(slot) {
             searching.add(1, ordering: .sequentiallyConsistent)
             if poller != nil { lock.withLock { returnPolling() } }
             return true
         }
-        return if let poller { waitForEvents(seat, poller) } else { waitParked(seat) }
+        return if let poller { waitForEvents(slot, poller) } else { waitParked(slot) }
     }
 
-    /// Like `park`, for a seat that is `parked` already.
-    func waitParked(_ seat: Seat) -> Bool {
+    /// Like `park`, for a slot that is `parked` already.
+    func waitParked(_ slot: WorkerSlot) -> Bool {
         let isWoken =
             lock.withLock { !isStopping }
-            && Linger.allow { $0 > 0 && seat.wakeUp.wait(timeout: .now() + .milliseconds($0)) == .success }
+            && Linger.allow { $0 > 0 && slot.wakeUp.wait(timeout: .now() + .milliseconds($0)) == .success }
         if isWoken { return true }
-        if leave(seat) { return false }
-        seat.wakeUp.wait()  // the thread that removed us from the list signals at once
+        if leave(slot) { return false }
+        slot.wakeUp.wait()  // the thread that removed us from the list signals at once
         return true
     }
 
-    /// Returns false if another thread is already waking the seat, or if enough workers are awake.
-    func unpark(_ seat: Seat) -> Bool {
+    /// Returns false if another thread is already waking the slot, or if enough workers are awake.
+    func unpark(_ slot: WorkerSlot) -> Bool {
         lock.lock()
-        let runs = updateSeating { $0.unpark(seat.index) }
+        let runs = updateWorkerStates { $0.unpark(slot.index) }
         let mustWatch = runs && watch.begin()
         lock.unlock()
         if mustWatch { scheduleCheck() }
         return runs
     }
 
-    /// Frees a `parked` seat, whose thread then returns to Dispatch. Returns false if another thread is already waking
-    /// the seat.
-    func leave(_ seat: Seat) -> Bool {
+    /// Frees a `parked` slot, whose thread then returns to Dispatch. Returns false if another thread is already waking
+    /// the slot.
+    func leave(_ slot: WorkerSlot) -> Bool {
         // Dispatch may keep the thread for good, and its nodes would keep their slabs from being freed.
         NodePool.flushAll(ThreadState.current)
         let hasLeft = lock.withLock {
-            guard updateSeating({ $0.leave(seat.index) }) else { return false }
-            seat.thread = nil
-            if polling.seat === seat { handPollingToDispatch() }
+            guard updateWorkerStates({ $0.leave(slot.index) }) else { return false }
+            slot.thread = nil
+            if polling.slot === slot { handPollingToDispatch() }
             return true
         }
         guard hasLeft else { return false }
-        // The task that awaits the shutdown may prefer this executor. Its job must not stay in this seat's queues.
+        // The task that awaits the shutdown may prefer this executor. Its job must not stay in this slot's queues.
         ThreadState.current.pointee.worker = nil
         reportIfStopped()
         return true
     }
 
-    /// Called after a blocking handler returns. Parks the seat and returns false if enough other workers are awake.
-    private func checkIn(_ seat: Seat) -> Bool {
+    /// Called after a blocking handler returns. Parks the slot and returns false if enough other workers are awake.
+    private func checkIn(_ slot: WorkerSlot) -> Bool {
         lock.lock()
-        seat.worker.pointee.needsCheckIn.store(false, ordering: .relaxed)
-        let isSurplus = updateSeating { $0.resume(seat.index) }
+        slot.worker.pointee.needsCheckIn.store(false, ordering: .relaxed)
+        let isSurplus = updateWorkerStates { $0.resume(slot.index) }
         let mustWatch = watch.begin()
         lock.unlock()
         if mustWatch { scheduleCheck() }
         if !isSurplus { return true }
-        shareItems(of: seat.worker)
+        shareItems(of: slot.worker)
         // Decide again under the lock, so that another worker is still awake. It checks the shared queue before it
         // parks.
-        return !lock.withLock { updateSeating { $0.retire(seat.index) } }
+        return !lock.withLock { updateWorkerStates { $0.retire(slot.index) } }
     }
 }

@@ -5,13 +5,13 @@ internal import Synchronization
 ///
 /// Internals/Runtime.md explains how workers wake each other, and how a blocked one is replaced.
 package final class DispatchScheduler: Scheduler, @unchecked Sendable {
-    // SAFETY: the variables and the contents of `seats` are only accessed under `lock`, and the shared queue under
-    // `sharedLock`. A slot of `workers` is written once, before `seatCount` includes it. The rest is constant or
+    // SAFETY: the variables and the contents of `workerSlots` are only accessed under `lock`, and the shared queue
+    // under `sharedLock`. A slot of `workers` is written once, before `slotCount` includes it. The rest is constant or
     // atomic.
     let lock = SpinLock()
     /// Never shrinks: another worker may steal from any worker at any time.
-    private(set) var seats: [Seat] = []
-    private(set) var seating: Seating
+    private(set) var workerSlots: [WorkerSlot] = []
+    private(set) var workerStates: WorkerStates
     var polling = Polling()
     /// Whether `polling.poller` is set, as a hint for workers between two batches.
     let hasPoller = Atomic<Bool>(false)
@@ -42,13 +42,13 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     /// A hint that lets a worker skip the lock if the queue is empty.
     private let sharedCount = Atomic<Int>(0)
 
-    /// The workers of `seats`, readable without the lock.
+    /// The workers of `workerSlots`, readable without the lock.
     let workers: UnsafeMutablePointer<WorkerPointer>
-    let seatCount = Atomic<Int>(0)
-    private let seatLimit: Int
+    let slotCount = Atomic<Int>(0)
+    private let slotLimit: Int
     /// The maximum number of threads that run actors at a time. Exceeded briefly when a blocked handler resumes.
     let workerCount: Int
-    /// A copy of `seating.awake`, as a hint for the fast path.
+    /// A copy of `workerStates.awake`, as a hint for the fast path.
     let awake = Atomic<Int>(0)
     /// Each search writes `searching`, while busy workers read the fields above.
     private let padding = CacheLine.Padding()
@@ -62,13 +62,13 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     package init(workerCount: Int, watchdogTimeout: Duration? = nil, trapIsolation: TrapIsolation = .off) {
         precondition(workerCount > 0, "an actor system needs at least one worker")
         self.workerCount = workerCount
-        seating = Seating(workerCount: workerCount)
-        seatLimit = workerCount + ThreadBudget.limit
-        workers = .allocate(capacity: seatLimit)
+        workerStates = WorkerStates(workerCount: workerCount)
+        slotLimit = workerCount + ThreadBudget.limit
+        workers = .allocate(capacity: slotLimit)
         watch = Watch(watchdogTimeout: watchdogTimeout)
         watchPeriod = watch.period
         traps = TrapWatch(trapIsolation)
-        for _ in 0..<workerCount { addSeat() }
+        for _ in 0..<workerCount { addSlot() }
         runCheck = { [weak self] in self?.check() }
         _ = PriorityRelay.shared
         traps.begin { [weak self] in self?.handleTrap($0, $1, $2) }
@@ -80,26 +80,26 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     }
 
     /// The caller holds the lock, except in the initialiser.
-    private func addSeat() {
-        let index = seats.count
-        precondition(index < seatLimit, "more seats than the thread budget allows")
-        let seat = Seat(index: index, scheduler: self)
-        seats.append(seat)
-        (workers + index).initialize(to: seat.worker)
+    private func addSlot() {
+        let index = workerSlots.count
+        precondition(index < slotLimit, "more seats than the thread budget allows")
+        let slot = WorkerSlot(index: index, scheduler: self)
+        workerSlots.append(slot)
+        (workers + index).initialize(to: slot.worker)
         // Releasing: a thread that reads the new count sees the worker.
-        seatCount.store(index + 1, ordering: .releasing)
+        slotCount.store(index + 1, ordering: .releasing)
     }
 
-    /// Changes the seating and carries out what follows from it. The caller holds the lock.
+    /// Changes the workers' states and carries out what follows from it. The caller holds the lock.
     @discardableResult
-    func updateSeating<Result>(_ change: (inout Seating) -> Result) -> Result {
-        let before = seating.awake
-        let result = change(&seating)
-        if seating.seats.count > seats.count { addSeat() }
+    func updateWorkerStates<Result>(_ change: (inout WorkerStates) -> Result) -> Result {
+        let before = workerStates.awake
+        let result = change(&workerStates)
+        if workerStates.workerSlots.count > workerSlots.count { addSlot() }
         // Sequentially consistent: see `notifyOfWork`.
-        if seating.awake != before { awake.store(seating.awake, ordering: .sequentiallyConsistent) }
+        if workerStates.awake != before { awake.store(workerStates.awake, ordering: .sequentiallyConsistent) }
         if before == 0 { scheduleStandbyCheck() }
-        for _ in 0..<seating.takeFreedReservations() { ThreadBudget.giveBack() }
+        for _ in 0..<workerStates.takeFreedReservations() { ThreadBudget.giveBack() }
         return result
     }
 
@@ -176,21 +176,21 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     private func wakeWorker() -> Bool {
         lock.lock()
         // Prefer the polling worker: it ran last, and the others can then release their threads.
-        let preferred = polling.seat?.index
-        guard let (index, hasThread) = updateSeating({ $0.wake(preferring: preferred) }) else {
+        let preferred = polling.slot?.index
+        guard let (index, hasThread) = updateWorkerStates({ $0.wake(preferring: preferred) }) else {
             lock.unlock()
             return false
         }
-        let seat = seats[index]
+        let slot = workerSlots[index]
         let poller = hasThread && index == preferred ? polling.poller : nil
         let mustWatch = watch.begin()
         lock.unlock()
         if let poller {
             poller.interrupt()
         } else if hasThread {
-            seat.wakeUp.signal()
+            slot.wakeUp.signal()
         } else {
-            start(seat)
+            start(slot)
         }
         if mustWatch { scheduleCheck() }
         return true
@@ -201,7 +201,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         // Sequentially consistent (see `notifyOfWork`): a thread that queues work later sees the caller's decrement.
         atomicMemoryFence(ordering: .sequentiallyConsistent)
         if hasSharedWork || isPollingDue.load(ordering: .relaxed) { return true }
-        return (0..<seatCount.load(ordering: .acquiring)).contains { workers[$0].pointee.hasQueuedItems }
+        return (0..<slotCount.load(ordering: .acquiring)).contains { workers[$0].pointee.hasQueuedItems }
     }
 
     // MARK: Actors with a thread of their own
@@ -225,7 +225,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         isReserved: Bool = false,
         _ code: @escaping @Sendable () -> Void
     ) {
-        lock.withLock { updateSeating { $0.beginOwnThread() } }
+        lock.withLock { updateWorkerStates { $0.beginOwnThread() } }
         let start: @Sendable () -> Void = { [self] in
             DispatchThreads.run(on: queue, mayWait: isCounted) { [self] in
                 let thread = ThreadState.current
@@ -234,7 +234,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
                 thread.pointee.role.isInBudget = false
                 if isCounted { ThreadBudget.giveBack() }
                 let address = UInt(bitPattern: thread)
-                lock.withLock { updateSeating { $0.endOwnThread(address) } }
+                lock.withLock { updateWorkerStates { $0.endOwnThread(address) } }
                 reportIfStopped()
             }
         }
@@ -251,12 +251,12 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
             stopWaiters.append(waiter)
             isPollingDue.store(false, ordering: .relaxed)  // no worker polls from now on
             // The workers wake only to exit, so they need no watchdog.
-            let idle = updateSeating { $0.wakeAll() }.map { seats[$0] }
+            let idle = updateWorkerStates { $0.wakeAll() }.map { workerSlots[$0] }
             searching.add(idle.count, ordering: .sequentiallyConsistent)
             let poller = polling.poller
-            let pollingSeat = polling.seat
+            let pollingSlot = polling.slot
             lock.unlock()
-            for seat in idle { if seat === pollingSeat { poller?.interrupt() } else { seat.wakeUp.signal() } }
+            for slot in idle { if slot === pollingSlot { poller?.interrupt() } else { slot.wakeUp.signal() } }
             reportIfStopped()
             // The task of a killed actor may be occupying a thread by now.
             expectEnd(by: MonotonicClock.now + CodeDeadline.graceNanoseconds)
@@ -271,7 +271,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
 
     func reportIfStopped() {
         lock.lock()
-        let hasStopped = isStopping && visitors == 0 && (seating.isVacant || hasOnlyUnawaitedJobs)
+        let hasStopped = isStopping && visitors == 0 && (workerStates.isVacant || hasOnlyUnawaitedJobs)
         let waiters = hasStopped ? exchange(&stopWaiters, with: []) : []
         let poller = hasStopped ? polling.poller.take() : nil
         lock.unlock()

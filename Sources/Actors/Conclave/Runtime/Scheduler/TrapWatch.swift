@@ -105,20 +105,21 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
 }
 
 extension DispatchScheduler {
-    /// Takes over the scheduling right from a thread that trapped, and frees its seat, if any, for another thread.
+    /// Takes over the scheduling right from a thread that trapped, and frees its worker slot, if any, for another
+    /// thread.
     func handleTrap(_ thread: ThreadPointer, _ incarnation: IncarnationPointer, _ signal: TrapSignal) {
         lock.lock()
         visitors += 1
         ThreadBudget.noteTrap(hasReservation: thread.pointee.role.isInBudget)
-        if let seat = seats.first(where: { $0.thread == thread }) {
-            updateSeating { $0.lose(seat.index) }
+        if let slot = workerSlots.first(where: { $0.thread == thread }) {
+            updateWorkerStates { $0.lose(slot.index) }
             handOnPolling()
-            seat.thread = nil
-            seat.worker.pointee.needsCheckIn.store(false, ordering: .relaxed)
-            seat.worker.pointee.swiftActorCaller.store(nil, ordering: .relaxed)
-            shareItems(of: seat.worker)
+            slot.thread = nil
+            slot.worker.pointee.needsCheckIn.store(false, ordering: .relaxed)
+            slot.worker.pointee.swiftActorCaller.store(nil, ordering: .relaxed)
+            shareItems(of: slot.worker)
         } else {
-            updateSeating { $0.endOwnThread(UInt(bitPattern: thread)) }
+            updateWorkerStates { $0.endOwnThread(UInt(bitPattern: thread)) }
         }
         lock.unlock()
         DispatchThreads.noteTrap()

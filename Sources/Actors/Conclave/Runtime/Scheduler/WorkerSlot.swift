@@ -1,7 +1,7 @@
 internal import Dispatch
 
-/// The queues and the thread of a worker. `Seating` records what the thread does.
-final class Seat: @unchecked Sendable {
+/// The queues and the thread of a worker. `WorkerStates` records what the thread does.
+final class WorkerSlot: @unchecked Sendable {
     // SAFETY: the variables are only accessed under the scheduler's `lock`. `WorkerState` documents how its own fields
     // are guarded.
 
