@@ -1,7 +1,7 @@
 import ConclaveLauncher
 package import ConclaveRaft
 
-/// The whole command: the verbs of the store, and the tools.
+/// The whole command: the subcommands of the store, and the tools.
 package enum ConclaveCommand {
     /// - Parameter probe: lets a test program plant a bug in its servers. Always nil in `conclave`.
     @MainActor

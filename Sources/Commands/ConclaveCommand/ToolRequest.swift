@@ -4,7 +4,7 @@ import ConclaveSimulation
 import ConclaveSimulator
 import ConclaveTorture
 
-/// The checked arguments of a verb that `conclave-store` leaves out.
+/// The checked arguments of a subcommand that `conclave-store` leaves out.
 enum ToolRequest: Equatable {
     case simulate(SimulateOptions)
     case torture(TortureOptions)
@@ -12,12 +12,12 @@ enum ToolRequest: Equatable {
     case inspect(InspectOptions)
 
     init(_ arguments: ScannedArguments) throws(UsageError) {
-        switch arguments.verb {
+        switch arguments.subcommand {
         case .sim: self = .simulate(try SimulateOptions(arguments))
         case .torture: self = .torture(try TortureOptions(arguments))
         case .check: self = .check(try CheckOptions(arguments))
         case .inspect: self = .inspect(try InspectOptions(arguments))
-        default: preconditionFailure("'\(arguments.verb.rawValue)' is a verb of the store")
+        default: preconditionFailure("'\(arguments.subcommand.rawValue)' is a verb of the store")
         }
     }
 

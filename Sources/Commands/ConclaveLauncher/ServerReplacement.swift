@@ -56,10 +56,10 @@ struct ServerReplacement: Sendable {
     static func servers(in arguments: ScannedArguments, of nodes: Int) throws(UsageError) -> [Int] {
         var ids: [Int] = []
         for item in try arguments.list("--replace") ?? [] {
-            ids.append(try parseInteger(item, in: 1...nodes, what: "--replace", verb: .cluster))
+            ids.append(try parseInteger(item, in: 1...nodes, what: "--replace", subcommand: .cluster))
         }
         guard ids.isEmpty || nodes >= smallestCluster else {
-            throw UsageError(message: "--replace needs at least \(smallestCluster) servers", verb: .cluster)
+            throw UsageError(message: "--replace needs at least \(smallestCluster) servers", subcommand: .cluster)
         }
         return ids
     }

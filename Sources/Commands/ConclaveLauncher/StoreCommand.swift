@@ -4,7 +4,7 @@ package import ConclaveRaft
 import ConclaveStoreNode
 import ConclaveSystem
 
-/// Parses the arguments of `conclave` and of `conclave-store`, and runs the verbs of the store.
+/// Parses the arguments of `conclave` and of `conclave-store`, and runs the subcommands of the store.
 package enum StoreCommand {
     /// Runs `sim`, `torture`, `check` or `inspect`. Throws a `UsageError` for invalid arguments.
     package typealias Tools = @Sendable (ScannedArguments) async throws -> ExitCode
@@ -65,8 +65,8 @@ package enum StoreCommand {
     ) async throws -> ExitCode {
         if let warning = request.warning { StandardStreams.warn(warning) }
         switch request {
-        case .help(let verb):
-            StandardStreams.writeOutput((verb.map(HelpText.text) ?? HelpText.overview) + "\n")
+        case .help(let subcommand):
+            StandardStreams.writeOutput((subcommand.map(HelpText.text) ?? HelpText.overview) + "\n")
         case .version:
             StandardStreams.writeOutput("conclave \(conclaveVersion)\n")
         case .completion(let shell):
@@ -85,16 +85,16 @@ package enum StoreCommand {
         case .admin(let options):
             return try runAdmin(options) { StandardStreams.writeOutput($0) }
         case .tool(let arguments):
-            guard let tools else { throw missing(arguments.verb) }
+            guard let tools else { throw missing(arguments.subcommand) }
             return try await tools(arguments)
         }
         return .success
     }
 
-    private static func missing(_ verb: Verb) -> CommandFailure {
+    private static func missing(_ subcommand: ProgramSubcommand) -> CommandFailure {
         CommandFailure(
             code: .usage,
-            message: "this program has only the verbs of the store. For '\(verb.rawValue)', run "
+            message: "this program has only the verbs of the store. For '\(subcommand.rawValue)', run "
                 + "'swift build -c release --product conclave' and start .build/release/conclave"
         )
     }

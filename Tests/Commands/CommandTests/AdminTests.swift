@@ -16,8 +16,8 @@ import Testing
 
 @Suite("Verbs for operators", .admitted(.realTime), .timeLimit(.minutes(1)))
 struct AdminTests {
-    /// The objects of a verb's `--json` output, by the value of one member.
-    private func objects(_ outcome: VerbOutcome) throws -> [[String: String]] {
+    /// The objects of a subcommand's `--json` output, by the value of one member.
+    private func objects(_ outcome: SubcommandOutcome) throws -> [[String: String]] {
         try outcome.lines.map { line in
             let object = try JSONSerialization.jsonObject(with: Data(line.utf8)) as? [String: Any]
             return try #require(object).mapValues { "\($0)" }
@@ -57,12 +57,12 @@ struct AdminTests {
             #expect(row["standing"] == "voter" && row["peer_address"] == cluster.peerAddress(id))
             #expect(row["client_address"] == cluster.clientAddress(id) && row["incarnation"]?.isEmpty == false)
         }
-        for verb in ["members", "health", "hash", "snapshot"] {
-            var people = await cluster.conclave(verb)
+        for subcommand in ["members", "health", "hash", "snapshot"] {
+            var people = await cluster.conclave(subcommand)
             // An entry that the leader appended by itself may not have reached all servers yet.
-            while people.code != .success, !Task.isCancelled { people = await cluster.conclave(verb) }
-            #expect(people.code == .success && people.lines.count == 4 && people.error.isEmpty, "\(verb): \(people)")
-            #expect(try objects(await cluster.conclave(verb, "--json")).count == 3)
+            while people.code != .success, !Task.isCancelled { people = await cluster.conclave(subcommand) }
+            #expect(people.code == .success && people.lines.count == 4 && people.error.isEmpty, "\(subcommand): \(people)")
+            #expect(try objects(await cluster.conclave(subcommand, "--json")).count == 3)
         }
         let health = await cluster.conclave("health", "--json")
         #expect(health.lines.allSatisfy { $0.contains("\"health\":true") })
@@ -77,8 +77,8 @@ struct AdminTests {
         let lone = try TestCluster.ofStore(1)
         _ = await pair.settledLeader()
         let endpoints = [lone.clientAddress(await lone.settledLeader())] + pair.ids.map(pair.clientAddress)
-        for verb in ["health", "status", "hash"] {
-            let outcome = await pair.conclave(verb, "--json", endpoints: endpoints)
+        for subcommand in ["health", "status", "hash"] {
+            let outcome = await pair.conclave(subcommand, "--json", endpoints: endpoints)
             #expect(outcome.code == .errorReply)
             #expect(outcome.lines.map { $0.contains("not in the same cluster") } == [true, false, false], "\(outcome)")
         }
@@ -121,14 +121,14 @@ struct AdminTests {
         let leader = await cluster.settledLeader()
         let follower = try #require(cluster.ids.first { $0 != leader })
         let endpoints = [cluster.clientAddress(follower)]
-        func order(_ words: String...) async -> VerbOutcome {
+        func order(_ words: String...) async -> SubcommandOutcome {
             // Another election must not fail this test.
             for _ in 0..<100 {
                 let outcome = await cluster.conclave(words: words, endpoints: endpoints)
                 let passing = ["not the leader", "in progress", "transferred", "CLUSTERDOWN"]
                 if !passing.contains(where: outcome.error.contains) { return outcome }
             }
-            return VerbOutcome(code: .software, error: "it never came to a leader")
+            return SubcommandOutcome(code: .software, error: "it never came to a leader")
         }
         let address = cluster.peerAddress(NodeID(4))
         #expect(await order("transfer", "4").error.contains("no member has this id"))
@@ -164,8 +164,8 @@ struct AdminTests {
     func clientPort() async throws {
         let cluster = try TestCluster.ofStore(1, others: 1)
         let leader = await cluster.settledLeader()
-        for verb in [["add"], ["change", "add"]] {
-            let outcome = await cluster.conclave(words: verb + ["2", cluster.clientAddress(NodeID(2))])
+        for subcommand in [["add"], ["change", "add"]] {
+            let outcome = await cluster.conclave(words: subcommand + ["2", cluster.clientAddress(NodeID(2))])
             #expect(outcome.code == .errorReply && outcome.error.contains("--peer-port of server 2"), "\(outcome)")
         }
         #expect(cluster.status(leader).configuration.members == [leader])
@@ -178,9 +178,9 @@ struct AdminTests {
         _ = await cluster.settledLeader()
         // Port 1 is reserved, so no server listens there.
         let endpoints = [cluster.clientAddress(NodeID(1)), "127.0.0.1:1"]
-        for verb in ["status", "health", "hash", "snapshot"] {
-            let outcome = await cluster.conclave(verb, "--json", endpoints: endpoints)
-            #expect(outcome.code == .errorReply && outcome.lines.count == 2, "\(verb): \(outcome)")
+        for subcommand in ["status", "health", "hash", "snapshot"] {
+            let outcome = await cluster.conclave(subcommand, "--json", endpoints: endpoints)
+            #expect(outcome.code == .errorReply && outcome.lines.count == 2, "\(subcommand): \(outcome)")
             #expect(outcome.lines[1].contains("127.0.0.1:1") && outcome.lines[1].contains("\"errors\":\""))
         }
         // One answer is enough.
@@ -189,7 +189,7 @@ struct AdminTests {
             ["status"], ["members"], ["health"], ["hash"], ["snapshot"], ["add", "4", "127.0.0.1:9"], ["remove", "1"],
             ["promote", "1"], ["demote", "1"], ["change", "remove", "1"], ["transfer"],
         ] {
-            let outcome = VerbOutcome.run(words + ["--endpoints", "127.0.0.1:1"])
+            let outcome = SubcommandOutcome.run(words + ["--endpoints", "127.0.0.1:1"])
             #expect(outcome.code == .unavailable && outcome.output.isEmpty, "\(words): \(outcome)")
             #expect(outcome.error.contains("127.0.0.1:1"))
         }
@@ -231,12 +231,12 @@ struct AdminTests {
             ["add", "4", "127.0.0.1:9"], ["remove", "1"], ["promote", "1"], ["demote", "1"], ["change", "remove", "1"],
             ["transfer"],
         ] {
-            let outcome = VerbOutcome.run(words + endpoints)
+            let outcome = SubcommandOutcome.run(words + endpoints)
             #expect(outcome.code == .unknownOutcome && outcome.output.isEmpty, "\(words): \(outcome)")
             #expect(outcome.error.contains("outcome is unknown") && outcome.error.contains("conclave status"))
         }
         #expect(next.heard.isEmpty)
-        _ = VerbOutcome.run(["members"] + endpoints)
+        _ = SubcommandOutcome.run(["members"] + endpoints)
         #expect(odd.heard.count == 7 && next.heard.count == 1)
     }
 
@@ -259,7 +259,7 @@ struct AdminTests {
     func healthOfOldServer() throws {
         let old = try OddServer(answering: "-ERR unknown command\r\n")
         defer { old.stop() }
-        _ = VerbOutcome.run(["health", "--endpoints", old.address])
+        _ = SubcommandOutcome.run(["health", "--endpoints", old.address])
         #expect(old.heard.map { $0.contains("RAFT.INFO") } == [false, true])
     }
 
@@ -272,19 +272,19 @@ struct AdminTests {
         defer { hanging.forEach { $0.shutdown() } }
         let endpoints = try hanging.map { "\(try #require($0.localAddress))" } + [good.address]
         let words = ["members", "--endpoints", endpoints.joined(separator: ",")]
-        let outcome = VerbOutcome.run(words, timeouts: TestSettings.measures ? TimeoutOverrides() : .endless)
+        let outcome = SubcommandOutcome.run(words, timeouts: TestSettings.measures ? TimeoutOverrides() : .endless)
         #expect(outcome.code == .success && good.heard.count == 1, "\(outcome)")
         // The last of them is asked in the first half of the timeout.
         #expect(headStart(of: 15) == .milliseconds(100))
     }
 
     @Test("a verb connects to all servers before it waits for one", arguments: ["status", "snapshot"])
-    func askedTogether(verb: String) async throws {
+    func askedTogether(subcommand: String) async throws {
         let cluster = try TestCluster.ofStore(1)
         _ = await cluster.settledLeader()
         let silent = try (0..<4).map { _ in try Socket.listen(on: .loopback(port: 0)) }
         let endpoints = try silent.map { "\(try #require($0.localAddress))" } + [cluster.clientAddress(NodeID(1))]
-        async let running = cluster.conclave(verb, endpoints: endpoints)
+        async let running = cluster.conclave(subcommand, endpoints: endpoints)
         // The connections close when all four are open. One at a time, the first would wait for ever.
         try await onOwnThread {
             for socket in silent {
@@ -314,16 +314,16 @@ struct AdminTests {
         let clock = ContinuousClock()
         async let members = cluster.conclave("members", endpoints: all, timeouts: timeouts)
         async let noStatus = cluster.conclave("status", endpoints: dead, timeouts: timeouts)
-        for verb in testSize(quick: ["status"], full: ["status", "snapshot"]) {
-            var outcome = VerbOutcome(code: .success)
+        for subcommand in testSize(quick: ["status"], full: ["status", "snapshot"]) {
+            var outcome = SubcommandOutcome(code: .success)
             let time = await clock.measure {
-                outcome = await cluster.conclave(verb, endpoints: all, timeouts: timeouts)
+                outcome = await cluster.conclave(subcommand, endpoints: all, timeouts: timeouts)
             }
-            #expect(outcome.code == .errorReply && outcome.lines.count == 6, "\(verb): \(outcome)")
+            #expect(outcome.code == .errorReply && outcome.lines.count == 6, "\(subcommand): \(outcome)")
             let timedOut = outcome.lines.filter { $0.contains("answer within \(seconds) s") }
             #expect(timedOut == Array(outcome.lines.dropFirst().prefix(4)), "\(outcome)")
             // One at a time, they would take 12 s.
-            if TestSettings.measures { #expect(time < .seconds(9), "\(verb) took \(time)") }
+            if TestSettings.measures { #expect(time < .seconds(9), "\(subcommand) took \(time)") }
         }
         #expect(await members.code == .success)
         #expect(await members.lines.count == 2)
@@ -353,7 +353,7 @@ struct AdminTests {
         ]
     )
     func usage(line: String, expected: String) {
-        let outcome = VerbOutcome.run(line.split(separator: " ").map(String.init))
+        let outcome = SubcommandOutcome.run(line.split(separator: " ").map(String.init))
         #expect(outcome.code == .usage && outcome.output.isEmpty)
         #expect(outcome.error.contains(expected) && outcome.error.contains("--help' for the details"), "\(outcome)")
     }

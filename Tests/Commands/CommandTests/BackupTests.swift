@@ -58,9 +58,9 @@ import Testing
 
     @Test("snapshot status describes a backup without a server")
     func status() {
-        let outcome = VerbOutcome.run(["snapshot", "status", file, "--json"])
+        let outcome = SubcommandOutcome.run(["snapshot", "status", file, "--json"])
         #expect(outcome.code == .success && outcome.output.contains(#""index":9,"term":2"#))
-        #expect(VerbOutcome.run(["snapshot", "status", "\(path)/missing"]).code == .ioError)
+        #expect(SubcommandOutcome.run(["snapshot", "status", "\(path)/missing"]).code == .ioError)
     }
 
     @Test("any changed byte and any truncation is refused, and leaves no directory")
@@ -73,7 +73,7 @@ import Testing
                 try FileManager.default.removeItem(atPath: file)
                 try content.write(to: URL(filePath: file))
                 #expect(failure { try DataDirectory.restore(file, options) }?.code == .dataError)
-                #expect(VerbOutcome.run(["snapshot", "status", file]).code == .dataError)
+                #expect(SubcommandOutcome.run(["snapshot", "status", file]).code == .dataError)
             }
         }
         #expect(!FileManager.default.fileExists(atPath: options.dataDirectory))

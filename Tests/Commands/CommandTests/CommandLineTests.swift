@@ -73,9 +73,9 @@ struct CommandLineTests {
         let words = line.split(separator: " ").map(String.init)
         let expected = try ParsedArguments(words + ["--host", "db"])
         for host in [["-h", "db"], ["-h=db"]] { #expect(try ParsedArguments(words + host) == expected) }
-        #expect(try CommandLineRequest(arguments: [words[0], "-h"]) == .help(Verb(rawValue: words[0])))
+        #expect(try CommandLineRequest(arguments: [words[0], "-h"]) == .help(ProgramSubcommand(rawValue: words[0])))
         let subcommand = Array(words.prefix(2))
-        #expect(try CommandLineRequest(arguments: subcommand + ["-h"]) == .help(Verb(rawValue: words[0])))
+        #expect(try CommandLineRequest(arguments: subcommand + ["-h"]) == .help(ProgramSubcommand(rawValue: words[0])))
         for unset in [["-h", ""], ["-h", "--json"], ["--json", "-h"]] + (words.count > 2 ? [["-h"]] : []) {
             #expect(throws: UsageError.self) { try ParsedArguments(words + unset) }
         }
@@ -196,12 +196,12 @@ struct CommandLineTests {
         }
     }
 
-    @Test("the help of each verb has all its options", arguments: Verb.allCases)
-    func helpIsComplete(verb: Verb) {
-        let text = HelpText.text(for: verb)
-        for option in verb.options { #expect(text.contains("  \(option.synopsis)  ")) }
+    @Test("the help of each verb has all its options", arguments: ProgramSubcommand.allCases)
+    func helpIsComplete(subcommand: ProgramSubcommand) {
+        let text = HelpText.text(for: subcommand)
+        for option in subcommand.options { #expect(text.contains("  \(option.synopsis)  ")) }
         #expect(text.split(separator: "\n").allSatisfy { $0.count <= 120 })
-        #expect(HelpText.overview.contains(verb.summary))
+        #expect(HelpText.overview.contains(subcommand.summary))
     }
 
     @Test("the client's command keeps its bytes, and other arguments must be UTF-8")
@@ -236,9 +236,9 @@ struct CommandLineTests {
     func completions(shell: CompletionShell) throws {
         #expect(try CommandLineRequest(arguments: ["completion", shell.rawValue]) == .completion(shell))
         let words = Set(shell.script.split { " '\n".contains($0) }.map(String.init))
-        for verb in Verb.allCases {
-            let options = verb.options.map { String($0.name.dropFirst(shell == .fish ? 2 : 0)) }
-            #expect(words.isSuperset(of: [verb.rawValue] + verb.subcommands + options), "\(verb)")
+        for subcommand in ProgramSubcommand.allCases {
+            let options = subcommand.options.map { String($0.name.dropFirst(shell == .fish ? 2 : 0)) }
+            #expect(words.isSuperset(of: [subcommand.rawValue] + subcommand.nestedSubcommands + options), "\(subcommand)")
         }
     }
 
@@ -246,7 +246,7 @@ struct CommandLineTests {
     func fuzz() {
         var generator = TestRandom.seeded()
         let vocabulary =
-            Verb.allCases.flatMap { verb in [verb.rawValue] + verb.options.flatMap { [$0.name, $0.short ?? "-"] } }
+            ProgramSubcommand.allCases.flatMap { subcommand in [subcommand.rawValue] + subcommand.options.flatMap { [$0.name, $0.short ?? "-"] } }
             + [
                 "--", "-", "", "=", "--port=", "--port=1", "1", "7001", "-1", "é", "\u{0}", "1=127.0.0.1:7101", "d,",
                 "🧑‍🚀",

@@ -38,7 +38,7 @@ private struct Ticket: DurableBehavior, Sendable {
 
 /// Runs the command, which blocks, on a thread of its own. Returns its output and its hints.
 private func export(_ words: [String], at address: HostAddress) async throws -> String {
-    let repair = try #require(try InspectRepair(ScannedArguments(["export", "ticket"] + words, verb: .inspect)))
+    let repair = try #require(try InspectRepair(ScannedArguments(["export", "ticket"] + words, subcommand: .inspect)))
     return try await withCheckedThrowingContinuation { continuation in
         Thread.detachNewThread {
             var hints = ""
@@ -146,7 +146,7 @@ struct ExportCommandTests {
             "export a f --raw", "import a f --raw",
         ] {
             let words = line.components(separatedBy: " ")
-            #expect(throws: UsageError.self, "\(line)") { try InspectOptions(ScannedArguments(words, verb: .inspect)) }
+            #expect(throws: UsageError.self, "\(line)") { try InspectOptions(ScannedArguments(words, subcommand: .inspect)) }
         }
     }
 
@@ -224,7 +224,7 @@ struct ExportCommandTests {
         let rest = [(200, #"{"id":1,"bytes":9}"#), (503, "busy"), (200, "3"), (200, "4")]
         let inspector = try ScriptedInspector(hold + rest, conflict: "backup-closed")
         let client = InspectorClient(address: inspector.address, password: nil)
-        let repair = try #require(try InspectRepair(ScannedArguments(["backup", folder["file"]], verb: .inspect)))
+        let repair = try #require(try InspectRepair(ScannedArguments(["backup", folder["file"]], subcommand: .inspect)))
         let next = try await onOwnThread {
             var hints = ""
             _ = try? RepairRun(repair, client, isJSON: false).run(hints: &hints)

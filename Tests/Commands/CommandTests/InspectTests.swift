@@ -15,7 +15,7 @@ struct InspectTests {
     }
 
     private func options(_ words: [String]) throws -> InspectOptions {
-        try InspectOptions(ScannedArguments(words, verb: .inspect))
+        try InspectOptions(ScannedArguments(words, subcommand: .inspect))
     }
 
     private func decode<Report: Decodable>(_ json: String) throws -> Report {
@@ -85,7 +85,7 @@ struct InspectTests {
 
     @Test("a repair takes only its own words and options")
     func repairs() throws {
-        let repair = try InspectRepair(ScannedArguments(["replace", "--job", "a", "b c", "{}"], verb: .inspect))
+        let repair = try InspectRepair(ScannedArguments(["replace", "--job", "a", "b c", "{}"], subcommand: .inspect))
         #expect(repair?.target("replace", ["request": "r"]) == "/api/replace?job=a&key=b%20c&request=r")
         for words in [["retry", "1"], ["discard", "1"], ["cancel", "a", "b"]] {
             let planned = try options(words + ["--dry-run", "--plan", "p"])

@@ -11,7 +11,7 @@ import Testing
 @Suite("conclave inspect: actors, proxies and exit codes", .admitted(.realTime))
 struct InspectViewTests {
     private func options(_ words: String...) throws -> InspectOptions {
-        try InspectOptions(ScannedArguments(words, verb: .inspect))
+        try InspectOptions(ScannedArguments(words, subcommand: .inspect))
     }
 
     private func decode<Report: Decodable>(_ json: String) throws -> Report {

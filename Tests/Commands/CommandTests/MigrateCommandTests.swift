@@ -60,7 +60,7 @@ struct MigrateCommandTests {
         let line = ["migrate", "voucher", "-p", "\(inspector.address.port)"] + words
         return try await Task(executorPreference: OwnThreads.shared) {
             var hints = ""
-            return try await runInspect(InspectOptions(ScannedArguments(line, verb: .inspect)), hints: &hints)
+            return try await runInspect(InspectOptions(ScannedArguments(line, subcommand: .inspect)), hints: &hints)
         }.value
     }
 

@@ -42,7 +42,7 @@ struct ResourceOptionsTests {
             let resources = try #require(try resources("cluster \(flags)"))
             let plan = ClusterPlan(ClusterOptions(resources: resources), clusterID: .unnamed)
             guard case .node(let node) = try CommandLineRequest(arguments: plan.arguments(for: plan.servers[0])) else {
-                throw UsageError(message: "not a server", verb: .node)
+                throw UsageError(message: "not a server", subcommand: .node)
             }
             let policy = node.raftOptions(cluster: .unnamed).consensus.snapshotPolicy
             #expect(policy.logBytes == (isSet ? 128 << 20 : nil))
@@ -56,7 +56,7 @@ struct ResourceOptionsTests {
             let resources = try #require(try resources("cluster \(option)"))
             let plan = ClusterPlan(ClusterOptions(resources: resources), clusterID: .unnamed)
             guard case .node(let node) = try CommandLineRequest(arguments: plan.arguments(for: plan.servers[0])) else {
-                throw UsageError(message: "not a server", verb: .node)
+                throw UsageError(message: "not a server", subcommand: .node)
             }
             let options = node.raftOptions(cluster: .unnamed).consensus
             #expect(options.requestTimeout == expected)

@@ -51,7 +51,7 @@ import Testing
         ]
         let plan = ClusterPlan(ClusterOptions(resources: ResourceOptions()), clusterID: .unnamed)
         guard case .node(let node) = try CommandLineRequest(arguments: plan.arguments(for: plan.servers[0])) else {
-            throw UsageError(message: "not a server", verb: .node)
+            throw UsageError(message: "not a server", subcommand: .node)
         }
         let found = try differences(from: node.raftOptions(cluster: .unnamed)) {
             try RaftWorld<StoreWorkload>($0, RaftRunOptions(), plan: FaultPlan())

@@ -58,31 +58,31 @@ extension TestCluster<KeyValueMachine> {
     /// Finishes the commands of a server's clients, as a server does before it stops.
     func finishClients(of id: NodeID, within limit: Duration) async { await service(id)?.finish(within: limit) }
 
-    /// Runs a verb on its own thread, because it blocks. Asks all servers unless `endpoints` are given.
-    func conclave(_ words: String..., endpoints: [String]? = nil, timeouts: TimeoutOverrides = .endless) async -> VerbOutcome {
+    /// Runs a subcommand on its own thread, because it blocks. Asks all servers unless `endpoints` are given.
+    func conclave(_ words: String..., endpoints: [String]? = nil, timeouts: TimeoutOverrides = .endless) async -> SubcommandOutcome {
         await conclave(words: words, endpoints: endpoints, timeouts: timeouts)
     }
 
-    func conclave(words: [String], endpoints: [String]? = nil, timeouts: TimeoutOverrides = .endless) async -> VerbOutcome {
+    func conclave(words: [String], endpoints: [String]? = nil, timeouts: TimeoutOverrides = .endless) async -> SubcommandOutcome {
         let endpoints = endpoints ?? disks.keys.sorted().map(clientAddress)
         let arguments = words + ["--endpoints", endpoints.joined(separator: ",")]
         return await withCheckedContinuation { continuation in
             DispatchQueue(label: "verb").async {
-                continuation.resume(returning: VerbOutcome.run(arguments, timeouts: timeouts))
+                continuation.resume(returning: SubcommandOutcome.run(arguments, timeouts: timeouts))
             }
         }
     }
 }
 
 /// The result of a `conclave` command.
-struct VerbOutcome: Sendable {
+struct SubcommandOutcome: Sendable {
     var code: ExitCode
     var output = ""
     var error = ""
     var lines: [Substring] { output.split(separator: "\n") }
 
     /// Runs the command as the process does, and captures its output.
-    static func run(_ arguments: [String], timeouts: TimeoutOverrides = .endless) -> VerbOutcome {
+    static func run(_ arguments: [String], timeouts: TimeoutOverrides = .endless) -> SubcommandOutcome {
         do {
             guard case .admin(var options) = try CommandLineRequest(arguments: arguments) else {
                 preconditionFailure("\(arguments) is not an administrative command")
@@ -91,12 +91,12 @@ struct VerbOutcome: Sendable {
             var output = ""
             do throws(CommandFailure) {
                 let code = try runAdmin(options) { output += $0 }
-                return VerbOutcome(code: code, output: output)
+                return SubcommandOutcome(code: code, output: output)
             } catch {
-                return VerbOutcome(code: error.code, output: output, error: error.message)
+                return SubcommandOutcome(code: error.code, output: output, error: error.message)
             }
         } catch {
-            return VerbOutcome(code: .usage, error: error.description)
+            return SubcommandOutcome(code: .usage, error: error.description)
         }
     }
 }

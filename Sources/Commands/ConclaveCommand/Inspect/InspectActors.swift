@@ -14,13 +14,13 @@ struct ActorListOptions: Equatable {
         if arguments.words.first != "actors",
             let name = ["--search", "--sort", "--library"].first(where: arguments.has)
         {
-            throw UsageError(message: "\(name) is for actors", verb: .inspect)
+            throw UsageError(message: "\(name) is for actors", subcommand: .inspect)
         }
         search = arguments.values["--search"]
         order = arguments.values["--sort"]
         showsLibrary = arguments.has("--library")
         if let order, ActorOrder(rawValue: order) == nil {
-            throw UsageError(message: "--sort takes one of: \(ActorOrder.names)", verb: .inspect)
+            throw UsageError(message: "--sort takes one of: \(ActorOrder.names)", subcommand: .inspect)
         }
     }
 

@@ -61,16 +61,16 @@ struct InspectOptions: Equatable {
         search = try InspectSearch(arguments)
         isJob = arguments.has("--job")
         if isJob, !["keys", "show", "get", "replace", "remove"].contains(arguments.words.first) {
-            throw UsageError(message: "--job is for keys, show, get, replace and remove", verb: .inspect)
+            throw UsageError(message: "--job is for keys, show, get, replace and remove", subcommand: .inspect)
         }
         let planned = InspectRepair.changes.map(\.rawValue) + ["retry", "discard", "cancel"]
         if let option = ["--dry-run", "--plan"].first(where: arguments.has),
             !planned.contains(arguments.words.first ?? "")
         {
-            throw UsageError(message: "\(option) is only for: \(planned.joined(separator: ", "))", verb: .inspect)
+            throw UsageError(message: "\(option) is only for: \(planned.joined(separator: ", "))", subcommand: .inspect)
         }
         if let option = ["--after", "--limit"].first(where: arguments.has), !isPaged {
-            throw UsageError(message: "\(option) is for actors, keys, show, set-aside and jobs", verb: .inspect)
+            throw UsageError(message: "\(option) is for actors, keys, show, set-aside and jobs", subcommand: .inspect)
         }
     }
 
@@ -78,7 +78,7 @@ struct InspectOptions: Equatable {
         guard let first = words.first else { return .overview }
         let rest = Array(words.dropFirst())
         func id() throws(UsageError) -> Int {
-            try parseInteger(rest[0], in: 1...Int.max, what: "the id", verb: .inspect)
+            try parseInteger(rest[0], in: 1...Int.max, what: "the id", subcommand: .inspect)
         }
         switch (first, rest.count) {
         case ("actors", 0...1): return .actors(under: rest.first)
@@ -96,13 +96,13 @@ struct InspectOptions: Equatable {
         case ("retry", 2): return .retryJob(kind: rest[0], key: rest[1])
         case ("cancel", 2): return .cancelJob(kind: rest[0], key: rest[1])
         default:
-            let known = Verb.inspect.subcommands
+            let known = ProgramSubcommand.inspect.nestedSubcommands
             if known.contains(first) {
-                throw UsageError(message: "wrong number of arguments for '\(first)'", verb: .inspect)
+                throw UsageError(message: "wrong number of arguments for '\(first)'", subcommand: .inspect)
             }
             let hint = closestSpelling(to: first, among: known).map { "did you mean '\($0)'?" }
             let choice = "choose one of: \(known.joined(separator: ", "))"
-            throw UsageError(message: "'inspect' has no '\(first)'; \(hint ?? choice)", verb: .inspect)
+            throw UsageError(message: "'inspect' has no '\(first)'; \(hint ?? choice)", subcommand: .inspect)
         }
     }
 

@@ -3,8 +3,8 @@ import ConclaveLauncher
 
 /// The arguments of those subcommands of `conclave inspect` that repair, export, import, back up or restore.
 struct InspectRepair: Equatable {
-    static let changes: [RepairVerb] = [.send, .replace, .delete, .remove, .import, .migrate]
-    private static let verbsOfOptions: KeyValuePairs<String, [RepairVerb]> = [
+    static let changes: [RepairSubcommand] = [.send, .replace, .delete, .remove, .import, .migrate]
+    private static let subcommandsOfOptions: KeyValuePairs<String, [RepairSubcommand]> = [
         "--revision": [.replace, .delete], "--request-id": changes,
         "--force": [.remove, .import, .migrate, .backup], "--partial": [.import],
         "--replace": [.import], "--name": [.restore], "--id": [.restore],
@@ -12,8 +12,8 @@ struct InspectRepair: Equatable {
         "--raw": [.export],
     ]
 
-    let verb: RepairVerb
-    /// Those after the verb.
+    let subcommand: RepairSubcommand
+    /// Those after the subcommand.
     let words: [String]
     let isJob: Bool
     let revision: String?
@@ -30,19 +30,19 @@ struct InspectRepair: Equatable {
 
     /// Nil for other subcommands.
     init?(_ arguments: ScannedArguments) throws(UsageError) {
-        let verb = arguments.words.first.flatMap(RepairVerb.init)
-        for (option, verbs) in Self.verbsOfOptions where arguments.has(option) && verb.map(verbs.contains) != true {
-            let names = verbs.map(\.rawValue).joined(separator: ", ")
-            throw UsageError(message: "\(option) is only for: \(names)", verb: .inspect)
+        let subcommand = arguments.words.first.flatMap(RepairSubcommand.init)
+        for (option, subcommands) in Self.subcommandsOfOptions where arguments.has(option) && subcommand.map(subcommands.contains) != true {
+            let names = subcommands.map(\.rawValue).joined(separator: ", ")
+            throw UsageError(message: "\(option) is only for: \(names)", subcommand: .inspect)
         }
-        guard let verb else { return nil }
-        self.verb = verb
+        guard let subcommand else { return nil }
+        self.subcommand = subcommand
         words = Array(arguments.words.dropFirst())
-        guard (verb.usage.count { !$0.hasPrefix("[") }...verb.usage.count).contains(words.count) else {
-            throw UsageError(message: "'\(verb.rawValue)' takes \(verb.usage.joined(separator: " "))", verb: .inspect)
+        guard (subcommand.usage.count { !$0.hasPrefix("[") }...subcommand.usage.count).contains(words.count) else {
+            throw UsageError(message: "'\(subcommand.rawValue)' takes \(subcommand.usage.joined(separator: " "))", subcommand: .inspect)
         }
-        guard verb != .restore || arguments.has("--name") else {
-            throw UsageError(message: "'restore' needs --name NAME, which no cluster has had before", verb: .inspect)
+        guard subcommand != .restore || arguments.has("--name") else {
+            throw UsageError(message: "'restore' needs --name NAME, which no cluster has had before", subcommand: .inspect)
         }
         isJob = arguments.has("--job")
         revision = arguments.values["--revision"]
@@ -54,12 +54,12 @@ struct InspectRepair: Equatable {
         isPartial = arguments.has("--partial")
         name = arguments.values["--name"] ?? ""
         serverID = try arguments.integer("--id", in: 1...Int.max) ?? 1
-        export = verb == .export ? try ExportOptions(arguments) : ExportOptions()
+        export = subcommand == .export ? try ExportOptions(arguments) : ExportOptions()
     }
 
-    /// The path and the query of a request about the kind, and about the key if the verb has one.
+    /// The path and the query of a request about the kind, and about the key if the subcommand has one.
     func target(_ path: String, _ more: KeyValuePairs<String, String?> = [:]) -> String {
-        let key = verb.usage.contains("KEY") ? words[1] : nil
+        let key = subcommand.usage.contains("KEY") ? words[1] : nil
         // An inspector of release 0.4.0 refuses these, so it never takes a dry run for a change.
         let options = HTTPQuery.text([
             "dry-run": isDryRun ? "1" : nil, "plan": plan, "force": isForced ? "1" : nil,

@@ -22,7 +22,7 @@ struct InspectSearch: Equatable {
 
     /// Nil for all other uses of `inspect`. The caller has checked the number of words.
     init?(_ arguments: ScannedArguments) throws(UsageError) {
-        func refuse(_ message: String) -> UsageError { UsageError(message: message, verb: .inspect) }
+        func refuse(_ message: String) -> UsageError { UsageError(message: message, subcommand: .inspect) }
         let words = arguments.words
         isCount = words.first == "count"
         wantsAll = arguments.has("--all")

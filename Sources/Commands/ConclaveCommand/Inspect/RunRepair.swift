@@ -37,7 +37,7 @@ struct RepairRun {
     /// Returns the output. Data goes to standard output as it is, and `hints` to standard error.
     func run(hints: inout String) throws(CommandFailure) -> String {
         let words = repair.words
-        switch repair.verb {
+        switch repair.subcommand {
         case .get:
             let (value, json) = try client.ask(repair.target("value"), for: ValueReport.self)
             let text = #"{"revision":\#(value.revision.jsonQuoted),"value":\#(value.valueJSON)}"# + "\n"

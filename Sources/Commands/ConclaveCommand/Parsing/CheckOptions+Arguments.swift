@@ -4,7 +4,7 @@ import ConclaveTorture
 extension CheckOptions {
     init(_ arguments: ScannedArguments) throws(UsageError) {
         guard arguments.words.count == 1 else {
-            throw UsageError(message: "'check' needs one file: \(Verb.check.usage)", verb: .check)
+            throw UsageError(message: "'check' needs one file: \(ProgramSubcommand.check.usage)", subcommand: .check)
         }
         self.init(file: arguments.words[0], timelineFile: arguments.values["--timeline"])
     }

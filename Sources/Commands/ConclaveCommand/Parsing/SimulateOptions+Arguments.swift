@@ -15,7 +15,7 @@ extension SimulateOptions {
             guard let number = Double(text) ?? time, (0.01...1_440).contains(number) else {
                 throw UsageError(
                     message: "--minutes: '\(text)' is not a number of minutes; use 0.01 to 1440",
-                    verb: .sim
+                    subcommand: .sim
                 )
             }
             minutes = number
@@ -24,7 +24,7 @@ extension SimulateOptions {
         if let name = arguments.values["--profile"] {
             guard let known = FaultProfile(rawValue: name.trimmed.folded) else {
                 let names = FaultProfile.allCases.map(\.rawValue).joined(separator: ", ")
-                throw UsageError(message: "--profile: there is no '\(name)'; choose one of: \(names)", verb: .sim)
+                throw UsageError(message: "--profile: there is no '\(name)'; choose one of: \(names)", subcommand: .sim)
             }
             profile = known
         }
@@ -37,7 +37,7 @@ extension SimulateOptions {
         guard plantsBugs else {
             throw UsageError(
                 message: "--scenarios: only valid with --planted; to run a scenario, pass --scenario FILE",
-                verb: .sim
+                subcommand: .sim
             )
         }
         scenarioDirectory = directory
@@ -46,10 +46,10 @@ extension SimulateOptions {
     private mutating func chooseWorkload(_ name: String, _ arguments: ScannedArguments) throws(UsageError) {
         guard let known = WorkloadKind(rawValue: name) else {
             let message = "--workload: there is no '\(name)'; choose one of: \(WorkloadKind.names)"
-            throw UsageError(message: message, verb: .sim)
+            throw UsageError(message: message, subcommand: .sim)
         }
         if known.isActorCluster, arguments.values["--scenarios"] != nil {
-            throw UsageError(message: "--scenarios: --workload \(name) saves no planted bugs; leave it out", verb: .sim)
+            throw UsageError(message: "--scenarios: --workload \(name) saves no planted bugs; leave it out", subcommand: .sim)
         }
         workload = known
     }

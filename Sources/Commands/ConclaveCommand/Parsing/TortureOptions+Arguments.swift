@@ -14,7 +14,7 @@ extension TortureOptions {
             guard let gap = Quantity(text)?.milliseconds(defaultUnit: "s"), (1000...3_600_000).contains(gap) else {
                 throw UsageError(
                     message: "--allowed-gap: '\(text)' is not a time from 1 to 3600 seconds",
-                    verb: .torture
+                    subcommand: .torture
                 )
             }
             allowedGap = .milliseconds(gap)
@@ -23,13 +23,13 @@ extension TortureOptions {
         outputDirectory = arguments.values["--output"] ?? outputDirectory
         planFile = arguments.values["--plan"]
         guard planFile == nil || !arguments.has("--faults") else {
-            throw UsageError(message: "--plan and --faults both choose the faults; pass only one", verb: .torture)
+            throw UsageError(message: "--plan and --faults both choose the faults; pass only one", subcommand: .torture)
         }
         guard let list = try arguments.list("--faults")?.map(\.folded), list != ["all"] else { return }
         let names = list == ["none"] ? [] : list
         if let unknown = names.first(where: { TortureKind(rawValue: $0) == nil }) {
             let known = TortureKind.allCases.map(\.rawValue).joined(separator: ", ")
-            throw UsageError(message: "--faults: there is no '\(unknown)'; choose from: \(known)", verb: .torture)
+            throw UsageError(message: "--faults: there is no '\(unknown)'; choose from: \(known)", subcommand: .torture)
         }
         faults = TortureKind.allCases.filter { names.contains($0.rawValue) }
     }

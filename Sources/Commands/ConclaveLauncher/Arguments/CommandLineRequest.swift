@@ -6,7 +6,7 @@ import ConclaveText
 /// The parsed and checked arguments. Parsing reads the files with secrets, and changes nothing.
 enum CommandLineRequest: Equatable {
     /// Nil means the overview.
-    case help(Verb?)
+    case help(ProgramSubcommand?)
     case version
     case completion(CompletionShell)
     case cluster(ClusterOptions)
@@ -24,15 +24,15 @@ enum CommandLineRequest: Equatable {
         }
         let rest = Array(arguments.dropFirst())
         switch first {
-        case "-h" where rest.first.map { Verb(rawValue: $0) == nil } == true:
+        case "-h" where rest.first.map { ProgramSubcommand(rawValue: $0) == nil } == true:
             throw UsageError(message: "options follow the verb, as in 'conclave health -h HOST'")
         case "--help", "-h", "help":
-            self = .help(rest.first.flatMap(Verb.init))
+            self = .help(rest.first.flatMap(ProgramSubcommand.init))
         case "--version":
             self = .version
         default:
-            guard let verb = Verb(rawValue: first) else { throw Self.unknownVerb(first) }
-            self = try Self.parse(verb, rest)
+            guard let subcommand = ProgramSubcommand(rawValue: first) else { throw Self.unknownSubcommand(first) }
+            self = try Self.parse(subcommand, rest)
         }
     }
 
@@ -63,15 +63,15 @@ enum CommandLineRequest: Equatable {
         switch self {
         case .cluster, .node: return code
         case .client, .admin: break
-        case .tool(let arguments) where arguments.verb == .inspect: break
+        case .tool(let arguments) where arguments.subcommand == .inspect: break
         default: return .ioError
         }
         // A script must still learn that a change was refused, or may have been made.
         return code == .success ? .ioError : code
     }
 
-    private static func unknownVerb(_ word: String) -> UsageError {
-        let known = Verb.allCases.map(\.rawValue)
+    private static func unknownSubcommand(_ word: String) -> UsageError {
+        let known = ProgramSubcommand.allCases.map(\.rawValue)
         let hint =
             closestSpelling(to: word, among: known + ["--help", "--version"]).map { "did you mean '\($0)'?" }
             ?? "choose one of: \(known.joined(separator: ", "))"
@@ -79,13 +79,13 @@ enum CommandLineRequest: Equatable {
         return UsageError(message: "there is no \(kind) '\(word)'; \(hint)")
     }
 
-    private static func parse(_ verb: Verb, _ arguments: [String]) throws(UsageError) -> Self {
-        let scanned = try ScannedArguments(arguments, verb: verb, wordsEndOptions: verb == .client)
-        if scanned.has("--help") { return .help(verb) }
-        if [.cluster, .node, .sim, .torture, .recover].contains(verb), let word = scanned.words.first {
-            throw UsageError(message: "unexpected argument '\(word)': options begin with --", verb: verb)
+    private static func parse(_ subcommand: ProgramSubcommand, _ arguments: [String]) throws(UsageError) -> Self {
+        let scanned = try ScannedArguments(arguments, subcommand: subcommand, wordsEndOptions: subcommand == .client)
+        if scanned.has("--help") { return .help(subcommand) }
+        if [.cluster, .node, .sim, .torture, .recover].contains(subcommand), let word = scanned.words.first {
+            throw UsageError(message: "unexpected argument '\(word)': options begin with --", subcommand: subcommand)
         }
-        return switch verb {
+        return switch subcommand {
         case .cluster: .cluster(try ClusterOptions(scanned))
         case .node: .node(try NodeOptions(scanned))
         case .client: .client(try ClientOptions(scanned))
@@ -93,7 +93,7 @@ enum CommandLineRequest: Equatable {
         case .completion: .completion(try CompletionShell(scanned))
         case .recover: .recover(try RecoverOptions(scanned))
         case .status, .members, .add, .remove, .promote, .demote, .change, .transfer, .snapshot, .health, .hash:
-            .admin(try AdminOptions(verb, scanned))
+            .admin(try AdminOptions(subcommand, scanned))
         }
     }
 }

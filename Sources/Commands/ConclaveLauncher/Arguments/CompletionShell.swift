@@ -1,10 +1,11 @@
-/// A shell that `conclave completion` supports. Its script completes verbs, subcommands, options and file names.
+/// A shell that `conclave completion` supports. Its script completes subcommands at both levels, options and file
+/// names.
 enum CompletionShell: String, CaseIterable {
     case bash, zsh, fish
 
     init(_ arguments: ScannedArguments) throws(UsageError) {
         guard arguments.words.count == 1, let shell = Self(rawValue: arguments.words[0]) else {
-            throw UsageError(message: "name one shell: \(Verb.completion.usage)", verb: .completion)
+            throw UsageError(message: "name one shell: \(ProgramSubcommand.completion.usage)", subcommand: .completion)
         }
         self = shell
     }
@@ -17,11 +18,11 @@ enum CompletionShell: String, CaseIterable {
         }
     }
 
-    /// For bash and zsh. Sets `choices` from `verb`, the `current` word and its `place`, which is 1 for the verb.
+    /// For bash and zsh. Sets `choices` from `verb`, the `current` word and its `place`, which is 1 for the subcommand.
     private static var choices: String {
-        let cases = Verb.allCases.map { verb in
-            let options = verb.options.map(\.name).joined(separator: " ")
-            return "        \(verb.rawValue)) flags='\(options)' subcommands='\(verb.subcommandList)' ;;"
+        let cases = ProgramSubcommand.allCases.map { subcommand in
+            let options = subcommand.options.map(\.name).joined(separator: " ")
+            return "        \(subcommand.rawValue)) flags='\(options)' subcommands='\(subcommand.nestedSubcommandList)' ;;"
         }
         return """
                 local flags='' subcommands='' choices=''
@@ -30,7 +31,7 @@ enum CompletionShell: String, CaseIterable {
                 esac
                 case $place:$current in
                     1:-*) choices='--help --version' ;;
-                    1:*) choices='\(Verb.allCases.map(\.rawValue).joined(separator: " "))' ;;
+                    1:*) choices='\(ProgramSubcommand.allCases.map(\.rawValue).joined(separator: " "))' ;;
                     "$place":-*) choices=$flags ;;
                     2:*) choices=$subcommands ;;
                 esac
@@ -64,13 +65,13 @@ enum CompletionShell: String, CaseIterable {
     private static var fishScript: String {
         func quoted(_ text: String) -> String { "'\(text.replacing("\\", with: "\\\\").replacing("'", with: "\\'"))'" }
         var rules = ["-n '__conclave_after \"\"' -l help -l version"]
-        for verb in Verb.allCases {
-            let name = verb.rawValue
-            rules.append("-n '__conclave_after \"\"' -f -a \(name) -d \(quoted(verb.summary))")
-            if !verb.subcommands.isEmpty {
-                rules.append("-n '__conclave_after \(name)' -f -a '\(verb.subcommandList)'")
+        for subcommand in ProgramSubcommand.allCases {
+            let name = subcommand.rawValue
+            rules.append("-n '__conclave_after \"\"' -f -a \(name) -d \(quoted(subcommand.summary))")
+            if !subcommand.nestedSubcommands.isEmpty {
+                rules.append("-n '__conclave_after \(name)' -f -a '\(subcommand.nestedSubcommandList)'")
             }
-            for option in verb.options {
+            for option in subcommand.options {
                 let flag = "-l \(option.name.dropFirst(2))\(option.placeholder == nil ? "" : " -r")"
                 rules.append("-n '__conclave_after \"\(name)( .*)?\"' \(flag) -d \(quoted(option.help))")
             }
@@ -86,6 +87,6 @@ enum CompletionShell: String, CaseIterable {
     }
 }
 
-extension Verb {
-    fileprivate var subcommandList: String { subcommands.joined(separator: " ") }
+extension ProgramSubcommand {
+    fileprivate var nestedSubcommandList: String { nestedSubcommands.joined(separator: " ") }
 }

@@ -4,13 +4,13 @@ import ConclaveText
 
 enum HelpText {
     static var overview: String {
-        let verbs = Verb.allCases.map { "  \(padded($0.rawValue, to: 12))\($0.summary)" }.joined(separator: "\n")
+        let subcommands = ProgramSubcommand.allCases.map { "  \(padded($0.rawValue, to: 12))\($0.summary)" }.joined(separator: "\n")
         return """
             conclave \(conclaveVersion): a replicated key-value store made of actors, for Redis clients (no Lua)
 
             usage: conclave <verb> [options]
 
-            \(verbs)
+            \(subcommands)
 
             conclave <verb> --help   show the options of a verb
             conclave --version       print the version
@@ -24,20 +24,20 @@ enum HelpText {
             """
     }
 
-    static func text(for verb: Verb) -> String {
-        let width = (verb.options.map(\.synopsis.count).max() ?? 0) + 2
-        let options = verb.options.map { "  \(padded($0.synopsis, to: width))\($0.help)" }.joined(separator: "\n")
-        return "usage: \(verb.usage)\n\n\(options)\n\n\(notes(for: verb))"
+    static func text(for subcommand: ProgramSubcommand) -> String {
+        let width = (subcommand.options.map(\.synopsis.count).max() ?? 0) + 2
+        let options = subcommand.options.map { "  \(padded($0.synopsis, to: width))\($0.help)" }.joined(separator: "\n")
+        return "usage: \(subcommand.usage)\n\n\(options)\n\n\(notes(for: subcommand))"
     }
 
-    private static func notes(for verb: Verb) -> String {
-        switch verb {
+    private static func notes(for subcommand: ProgramSubcommand) -> String {
+        switch subcommand {
         case .cluster: clusterNotes
         case .node: nodeNotes
         case .client: clientNotes
-        case .sim: ToolVerbs.simulateNotes
-        case .torture: ToolVerbs.tortureNotes
-        case .check: ToolVerbs.checkNotes
+        case .sim: ToolSubcommands.simulateNotes
+        case .torture: ToolSubcommands.tortureNotes
+        case .check: ToolSubcommands.checkNotes
         case .status, .health, .hash: questionNotes
         case .members: memberNotes
         case .add: addNotes
@@ -45,7 +45,7 @@ enum HelpText {
         case .remove, .promote, .demote, .transfer: orderNotes
         case .snapshot: snapshotNotes
         case .recover: recoverNotes
-        case .inspect: ToolVerbs.inspectNotes
+        case .inspect: ToolSubcommands.inspectNotes
         case .completion: completionNotes
         }
     }

@@ -1,4 +1,4 @@
-/// One option of a verb. The parser and the help text both use this value, so they always agree.
+/// One option of a subcommand. The parser and the help text both use this value, so they always agree.
 struct OptionSpec: Equatable {
     /// With dashes, such as `--port`. Parsed values are stored under this name.
     var name: String
@@ -27,16 +27,16 @@ struct OptionSpec: Equatable {
 /// Invalid arguments. The message says what to do instead.
 package struct UsageError: Error, Equatable {
     var message: String
-    /// The verb whose help the message refers to. Nil means the overview.
-    var verb: Verb?
+    /// The subcommand whose help the message refers to. Nil means the overview.
+    var subcommand: ProgramSubcommand?
 
-    package init(message: String, verb: Verb? = nil) {
+    package init(message: String, subcommand: ProgramSubcommand? = nil) {
         self.message = message
-        self.verb = verb
+        self.subcommand = subcommand
     }
 
     var description: String {
-        let help = verb.map { "conclave \($0.rawValue) --help" } ?? "conclave --help"
+        let help = subcommand.map { "conclave \($0.rawValue) --help" } ?? "conclave --help"
         return "conclave: \(message)\nRun '\(help)' for the details."
     }
 }

@@ -8,15 +8,15 @@ package struct ScannedArguments: Equatable {
     package private(set) var repeatedValues: [String: [String]] = [:]
     /// The arguments that are not options, in order.
     package private(set) var words: [String] = []
-    package let verb: Verb
+    package let subcommand: ProgramSubcommand
 
     /// Splits arguments into options and words.
     ///
     /// `--name value`, `--name=value` and `-n value` are options. `--` ends the options.
     /// - Parameter wordsEndOptions: the first word ends the options, because the rest is a command for the server.
     /// - Throws: for an unknown option, a missing or unexpected value, and an option that is given twice.
-    init(_ arguments: [String], verb: Verb, wordsEndOptions: Bool = false) throws(UsageError) {
-        self.verb = verb
+    init(_ arguments: [String], subcommand: ProgramSubcommand, wordsEndOptions: Bool = false) throws(UsageError) {
+        self.subcommand = subcommand
         var rest = arguments[...]
         while let argument = rest.popFirst() {
             if argument == "--" {
@@ -38,11 +38,11 @@ package struct ScannedArguments: Equatable {
 
     /// A script's `-h $HOST` loses its word if the variable is not set. The help's exit code would hide that.
     private func requireHost(after argument: String, next: String?, among arguments: [String]) throws(UsageError) {
-        if arguments.count == 2, verb.subcommands.contains(arguments[0]) { return }
+        if arguments.count == 2, subcommand.nestedSubcommands.contains(arguments[0]) { return }
         guard argument == "-h", next.map(looksLikeOption) != false, arguments.count > 1,
-            verb.options.contains(where: { $0.name == "--host" && $0.matches("-h") })
+            subcommand.options.contains(where: { $0.name == "--host" && $0.matches("-h") })
         else { return }
-        throw UsageError(message: "-h needs a value: --host HOST. For the help, pass --help", verb: verb)
+        throw UsageError(message: "-h needs a value: --host HOST. For the help, pass --help", subcommand: subcommand)
     }
 
     private mutating func scanOption(_ argument: String, rest: inout ArraySlice<String>) throws(UsageError) {
@@ -50,11 +50,11 @@ package struct ScannedArguments: Equatable {
         let hasWord = parts.count == 2 || rest.first.map(looksLikeOption) == false
         let option = try option(named: parts[0], hasWord: hasWord)
         guard values[option.name] == nil || option.isRepeatable else {
-            throw UsageError(message: "\(option.name) is given twice", verb: verb)
+            throw UsageError(message: "\(option.name) is given twice", subcommand: subcommand)
         }
         guard let placeholder = option.placeholder else {
             guard parts.count == 1 else {
-                throw UsageError(message: "\(option.name) takes no value: leave out '=\(parts[1])'", verb: verb)
+                throw UsageError(message: "\(option.name) takes no value: leave out '=\(parts[1])'", subcommand: subcommand)
             }
             values[option.name] = ""
             return
@@ -65,25 +65,25 @@ package struct ScannedArguments: Equatable {
         } else if let next = rest.first, !looksLikeOption(next) {
             value = rest.removeFirst()
         } else {
-            throw UsageError(message: "\(parts[0]) needs a value: \(option.name) \(placeholder)", verb: verb)
+            throw UsageError(message: "\(parts[0]) needs a value: \(option.name) \(placeholder)", subcommand: subcommand)
         }
         guard !value.isEmpty else {
-            throw UsageError(message: "\(option.name) needs a value that is not empty", verb: verb)
+            throw UsageError(message: "\(option.name) needs a value that is not empty", subcommand: subcommand)
         }
         while let next = rest.first, continues(value, of: option, with: next) { value += " " + rest.removeFirst() }
         values[option.name] = value
         if option.isRepeatable { repeatedValues[option.name, default: []].append(value) }
     }
 
-    /// `-h` before a word never means the help, whose exit code would tell a script that the verb has succeeded.
+    /// `-h` before a word never means the help, whose exit code would tell a script that the subcommand has succeeded.
     private func option(named name: Substring, hasWord: Bool) throws(UsageError) -> OptionSpec {
-        let matches = verb.options.filter { $0.matches(name) }
+        let matches = subcommand.options.filter { $0.matches(name) }
         guard let option = matches.first(where: { ($0.placeholder != nil) == hasWord }) ?? matches.first else {
             throw unknown(name)
         }
         guard name == "-h", hasWord, option.placeholder == nil else { return option }
-        let advice = verb.options.contains { $0.name == "--host" } ? "pass --host HOST" : "leave it out"
-        throw UsageError(message: "'\(verb.rawValue)' has no option -h HOST: \(advice)", verb: verb)
+        let advice = subcommand.options.contains { $0.name == "--host" } ? "pass --host HOST" : "leave it out"
+        throw UsageError(message: "'\(subcommand.rawValue)' has no option -h HOST: \(advice)", subcommand: subcommand)
     }
 
     /// The shell splits `--memory 1 GB` and `--peers 1=a:1, 2=b:1` at their spaces.
@@ -93,9 +93,9 @@ package struct ScannedArguments: Equatable {
             return option.hasUnit && Quantity(value)?.unit == "" && Quantity.isUnit(next)
         }
         guard option.name == "--endpoints" else { return true }
-        // These verbs have arguments of their own, and an address may follow the id of 'add'.
+        // These subcommands have arguments of their own, and an address may follow the id of 'add'.
         return next.hasPrefix(",")
-            || (value.hasSuffix(",") && next.contains(":") && !(verb == .add && words.count == 1))
+            || (value.hasSuffix(",") && next.contains(":") && !(subcommand == .add && words.count == 1))
     }
 
     /// A dash followed by a digit is a negative number. The range check has a better message for it.
@@ -104,24 +104,24 @@ package struct ScannedArguments: Equatable {
     }
 
     private func unknown(_ name: Substring) -> UsageError {
-        let known = verb.options.map(\.name)
+        let known = subcommand.options.map(\.name)
         let hint = closestSpelling(to: String(name), among: known).map { ": did you mean \($0)?" } ?? ""
-        return UsageError(message: "'\(verb.rawValue)' has no option \(name)\(hint)", verb: verb)
+        return UsageError(message: "'\(subcommand.rawValue)' has no option \(name)\(hint)", subcommand: subcommand)
     }
 
     package func has(_ option: String) -> Bool { values[option] != nil }
 
     func required(_ option: String) throws(UsageError) -> String {
         guard let value = values[option] else {
-            let placeholder = verb.options.first { $0.name == option }?.placeholder ?? ""
-            throw UsageError(message: "'\(verb.rawValue)' needs \(option) \(placeholder)", verb: verb)
+            let placeholder = subcommand.options.first { $0.name == option }?.placeholder ?? ""
+            throw UsageError(message: "'\(subcommand.rawValue)' needs \(option) \(placeholder)", subcommand: subcommand)
         }
         return value
     }
 
     package func integer(_ option: String, in range: ClosedRange<Int>) throws(UsageError) -> Int? {
         guard let text = values[option] else { return nil }
-        return try parseInteger(text, in: range, what: option, verb: verb)
+        return try parseInteger(text, in: range, what: option, subcommand: subcommand)
     }
 
     /// A time such as `150ms` or `1.5s`, as a whole number of `unit`, which is also the unit of a bare number.
@@ -135,7 +135,7 @@ package struct ScannedArguments: Equatable {
         let isWhole = milliseconds?.isMultiple(of: factor) == true || Int(text) != nil
         let fault = isWhole ? "is out of range" : "is not a time in whole \(unit.rawValue), such as 2s"
         let bounds = "from \(range.lowerBound) to \(range.upperBound) \(unit.rawValue)"
-        throw UsageError(message: "\(option): '\(text)' \(fault); use one \(bounds)", verb: verb)
+        throw UsageError(message: "\(option): '\(text)' \(fault); use one \(bounds)", subcommand: subcommand)
     }
 
     package enum TimeUnit: String { case milliseconds, seconds }
@@ -143,7 +143,7 @@ package struct ScannedArguments: Equatable {
     /// A whole number, with or without a percent sign.
     func percent(_ option: String, in range: ClosedRange<Int>) throws(UsageError) -> Int? {
         guard let text = values[option]?.trimmed else { return nil }
-        return try parseInteger(text.dropLast(text.hasSuffix("%") ? 1 : 0), in: range, what: option, verb: verb)
+        return try parseInteger(text.dropLast(text.hasSuffix("%") ? 1 : 0), in: range, what: option, subcommand: subcommand)
     }
 
     /// The items between commas or spaces, of which there is at least one. Spaces around `=` do not separate items.
@@ -151,7 +151,7 @@ package struct ScannedArguments: Equatable {
         guard let text = values[option] else { return nil }
         let joined = text.split(separator: "=", omittingEmptySubsequences: false).map { String($0).trimmed }
         let items = joined.joined(separator: "=").replacing(",", with: " ").words
-        guard !items.isEmpty else { throw UsageError(message: "\(option) needs a list that is not empty", verb: verb) }
+        guard !items.isEmpty else { throw UsageError(message: "\(option) needs a list that is not empty", subcommand: subcommand) }
         return items
     }
 
@@ -161,7 +161,7 @@ package struct ScannedArguments: Equatable {
         guard let bytes = parseSize(text), range.contains(bytes) else {
             let fault = parseSize(text) == nil ? "is not a size, such as 400mb" : "is out of range"
             let bounds = "from \(sizeText(range.lowerBound)) to \(sizeText(range.upperBound))"
-            throw UsageError(message: "\(option): '\(text)' \(fault); use one \(bounds)", verb: verb)
+            throw UsageError(message: "\(option): '\(text)' \(fault); use one \(bounds)", subcommand: subcommand)
         }
         return bytes
     }
@@ -172,7 +172,7 @@ package func parseInteger(
     _ text: some StringProtocol,
     in range: ClosedRange<Int>,
     what: String,
-    verb: Verb
+    subcommand: ProgramSubcommand
 ) throws(UsageError) -> Int {
     // 10,000 and 10_000 are numbers, but 1,5 is not.
     let groups = String(text).trimmed.split(omittingEmptySubsequences: false) { $0 == "," || $0 == "_" }
@@ -182,7 +182,7 @@ package func parseInteger(
         let fault = parsed == nil ? "is not a whole number" : "is out of range"
         throw UsageError(
             message: "\(what): '\(text)' \(fault); use one from \(range.lowerBound) to \(range.upperBound)",
-            verb: verb
+            subcommand: subcommand
         )
     }
     return number

@@ -51,7 +51,7 @@ extension AccessOptions {
         let host = try arguments.host("--host") ?? ownHost ?? .loopback(port: 0)
         if let numeric = host.numeric { self.host = numeric } else { hostName = host }
         // The servers of a launcher are on one machine, so they reach each other without --advertise.
-        let fallback = arguments.verb == .cluster ? HostAddress(localAddress(port: 0)) : host
+        let fallback = arguments.subcommand == .cluster ? HostAddress(localAddress(port: 0)) : host
         advertisedHost = try arguments.host("--advertise") ?? ownHost ?? fallback
         try Self.requireFiles(arguments, for: [host, advertisedHost] + contacts)
         passwordFile = try SecretFile("--password-file", in: arguments)
@@ -59,12 +59,12 @@ extension AccessOptions {
         oldClusterSecretFile = try SecretFile("--old-secret-file", in: arguments)
         encryption = try LinkEncryption(arguments)
 
-        func refusal(_ message: String) -> UsageError { UsageError(message: message, verb: arguments.verb) }
+        func refusal(_ message: String) -> UsageError { UsageError(message: message, subcommand: arguments.subcommand) }
         if oldClusterSecretFile != nil, clusterSecretFile == nil {
             throw refusal("--old-secret-file needs the new secret too. Pass --cluster-secret-file FILE")
         }
         if let flaw = encryptionFlaw { throw refusal("\(flaw). To make a secret: \(SecretFile.recipe("FILE"))") }
-        if hostName != nil, arguments.verb == .cluster {
+        if hostName != nil, arguments.subcommand == .cluster {
             throw refusal("--host needs an IP address here. Pass --host 0.0.0.0 --advertise \(host.host)")
         }
         if advertisedHost.isWildcard {
@@ -102,7 +102,7 @@ extension AccessOptions {
                 \(missing.map { "\($0) FILE" }.joined(separator: " and ")), the same on all servers, or use 127.0.0.1. \
                 To make such a file: \(SecretFile.recipe("FILE"))
                 """,
-            verb: arguments.verb
+            subcommand: arguments.subcommand
         )
     }
 }

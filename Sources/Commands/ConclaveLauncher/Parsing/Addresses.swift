@@ -3,15 +3,15 @@ import ConclaveText
 
 package let portRange = 1...65535
 
-func parseAddress(_ text: some StringProtocol, what: String, verb: Verb) throws(UsageError) -> HostAddress {
+func parseAddress(_ text: some StringProtocol, what: String, subcommand: ProgramSubcommand) throws(UsageError) -> HostAddress {
     let address: HostAddress
     do { address = try HostAddress(String(text).trimmed) } catch {
-        throw UsageError(message: "\(what): \(error)", verb: verb)
+        throw UsageError(message: "\(what): \(error)", subcommand: subcommand)
     }
     guard !address.isWildcard else {
         throw UsageError(
             message: "\(what): \(address.host) is only for --host; use the server's own address",
-            verb: verb
+            subcommand: subcommand
         )
     }
     return address
@@ -24,7 +24,7 @@ extension ScannedArguments {
         guard let host = HostAddress(host: text.trimmed, port: 0) else {
             throw UsageError(
                 message: "\(option): '\(text)' is not a host name or an IP address. Pass it without a port",
-                verb: verb
+                subcommand: subcommand
             )
         }
         return host

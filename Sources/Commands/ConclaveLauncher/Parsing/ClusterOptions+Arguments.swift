@@ -18,12 +18,12 @@ extension ClusterOptions {
         httpPort = try HTTPPort(arguments)
         hasFaults = arguments.has("--faults")
         if hasFaults, httpPort == .off {
-            throw UsageError(message: "--faults needs the page. Leave out '--http-port off'", verb: .cluster)
+            throw UsageError(message: "--faults needs the page. Leave out '--http-port off'", subcommand: .cluster)
         }
         if hasFaults, !access.advertisedHost.isLoopback {
             throw UsageError(
                 message: "--faults works only over loopback. Leave out --host and --advertise",
-                verb: .cluster
+                subcommand: .cluster
             )
         }
     }

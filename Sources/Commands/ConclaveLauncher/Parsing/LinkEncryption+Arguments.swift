@@ -13,7 +13,7 @@ extension LinkEncryption {
         guard let mode = LinkEncryption(rawValue: text.trimmed.folded) else {
             throw UsageError(
                 message: "--encryption: there is no '\(text)'; choose from: off, preferred, required",
-                verb: arguments.verb
+                subcommand: arguments.subcommand
             )
         }
         self = mode

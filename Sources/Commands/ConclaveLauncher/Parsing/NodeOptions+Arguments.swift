@@ -25,11 +25,11 @@ extension NodeOptions {
                     --peer-port is \(peerPort), but --peers says port \(own) for server \(number). Leave \
                     --peer-port out, or change --peers on all servers
                     """,
-                verb: .node
+                subcommand: .node
             )
         }
         guard clientPort != peerPort else {
-            throw UsageError(message: "--client-port and the peer port are equal; choose different ports", verb: .node)
+            throw UsageError(message: "--client-port and the peer port are equal; choose different ports", subcommand: .node)
         }
         self.init(
             id: id,
@@ -43,12 +43,12 @@ extension NodeOptions {
         for route in routes { self.routes[route.id] = route.address }
         clockShiftFile = arguments.values["--clock-shift-file"]
         if let text = arguments.values["--peer-proxy"] {
-            peerProxy = try parseAddress(text, what: "--peer-proxy", verb: .node).numeric
-            guard peerProxy != nil else { throw UsageError(message: "--peer-proxy needs an IP address", verb: .node) }
+            peerProxy = try parseAddress(text, what: "--peer-proxy", subcommand: .node).numeric
+            guard peerProxy != nil else { throw UsageError(message: "--peer-proxy needs an IP address", subcommand: .node) }
         }
         if let text = arguments.values["--cluster-id"] {
             guard let parsed = ClusterID(hex: text.trimmed) else {
-                throw UsageError(message: "--cluster-id: '\(text)' is not 32 hexadecimal digits", verb: .node)
+                throw UsageError(message: "--cluster-id: '\(text)' is not 32 hexadecimal digits", subcommand: .node)
             }
             clusterID = parsed
         }
@@ -59,7 +59,7 @@ extension NodeOptions {
             guard let number = UInt64(text.trimmed), number <= Term.latest.rawValue else {
                 throw UsageError(
                     message: "--adopt-term: '\(text)' is not a term; copy it from the server's log",
-                    verb: .node
+                    subcommand: .node
                 )
             }
             adoptedTerm = Term(number)
@@ -79,10 +79,10 @@ extension NodeOptions {
             guard !arguments.has("--peers") else {
                 throw UsageError(
                     message: "--peers founds a cluster and --join joins one; pass only one",
-                    verb: .node
+                    subcommand: .node
                 )
             }
-            return ([], try parseAddress(text, what: "--join", verb: .node))
+            return ([], try parseAddress(text, what: "--join", subcommand: .node))
         }
         _ = try arguments.required("--peers")
         let peers = try parsePeers(try arguments.list("--peers") ?? [])
@@ -90,7 +90,7 @@ extension NodeOptions {
             let known = peers.map { String($0.id.rawValue) }.joined(separator: ", ")
             throw UsageError(
                 message: "--id \(id.rawValue) is not in --peers, which has \(known); list this server too",
-                verb: .node
+                subcommand: .node
             )
         }
         return (peers, nil)
@@ -101,12 +101,12 @@ extension NodeOptions {
         for item in items {
             let peer = try parsePeer(item, of: "--peers")
             if peers.contains(where: { $0.id == peer.id }) {
-                throw UsageError(message: "--peers lists server \(peer.id.rawValue) twice", verb: .node)
+                throw UsageError(message: "--peers lists server \(peer.id.rawValue) twice", subcommand: .node)
             }
             if peers.contains(where: { $0.address == peer.address }) {
                 throw UsageError(
                     message: "--peers gives port \(peer.address.port) to two servers on one host",
-                    verb: .node
+                    subcommand: .node
                 )
             }
             peers.append(peer)
@@ -115,7 +115,7 @@ extension NodeOptions {
             let most = ClusterOptions.nodeRange.upperBound
             throw UsageError(
                 message: "--peers lists \(peers.count) servers; at most \(most) are supported",
-                verb: .node
+                subcommand: .node
             )
         }
         return peers.sorted { $0.id < $1.id }
@@ -126,7 +126,7 @@ extension NodeOptions {
         for item in items {
             let route = try parsePeer(item, of: "--routes")
             if routes.contains(where: { $0.id == route.id }) {
-                throw UsageError(message: "--routes lists server \(route.id.rawValue) twice", verb: .node)
+                throw UsageError(message: "--routes lists server \(route.id.rawValue) twice", subcommand: .node)
             }
             routes.append(route)
         }
@@ -138,12 +138,12 @@ extension NodeOptions {
         guard sides.count == 2, let colon = sides[1].lastIndex(of: ":") else {
             throw UsageError(
                 message: "\(option): '\(item)' is not of the form ID=HOST:PORT, as in 1=127.0.0.1:7101",
-                verb: .node
+                subcommand: .node
             )
         }
-        let id = try parseInteger(sides[0], in: 1...Int(Int32.max), what: "\(option), the id in '\(item)'", verb: .node)
+        let id = try parseInteger(sides[0], in: 1...Int(Int32.max), what: "\(option), the id in '\(item)'", subcommand: .node)
         let portText = sides[1][sides[1].index(after: colon)...]
-        _ = try parseInteger(portText, in: portRange, what: "\(option), the port in '\(item)'", verb: .node)
-        return NodePeer(id: NodeID(UInt64(id)), address: try parseAddress(sides[1], what: option, verb: .node))
+        _ = try parseInteger(portText, in: portRange, what: "\(option), the port in '\(item)'", subcommand: .node)
+        return NodePeer(id: NodeID(UInt64(id)), address: try parseAddress(sides[1], what: option, subcommand: .node))
     }
 }

@@ -7,6 +7,6 @@ extension RecoverOptions {
         passwordFile = try SecretFile("--password-file", in: arguments)
         guard let text = arguments.values["--kind"] else { return }
         kind = DataKind(rawValue: text)
-        if kind == nil { throw UsageError(message: "--kind: '\(text)' is not 'store' or 'program'", verb: .recover) }
+        if kind == nil { throw UsageError(message: "--kind: '\(text)' is not 'store' or 'program'", subcommand: .recover) }
     }
 }

@@ -6,14 +6,14 @@ extension SecretFile {
     /// Reads the file that `option` names. Nil if the option is not given.
     package init?(_ option: String, in arguments: ScannedArguments) throws(UsageError) {
         guard let path = arguments.values[option] else { return nil }
-        func refusal(_ text: String) -> UsageError { UsageError(message: "\(option): \(text)", verb: arguments.verb) }
+        func refusal(_ text: String) -> UsageError { UsageError(message: "\(option): \(text)", subcommand: arguments.subcommand) }
         let file = InputFile(path)
         if file.isStandardInput, let other = Self.otherReader(than: option, in: arguments) {
             throw refusal("standard input is already used for \(other). Pass a file")
         }
         let content: [UInt8]
         do { content = try file.start(count: Self.maximumSizeBytes + 1) } catch { throw refusal(error.message) }
-        guard arguments.verb != .cluster || file.isRegular else {
+        guard arguments.subcommand != .cluster || file.isRegular else {
             throw refusal("each server reads \(path) when it starts, so pass a regular file")
         }
         var bytes = content[...]
@@ -30,8 +30,8 @@ extension SecretFile {
     }
 
     private static func otherReader(than option: String, in arguments: ScannedArguments) -> String? {
-        if arguments.verb == .cluster { return "the servers' input" }
-        if arguments.verb == .client, arguments.words.isEmpty { return "the commands" }
+        if arguments.subcommand == .cluster { return "the servers' input" }
+        if arguments.subcommand == .client, arguments.words.isEmpty { return "the commands" }
         if arguments.has("--until-stdin-closes") { return "--until-stdin-closes" }
         let others = ["--password-file", "--cluster-secret-file", "--old-secret-file"]
         return others.first { $0 != option && arguments.values[$0] == "-" }

@@ -30,10 +30,10 @@ struct RestartCommands {
         var steps = others.map { $0.directory.flatMap(ServerDirectory.commandToEmpty) }
         steps.append(start(own, in: path))
         for other in others {
-            let add = command.verb("add", "\(other.id)", other.peerAddress, "--port", own.clientPort)
+            let add = command.subcommand("add", "\(other.id)", other.peerAddress, "--port", own.clientPort)
             steps.append("\(add)\(own.adminOptions)")
             guard launcher == nil else { continue }
-            let node = command.verb("node", "--id", "\(other.id)", "--join", own.clientAddress)
+            let node = command.subcommand("node", "--id", "\(other.id)", "--join", own.clientAddress)
                 .with("--client-port", other.clientPort).with("--peer-port", other.peerPort)
                 .with("--cluster-id", "\(identity.cluster)").with("--data", other.directory ?? "/EMPTY-DIR")
             steps.append("\(node)\(other.serverOptions)")
@@ -50,11 +50,11 @@ struct RestartCommands {
 
     private func start(_ own: AdvisedServer, in path: String) -> String {
         guard let launcher else {
-            let node = command.verb("node", "--id", "\(own.id)", "--peers", "\(own.id)=\(own.peerAddress)")
+            let node = command.subcommand("node", "--id", "\(own.id)", "--peers", "\(own.id)=\(own.peerAddress)")
             return "\(node.with("--client-port", own.clientPort).with("--data", path))\(own.serverOptions)"
         }
         let base = Int(own.clientPort).map { "\($0 - (own.id - 1))" }
-        let cluster = command.verb("cluster", "--data", launcher.path, "--nodes", "\(launcher.nodes)")
+        let cluster = command.subcommand("cluster", "--data", launcher.path, "--nodes", "\(launcher.nodes)")
         return "\(cluster.with("--port", base))\(own.serverOptions)"
     }
 

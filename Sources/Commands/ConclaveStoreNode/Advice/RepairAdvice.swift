@@ -23,8 +23,8 @@ package struct RepairAdvice {
         isMember: Bool = true,
         isLearner: Bool
     ) -> String {
-        func admin(_ verb: ShellCommand) -> String {
-            let asking = verb.with("--endpoints", endpoints.joined(separator: ","))
+        func admin(_ subcommand: ShellCommand) -> String {
+            let asking = subcommand.with("--endpoints", endpoints.joined(separator: ","))
             return "\(asking.with("--password-file", command.value(of: "--password-file")))"
         }
         let number = "\(id.rawValue)"
@@ -42,15 +42,15 @@ package struct RepairAdvice {
             """
         return text
             + Self.lines([
-                isMember ? admin(command.verb("remove", number)) : nil,
+                isMember ? admin(command.subcommand("remove", number)) : nil,
                 directory.flatMap(ServerDirectory.commandToEmpty),
-                admin(command.verb("add", number, peerAddress)) + (isLearner ? " --learner" : ""),
+                admin(command.subcommand("add", number, peerAddress)) + (isLearner ? " --learner" : ""),
             ])
     }
 
     package func recovery(of directory: String) -> String {
-        let verb = command.verb("recover", "--yes", "--kind", "store").with("--data", directory)
-        return "\(verb.with("--password-file", command.value(of: "--password-file")))"
+        let subcommand = command.subcommand("recover", "--yes", "--kind", "store").with("--data", directory)
+        return "\(subcommand.with("--password-file", command.value(of: "--password-file")))"
     }
 
     /// - Parameters:

@@ -11,7 +11,7 @@ package struct ShellCommand: CustomStringConvertible {
     private static let pathOptions = ["--data", "-d", "--password-file", "--cluster-secret-file", "--old-secret-file"]
 
     package let program: String
-    /// The verb and its arguments. An option begins a new group, which ends with its values.
+    /// The subcommand and its arguments. An option begins a new group, which ends with its values.
     private var groups: [[String]] = [[]]
 
     /// The command that has started this process.
@@ -29,8 +29,8 @@ package struct ShellCommand: CustomStringConvertible {
         return "\(FileManager.default.currentDirectoryPath)/\(path.dropFirst(path.hasPrefix("./") ? 2 : 0))"
     }
 
-    /// Another verb of the same program.
-    package func verb(_ words: String...) -> ShellCommand { ShellCommand([program] + words) }
+    /// Another subcommand of the same program.
+    package func subcommand(_ words: String...) -> ShellCommand { ShellCommand([program] + words) }
 
     package func value(of option: String) -> String? { groups.first { $0.first == option }?.last }
 

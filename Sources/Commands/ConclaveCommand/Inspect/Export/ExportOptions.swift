@@ -15,7 +15,7 @@ struct ExportOptions: Equatable {
 
     /// The caller has checked the number of words.
     init(_ arguments: ScannedArguments) throws(UsageError) {
-        func refuse(_ message: String) -> UsageError { UsageError(message: message, verb: .inspect) }
+        func refuse(_ message: String) -> UsageError { UsageError(message: message, subcommand: .inspect) }
         path = arguments.words.dropFirst(2).first { $0 != "-" }
         dialect = arguments.has("--semicolons") ? .semicolons : arguments.has("--csv") ? .commas : nil
         dialect?.isRaw = arguments.has("--raw")

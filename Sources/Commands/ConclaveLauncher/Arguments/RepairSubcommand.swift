@@ -1,8 +1,8 @@
 /// Those subcommands of `conclave inspect` that repair, export, import, back up or restore.
-package enum RepairVerb: String, CaseIterable, Sendable {
+package enum RepairSubcommand: String, CaseIterable, Sendable {
     case get, send, replace, delete, remove, export, `import`, migrate, backup, restore
 
-    /// What follows the verb. A word in brackets may be missing.
+    /// What follows the subcommand. A word in brackets may be missing.
     package var usage: [String] {
         switch self {
         case .get, .delete: ["KIND", "KEY"]

@@ -1,6 +1,6 @@
 import ConclaveStoreNode
 
-package enum Verb: String, CaseIterable {
+package enum ProgramSubcommand: String, CaseIterable {
     case cluster
     case node
     case client
@@ -71,8 +71,8 @@ package enum Verb: String, CaseIterable {
         }
     }
 
-    /// The fixed words that may follow the verb.
-    package var subcommands: [String] {
+    /// The fixed words that may follow the subcommand.
+    package var nestedSubcommands: [String] {
         switch self {
         case .snapshot: ["save", "status"]
         case .change: ["add", "promote", "demote", "remove"]
@@ -81,7 +81,7 @@ package enum Verb: String, CaseIterable {
             [
                 "actors", "cluster", "kinds", "keys", "show", "set-aside", "jobs", "retry", "discard", "cancel",
                 "count", "history",
-            ] + RepairVerb.allCases.map(\.rawValue)
+            ] + RepairSubcommand.allCases.map(\.rawValue)
         default: []
         }
     }
@@ -92,12 +92,12 @@ package enum Verb: String, CaseIterable {
         case .cluster: Self.clusterOptions + AccessOptions.specifications + ResourceOptions.specifications + [help]
         case .node: Self.nodeOptions + AccessOptions.specifications + ResourceOptions.specifications + [help]
         case .client: Self.clientOptions + [help]
-        case .sim: ToolVerbs.simulateOptions + [help]
-        case .torture: ToolVerbs.tortureOptions + [help]
-        case .check: ToolVerbs.checkOptions + [help]
+        case .sim: ToolSubcommands.simulateOptions + [help]
+        case .torture: ToolSubcommands.tortureOptions + [help]
+        case .check: ToolSubcommands.checkOptions + [help]
         case .recover: Self.recoverOptions + [help]
         case .completion: [help]
-        case .inspect: ToolVerbs.inspectOptions + [help]
+        case .inspect: ToolSubcommands.inspectOptions + [help]
         case .add: [OptionSpec(name: "--learner", help: "no vote until it is promoted")] + Self.adminOptions + [help]
         case .status:
             [OptionSpec(name: "--watch", help: "refresh every second, until Ctrl-C")] + Self.adminOptions + [help]

@@ -1,7 +1,7 @@
 import ConclaveNet
 
-/// The options and help of the verbs that only `conclave` runs. `ConclaveCommand` interprets their values.
-enum ToolVerbs {
+/// The options and help of the subcommands that only `conclave` runs. `ConclaveCommand` interprets their values.
+enum ToolSubcommands {
     static let simulateOptions = [
         OptionSpec(name: "--seed", placeholder: "S", help: "the first seed (default 0)"),
         OptionSpec(name: "--runs", placeholder: "N", help: "number of seeds (default 100); 0: until Ctrl-C"),
