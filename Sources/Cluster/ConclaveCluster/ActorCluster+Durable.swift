@@ -63,12 +63,12 @@ extension ActorCluster {
         let turns = WorkCounter()
         registry.counters.withLock { $0.turns[Actor.kind] = turns }
         guard Actor.version > 0 else {
-            offer(type, kind: kind, turns: turns, surveyedFields: [])
+            offer(type, kind: kind, turns: turns, scannedFields: [])
             return front
         }
         Task(executorPreference: system.taskExecutor) { [self] in
-            await Surveyor<Actor>(kind, in: durableActors).run {
-                offer(type, kind: kind, turns: turns, surveyedFields: $0)
+            await FieldScanner<Actor>(kind, in: durableActors).run {
+                offer(type, kind: kind, turns: turns, scannedFields: $0)
             }
         }
         return front
@@ -78,9 +78,9 @@ extension ActorCluster {
         _ type: Actor.Type,
         kind: ClusterName,
         turns: WorkCounter,
-        surveyedFields: Set<UInt64>
+        scannedFields: Set<UInt64>
     ) {
-        let digests = surveyedFields.union(declaredFields(of: type))
+        let digests = scannedFields.union(declaredFields(of: type))
         let hosting = HostedKind(fields: KindFields(version: UInt64(Actor.version), digests: digests)) {
             TurnLoop<Actor>($0, stored: $1, fieldsOfVersion: $2, in: self)
         }

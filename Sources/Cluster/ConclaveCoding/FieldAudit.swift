@@ -84,37 +84,37 @@ package final class FieldAudit {
     func noteDecoding(of bytes: [UInt8], _ log: ReadLog, added: [[[UInt8]]], stored: [UInt8]) {
         defaulted = added.map { $0.map { String(decoding: $0, as: UTF8.self) }.joined(separator: ".") }
         if log.dictionaries.isEmpty && log.absences.isEmpty && log.numbersAsDates.isEmpty { return }
-        let survey = Survey(bytes, log)
-        dictionaryPaths = survey.dictionaryPaths
+        let scan = ValueScan(bytes, log)
+        dictionaryPaths = scan.dictionaryPaths
         let note = stored.withUnsafeBytes { WriterNote(in: WireBytes(checked: $0)) }
-        addedPaths = Set(survey.absent.filter { !note.isNil($0) })
-        numbersAsDates = Set(survey.fields(at: log.numbersAsDates.map(Int.init).sorted()).map(\.name)).sorted()
+        addedPaths = Set(scan.absent.filter { !note.isNil($0) })
+        numbersAsDates = Set(scan.fields(at: log.numbersAsDates.map(Int.init).sorted()).map(\.name)).sorted()
     }
 
-    func record(_ unread: UnreadFields, in survey: Survey) {
-        noteDropped(unread.removed.map(\.value), in: survey)
-        noteUnknown(unread.all(to: .keep).map(\.value), in: survey)
+    func record(_ unread: UnreadFields, in scan: ValueScan) {
+        noteDropped(unread.removed.map(\.value), in: scan)
+        noteUnknown(unread.all(to: .keep).map(\.value), in: scan)
         mayReplaceDropped = unread.seemsReplaced
         unlisted = dropped.filter { !unread.rule.lists($0) }
         refused = unread.all(to: .refuse).names
         retained = unread.all(to: .retain).filter(\.field.wasRetained).names
-        survey.bytes.withUnsafeBytes { bytes in
+        scan.bytes.withUnsafeBytes { bytes in
             for (value, field) in unread.entries where field.isOverwritten && !field.isNil {
                 overwritten[field.name, default: 0] &+= WireBytes(checked: bytes).contentDigest(at: value.offset)
             }
         }
     }
 
-    func noteUnknown(_ values: [Survey.Unread], in survey: Survey) {
-        let fields = survey.fields(of: values)
+    func noteUnknown(_ values: [ValueScan.Unread], in scan: ValueScan) {
+        let fields = scan.fields(of: values)
         unknown = Set(fields.map(\.name)).sorted()
         if values.contains(where: { $0.kind == .failed }) { hasCaughtErrors = true }
         hasUnknownInElements = fields.contains(where: \.isInElement)
     }
 
-    func noteDropped(_ values: [Survey.Unread], in survey: Survey) {
-        let values = values.filter { survey.bytes[$0.offset] != Tag.null }
-        dropped = Set(survey.fields(of: values).map(\.name)).sorted()
+    func noteDropped(_ values: [ValueScan.Unread], in scan: ValueScan) {
+        let values = values.filter { scan.bytes[$0.offset] != Tag.null }
+        dropped = Set(scan.fields(of: values).map(\.name)).sorted()
         hasCaughtErrors = values.contains { $0.kind == .failed }
     }
 
@@ -135,7 +135,7 @@ package final class FieldAudit {
     }
 }
 
-extension Survey {
+extension ValueScan {
     typealias NamedField = (name: String, isInElement: Bool)
 
     /// One for each of `values`.

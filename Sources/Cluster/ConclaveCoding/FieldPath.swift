@@ -5,13 +5,13 @@ package struct FieldPath {
     let parent: UInt64
 
     /// Marks a set of paths that has the results of ``StoredForm/knownPaths(in:defaults:)``.
-    package static var surveyMark: UInt64 { Digest.join(Digest.record, Digest.record) }
+    package static var scanMark: UInt64 { Digest.join(Digest.record, Digest.record) }
 
     /// Whether the builds that know the paths in `known` have removed this field.
     ///
-    /// After a survey, a set says nothing about a record that the survey has not met.
+    /// After a scan, a set says nothing about a record that the scan has not met.
     package func isRemoved(from known: Set<UInt64>) -> Bool {
         if known.contains(path) { return false }
-        return !known.contains(Self.surveyMark) || known.contains(Digest.join(parent, Digest.record))
+        return !known.contains(Self.scanMark) || known.contains(Digest.join(parent, Digest.record))
     }
 }

@@ -22,11 +22,11 @@ struct Graft {
     }
 
     private struct Side {
-        let survey: Survey
+        let scan: ValueScan
         let input: WireBytes
 
-        func children(at offset: Int) -> [Survey.Child] {
-            input.children(at: offset, isDictionary: survey.marks[offset].contains(.dictionary))
+        func children(at offset: Int) -> [ValueScan.Child] {
+            input.children(at: offset, isDictionary: scan.marks[offset].contains(.dictionary))
         }
 
         func value(at offset: Int) -> UnsafeRawBufferPointer { input[offset..<input.end(at: offset)] }
@@ -38,7 +38,7 @@ struct Graft {
         func fingerprint(at offset: Int, path: UInt64, includes: (UInt64) -> Bool) -> UInt64 {
             guard input[offset] >= Tag.list else { return Digest.of(value(at: offset)) }
             var sum: UInt64 = 0
-            for child in children(at: offset) where survey.isRead(child.offset, in: input) {
+            for child in children(at: offset) where scan.isRead(child.offset, in: input) {
                 if child.field != nil && input[child.offset] == Tag.null { continue }
                 let step = child.field == nil ? Digest.element : child.name
                 let inner = Digest.join(path, step)
@@ -51,30 +51,30 @@ struct Graft {
 
     private let old: Side
     private let new: Side
-    private let unknown: [Survey.Unread]
+    private let unknown: [ValueScan.Unread]
     private let mode: Mode
 
     /// Returns the bytes of `new` with the `unknown` values of `old`. Throws ``Ambiguity``.
-    static func copy(_ unknown: [Survey.Unread], from old: Survey, into new: Survey, mode: Mode) throws -> [UInt8] {
+    static func copy(_ unknown: [ValueScan.Unread], from old: ValueScan, into new: ValueScan, mode: Mode) throws -> [UInt8] {
         try old.bytes.withUnsafeBytes { oldBytes in
             try new.bytes.withUnsafeBytes { newBytes in
-                let old = Side(survey: old, input: WireBytes(checked: oldBytes))
-                let new = Side(survey: new, input: WireBytes(checked: newBytes))
+                let old = Side(scan: old, input: WireBytes(checked: oldBytes))
+                let new = Side(scan: new, input: WireBytes(checked: newBytes))
                 return try Graft(old: old, new: new, unknown: unknown, mode: mode).merge(0, 0)
             }
         }
     }
 
     /// Whether the type has read the same values in both.
-    static func readsSame(_ first: Survey, _ second: Survey) -> Bool {
-        func fingerprint(_ survey: Survey) -> UInt64 {
-            survey.bytes.withUnsafeBytes { Side(survey: survey, input: WireBytes(checked: $0)).fingerprint(at: 0) }
+    static func readsSame(_ first: ValueScan, _ second: ValueScan) -> Bool {
+        func fingerprint(_ scan: ValueScan) -> UInt64 {
+            scan.bytes.withUnsafeBytes { Side(scan: scan, input: WireBytes(checked: $0)).fingerprint(at: 0) }
         }
         return fingerprint(first) == fingerprint(second)
     }
 
     /// The first unknown value at `source` or inside it.
-    private func firstUnknown(in source: Int) -> Survey.Unread? {
+    private func firstUnknown(in source: Int) -> ValueScan.Unread? {
         let index = unknown.indices.partitioningIndex { unknown[$0].offset >= source }
         return index < unknown.count && unknown[index].offset < old.input.end(at: source) ? unknown[index] : nil
     }
@@ -107,7 +107,7 @@ struct Graft {
         let sources = old.children(at: source).filter { firstUnknown(in: $0.offset) != nil }
         var pending = Dictionary(sources.map { ($0.name, $0.offset) }) { $1 }
         var content: [UInt8] = []
-        func add(_ child: Survey.Child, of side: Side, _ value: some Sequence<UInt8>) {
+        func add(_ child: ValueScan.Child, of side: Side, _ value: some Sequence<UInt8>) {
             guard let name = child.field?.name else { return }
             content += WireBytes.length(name.count) + side.input[name] + value
         }
@@ -119,7 +119,7 @@ struct Graft {
             pending[child.name] = nil
             let name = Array(old.input[field.name]) + Array(FieldRule.retainedSuffix.utf8)
             // In a dictionary, the new name would be a new key.
-            guard !old.survey.marks[source].contains(.dictionary), old.input.value(named: name, at: source) == nil
+            guard !old.scan.marks[source].contains(.dictionary), old.input.value(named: name, at: source) == nil
             else { continue }
             renamed += WireBytes.length(name.count) + name + old.value(at: child.offset)
         }
@@ -155,7 +155,7 @@ struct Graft {
             guard isSame && sources.count == targets.count else { throw Ambiguity() }
             return try zip(sources, targets).flatMap(merge) + tail.reversed().flatMap(old.value)
         }
-        let isPairs = old.survey.marks[source].contains(.pairs)
+        let isPairs = old.scan.marks[source].contains(.pairs)
         guard !isPairs || (sources.count % 2 == 0 && targets.count % 2 == 0) else { throw Ambiguity() }
         let matches = try match(sources, targets, step: isPairs ? 2 : 1)
         return try zip(matches, targets).flatMap { source, target in

@@ -24,9 +24,9 @@ package struct Outline: Sendable {
             (try? WireFormat.encode(value, into: &listing, context: nil, for: .listingFields)) != nil,
             (try? WireFormat.decode(Value.self, from: bytes, context: nil, log: log)) != nil
         else { return nil }
-        let survey = Survey(bytes, log)
-        absent = Set(survey.absent)
-        root = listing.withUnsafeBytes { Self.node(at: 0, Digest.root, WireBytes(checked: $0), survey.dictionaryPaths) }
+        let scan = ValueScan(bytes, log)
+        absent = Set(scan.absent)
+        root = listing.withUnsafeBytes { Self.node(at: 0, Digest.root, WireBytes(checked: $0), scan.dictionaryPaths) }
         entered = listing.withUnsafeBytes { listing in
             let input = WireBytes(checked: listing)
             let records = input.children(at: 0, isDictionary: false).filter { input[$0.offset] == Tag.record }
@@ -74,7 +74,7 @@ package struct Outline: Sendable {
         return Node(tag: Tag.record, fields: fields.isEmpty ? nil : fields, isEnumCase: isEnumCase(children, input))
     }
 
-    private static func isEnumCase(_ children: [Survey.Child], _ input: WireBytes) -> Bool {
+    private static func isEnumCase(_ children: [ValueScan.Child], _ input: WireBytes) -> Bool {
         children.count == 1 && input[children[0].offset] == Tag.record
     }
 

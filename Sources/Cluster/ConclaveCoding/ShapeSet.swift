@@ -13,7 +13,7 @@ package struct ShapeSet {
 
     private struct Place {
         let key: UInt64
-        /// As in `Survey`.
+        /// As in `ValueScan`.
         let path: UInt64
         /// Whether the names of its record are data.
         var isDictionary: Bool

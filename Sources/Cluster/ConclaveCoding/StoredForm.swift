@@ -16,8 +16,8 @@ package struct StoredForm<Value: Codable> {
     }
 
     private struct Kept {
-        let survey: Survey
-        let unknown: [Survey.Unread]
+        let scan: ValueScan
+        let unknown: [ValueScan.Unread]
         let note: WriterNote
         /// False if even the unchanged value has no place for them, as when `init(from:)` moves their record.
         var hasPlace = true
@@ -70,32 +70,32 @@ package struct StoredForm<Value: Codable> {
         audit?.noteDecoding(of: decoded.bytes, decoded.log, added: decoded.added, stored: stored)
         mayHoldObjects = decoded.log.hasObjects
         if decoded.log.isPlainlyComplete(for: decoded.bytes) { return decoded.value }
-        let survey = Survey(decoded.bytes, decoded.log)
-        if survey.unread.isEmpty { return decoded.value }
+        let scan = ValueScan(decoded.bytes, decoded.log)
+        if scan.unread.isEmpty { return decoded.value }
         hasUnread = true
         let note = stored.withUnsafeBytes { WriterNote(in: WireBytes(checked: $0)) }
-        var unread = UnreadFields(survey, note, rule: rule(), mayDrop: mayDrop)
+        var unread = UnreadFields(scan, note, rule: rule(), mayDrop: mayDrop)
         let ignored = unread.all(to: .drop).count + (willRewrite ? 0 : unread.all(to: .retain).count)
         if audit == nil, ignored == unread.entries.count { return decoded.value }
-        unread.markOverwritten(try survey.paths(writtenBy: decoded.value, context: nil))
-        audit?.record(unread, in: survey)
+        unread.markOverwritten(try scan.paths(writtenBy: decoded.value, context: nil))
+        audit?.record(unread, in: scan)
         if case let refused = unread.all(to: .refuse), !refused.isEmpty { throw Problem.unlisted(refused.names) }
         if willRewrite, case let values = unread.all(to: .retain).map(\.value), !values.isEmpty {
-            let old = Kept(survey: survey, unknown: values, note: note)
+            let old = Kept(scan: scan, unknown: values, note: note)
             retained = old
             // A change finds an element by its content, so the values first move into this build's form of it.
-            if unread.seemsReplaced || unread.lacksFields, let own = try Self.survey(of: decoded.value) {
+            if unread.seemsReplaced || unread.lacksFields, let own = try Self.scan(of: decoded.value) {
                 _ = add(old, to: own, WriterNote(own), limit: .max, mode: .retainingUnchanged)
             }
         }
-        try keep(unread, survey, note, of: decoded.value, hasDefaults: !decoded.added.isEmpty, audit)
+        try keep(unread, scan, note, of: decoded.value, hasDefaults: !decoded.added.isEmpty, audit)
         return decoded.value
     }
 
     /// The paths that the type asks for in stored bytes, at every depth. Throws like `open`.
     package static func knownPaths(in stored: [UInt8], defaults: () throws -> [UInt8]) throws -> Set<UInt64> {
         let decoded = try decode(stored, defaults: defaults)
-        return Survey(decoded.bytes, decoded.log).knownPaths
+        return ValueScan(decoded.bytes, decoded.log).knownPaths
     }
 
     /// Like ``knownPaths(in:defaults:)``. It also adds the stored paths to `met`.
@@ -108,12 +108,12 @@ package struct StoredForm<Value: Codable> {
         includesUnread: Bool = false
     ) throws -> Set<UInt64> {
         let decoded = try decode(stored, defaults: defaults)
-        let survey = Survey(decoded.bytes, decoded.log)
-        met.add(survey)
-        guard includesUnread else { return survey.knownPaths }
+        let scan = ValueScan(decoded.bytes, decoded.log)
+        met.add(scan)
+        guard includesUnread else { return scan.knownPaths }
         let note = stored.withUnsafeBytes { WriterNote(in: WireBytes(checked: $0)) }
-        let unread = survey.unread.filter { $0.kind == .field && !note.isRetained($0.path) }
-        return survey.knownPaths.union(unread.map(\.path))
+        let unread = scan.unread.filter { $0.kind == .field && !note.isRetained($0.path) }
+        return scan.knownPaths.union(unread.map(\.path))
     }
 
     /// The fields of `old` that `new` lacks, and that the type does not ask for. Sorted. It decodes only `new`.
@@ -123,15 +123,15 @@ package struct StoredForm<Value: Codable> {
         -> [String]
     {
         let decoded = try decode(new, defaults: defaults)
-        let survey = Survey(decoded.bytes, decoded.log)
-        let known = survey.knownPaths.union(survey.unread.map(\.path))
-        let own = new.withUnsafeBytes { WireBytes(checked: $0).nestedFields(dictionaries: survey.dictionaryPaths) }
+        let scan = ValueScan(decoded.bytes, decoded.log)
+        let known = scan.knownPaths.union(scan.unread.map(\.path))
+        let own = new.withUnsafeBytes { WireBytes(checked: $0).nestedFields(dictionaries: scan.dictionaryPaths) }
         let enums = Set(own.filter(\.mayBeCase).map(\.parent))
         return old.withUnsafeBytes { old in
             // Malformed bytes have no fields.
             guard let input = try? WireBytes(checking: old) else { return [] }
             let note = WriterNote(in: input)
-            let lost = input.nestedFields(dictionaries: survey.dictionaryPaths).filter { field in
+            let lost = input.nestedFields(dictionaries: scan.dictionaryPaths).filter { field in
                 if known.contains(field.path) || input[field.offset] == Tag.null { return false }
                 if note.isDerived(field.path) && !note.isRetained(field.path) { return false }
                 if field.mayBeCase && enums.contains(field.parent) { return false }
@@ -154,11 +154,11 @@ package struct StoredForm<Value: Codable> {
         let log = ReadLog(findsPairs: false)
         // `rewrite` refuses bytes that the type cannot decode.
         guard (try? check(bytes, log)) != nil, !log.absences.isEmpty else { return [] }
-        let survey = Survey(bytes, log)
-        let unwritten = Set(survey.absent).subtracting(try survey.paths(writtenBy: value, context: nil))
+        let scan = ValueScan(bytes, log)
+        let unwritten = Set(scan.absent).subtracting(try scan.paths(writtenBy: value, context: nil))
         guard !unwritten.isEmpty else { return [] }
         let fields = stored.withUnsafeBytes {
-            WireBytes(checked: $0).nestedFields(dictionaries: survey.dictionaryPaths)
+            WireBytes(checked: $0).nestedFields(dictionaries: scan.dictionaryPaths)
         }
         return Set(fields.filter { unwritten.contains($0.path) && stored[$0.offset] != Tag.null }.map(\.name)).sorted()
     }
@@ -178,44 +178,44 @@ package struct StoredForm<Value: Codable> {
                 ? bytes : WriterNote(absentAtTop: log.absences).attached(to: bytes, limit: limit)
         }
         let retained = retained.take()
-        var survey = Survey(bytes, log)
-        var note = WriterNote(survey)
+        var scan = ValueScan(bytes, log)
+        var note = WriterNote(scan)
         if let old = kept {
             guard old.hasPlace,
-                let merged = try? Graft.copy(old.unknown, from: old.survey, into: survey, mode: .changed)
-            else { throw Problem.wouldLose(old.survey.describe(old.unknown)) }
+                let merged = try? Graft.copy(old.unknown, from: old.scan, into: scan, mode: .changed)
+            else { throw Problem.wouldLose(old.scan.describe(old.unknown)) }
             note.addNilFields(of: old.note)
             let log = ReadLog(findsPairs: true)
             _ = try Self.check(merged, log)
-            let next = Survey(merged, log)
+            let next = ValueScan(merged, log)
             let paths = Set(old.unknown.map(\.path))
             let unknown = next.unread.filter { paths.contains($0.path) }
-            kept = unknown.isEmpty ? nil : Kept(survey: next, unknown: unknown, note: old.note)
-            survey = next
-        } else if !notesDerivedFields && !survey.unread.isEmpty
-            && !survey.unread.contains(where: { $0.kind == .failed })
+            kept = unknown.isEmpty ? nil : Kept(scan: next, unknown: unknown, note: old.note)
+            scan = next
+        } else if !notesDerivedFields && !scan.unread.isEmpty
+            && !scan.unread.contains(where: { $0.kind == .failed })
         {
             return bytes
         }
         if notesDerivedFields, let retained,
-            let stored = add(retained, to: survey, note, limit: limit, mode: .retaining)
+            let stored = add(retained, to: scan, note, limit: limit, mode: .retaining)
         {
             return stored
         }
-        return note.attached(to: survey.bytes, limit: limit)
+        return note.attached(to: scan.bytes, limit: limit)
     }
 
     /// The bytes to store with the retained values. Nil if those do not fit, or would change what the type reads.
     ///
     /// After a success, `retained` refers to the new bytes.
-    private mutating func add(_ old: Kept, to survey: Survey, _ note: WriterNote, limit: Int, mode: Graft.Mode)
+    private mutating func add(_ old: Kept, to scan: ValueScan, _ note: WriterNote, limit: Int, mode: Graft.Mode)
         -> [UInt8]?
     {
         let log = ReadLog(findsPairs: true)
-        guard let merged = try? Graft.copy(old.unknown, from: old.survey, into: survey, mode: mode),
-            (try? Self.check(merged, log)) != nil, case let next = Survey(merged, log), Graft.readsSame(survey, next)
+        guard let merged = try? Graft.copy(old.unknown, from: old.scan, into: scan, mode: mode),
+            (try? Self.check(merged, log)) != nil, case let next = ValueScan(merged, log), Graft.readsSame(scan, next)
         else { return nil }
-        let others = Set(survey.unread.map(\.path))
+        let others = Set(scan.unread.map(\.path))
         let values = next.unread.filter { !others.contains($0.path) }
         var note = note
         for value in values { note.addRetained(value.path) }
@@ -225,7 +225,7 @@ package struct StoredForm<Value: Codable> {
         guard !values.isEmpty, stored.count <= limit, values.allSatisfy({ note.isRetained($0.path) }) else {
             return nil
         }
-        retained = Kept(survey: next, unknown: values, note: old.note)
+        retained = Kept(scan: next, unknown: values, note: old.note)
         return stored
     }
 
@@ -233,17 +233,17 @@ package struct StoredForm<Value: Codable> {
     ///
     /// The first is the path of the whole value, so the result is never empty.
     package static func fields(of value: Value) -> [UInt64] {
-        guard let survey = try? Self.survey(of: value) else { return [Digest.root] }
-        let written = try? survey.paths(writtenBy: value, context: nil, withPositions: false)
-        return (written ?? []).union(survey.absent + [Digest.root]).sorted()
+        guard let scan = try? Self.scan(of: value) else { return [Digest.root] }
+        let written = try? scan.paths(writtenBy: value, context: nil, withPositions: false)
+        return (written ?? []).union(scan.absent + [Digest.root]).sorted()
     }
 
     /// Of the value's own encoding. Nil if the type cannot decode that.
-    private static func survey(of value: Value) throws -> Survey? {
+    private static func scan(of value: Value) throws -> ValueScan? {
         var bytes: [UInt8] = []
         let log = ReadLog(findsPairs: false)
         try WireFormat.encode(value, into: &bytes, context: nil, for: .transport)
-        return (try? check(bytes, log)) == nil ? nil : Survey(bytes, log)
+        return (try? check(bytes, log)) == nil ? nil : ValueScan(bytes, log)
     }
 
     /// Takes each field that `stored` lacks from `defaults`.
@@ -297,7 +297,7 @@ package struct StoredForm<Value: Codable> {
 
     private mutating func keep(
         _ unread: UnreadFields,
-        _ survey: Survey,
+        _ scan: ValueScan,
         _ note: WriterNote,
         of value: Value,
         hasDefaults: Bool,
@@ -307,11 +307,11 @@ package struct StoredForm<Value: Codable> {
         if unknown.isEmpty { return }
         let candidates = unknown.filter { $0.kind == .field || hasDefaults }
         guard candidates.isEmpty || !unread.lacksFields else {
-            throw Problem.renamed(survey.describe(candidates))
+            throw Problem.renamed(scan.describe(candidates))
         }
-        let own = try Self.survey(of: value)
-        let hasPlace = own.flatMap { try? Graft.copy(unknown, from: survey, into: $0, mode: .unchanged) } != nil
+        let own = try Self.scan(of: value)
+        let hasPlace = own.flatMap { try? Graft.copy(unknown, from: scan, into: $0, mode: .unchanged) } != nil
         audit?.canKeepUnknown = hasPlace
-        kept = Kept(survey: survey, unknown: unknown, note: note, hasPlace: hasPlace)
+        kept = Kept(scan: scan, unknown: unknown, note: note, hasPlace: hasPlace)
     }
 }

@@ -17,8 +17,8 @@ package struct StoredPaths: Sendable {
         }
     }
 
-    mutating func add(_ survey: Survey) {
-        survey.bytes.withUnsafeBytes { add(0, Digest.root, survey, .init(checked: $0)) }
+    mutating func add(_ scan: ValueScan) {
+        scan.bytes.withUnsafeBytes { add(0, Digest.root, scan, .init(checked: $0)) }
     }
 
     private func cover(_ offset: Int, _ path: UInt64, _ input: WireBytes) -> Bool {
@@ -29,14 +29,14 @@ package struct StoredPaths: Sendable {
         return isCovered
     }
 
-    private mutating func add(_ offset: Int, _ path: UInt64, _ survey: Survey, _ input: WireBytes) {
+    private mutating func add(_ offset: Int, _ path: UInt64, _ scan: ValueScan, _ input: WireBytes) {
         guard isRead.count < Self.limit else { return }
-        guard survey.isRead(offset, in: input) else { return isRead[path] = isRead[path] ?? false }
+        guard scan.isRead(offset, in: input) else { return isRead[path] = isRead[path] ?? false }
         isRead[path] = true
-        if survey.marks[offset].contains(.dictionary) { dictionaries.insert(path) }
+        if scan.marks[offset].contains(.dictionary) { dictionaries.insert(path) }
         var children: [(offset: Int, path: UInt64)] = []
         forEachChild(offset, path, input) { children.append(($0, $1)) }
-        for child in children { add(child.offset, child.path, survey, input) }
+        for child in children { add(child.offset, child.path, scan, input) }
     }
 
     private func forEachChild(_ offset: Int, _ path: UInt64, _ input: WireBytes, _ body: (Int, UInt64) -> Void) {

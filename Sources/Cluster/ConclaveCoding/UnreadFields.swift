@@ -1,6 +1,6 @@
 /// The parts of one stored value that a type has not read, and what a ``FieldRule`` makes of each.
 struct UnreadFields {
-    typealias Entry = (value: Survey.Unread, field: FieldRule.Field)
+    typealias Entry = (value: ValueScan.Unread, field: FieldRule.Field)
 
     /// In the order of the bytes, without placeholders and without what the writer has derived from other fields.
     private(set) var entries: [Entry] = []
@@ -8,19 +8,19 @@ struct UnreadFields {
     let lacksFields: Bool
     let rule: FieldRule
 
-    init(_ survey: Survey, _ note: WriterNote, rule: FieldRule, mayDrop: (FieldPath?) -> Bool) {
+    init(_ scan: ValueScan, _ note: WriterNote, rule: FieldRule, mayDrop: (FieldPath?) -> Bool) {
         self.rule = rule
-        lacksFields = !survey.absent.allSatisfy(note.isNil)
-        let values = survey.unread.filter { value in
-            let isPlaceholder = value.kind == .positional && survey.bytes[value.offset] == Tag.null
+        lacksFields = !scan.absent.allSatisfy(note.isNil)
+        let values = scan.unread.filter { value in
+            let isPlaceholder = value.kind == .positional && scan.bytes[value.offset] == Tag.null
             return !isPlaceholder && (!note.isDerived(value.path) || note.isRetained(value.path))
         }
-        for (value, place) in zip(values, survey.fields(of: values)) {
+        for (value, place) in zip(values, scan.fields(of: values)) {
             let field = FieldRule.Field(
                 name: place.name,
                 isRemovable: mayDrop(value.kind == .field ? FieldPath(path: value.path, parent: value.parent) : nil),
                 wasRetained: note.isRetained(value.path),
-                isNil: survey.bytes[value.offset] == Tag.null
+                isNil: scan.bytes[value.offset] == Tag.null
             )
             entries.append((value, field))
         }

@@ -23,10 +23,10 @@ struct WriterNote {
         for absence in absences { insert(Self.entry(Digest.join(Digest.root, absence.name), isDerived: false)) }
     }
 
-    /// `survey` comes from the writer's own type and bytes.
-    init(_ survey: Survey) {
-        for path in survey.absent { insert(Self.entry(path, isDerived: false)) }
-        for value in survey.unread { insert(Self.entry(value.path, isDerived: true)) }
+    /// `scan` comes from the writer's own type and bytes.
+    init(_ scan: ValueScan) {
+        for path in scan.absent { insert(Self.entry(path, isDerived: false)) }
+        for value in scan.unread { insert(Self.entry(value.path, isDerived: true)) }
     }
 
     /// Empty if the value has no note.

@@ -25,7 +25,7 @@ final class TortureServer {
             id: NodeID(UInt64(number)),
             clientPort: process.clientPort,
             peerPort: process.peerPort,
-            directory: "\(directory)/\(ServerSurvey.directoryName(of: number))",
+            directory: "\(directory)/\(ServerScan.directoryName(of: number))",
             joins: joins
         )
         try makeDirectory(plan.directory, option: "--output")

@@ -51,8 +51,8 @@ import Testing
         #expect(try DataDirectory.restore(file, options) == LogIndex(9))
         let directory = try DataDirectory(path: options.dataDirectory, nodes: 2)
         #expect(directory.isFounded && directory.serversWithoutData.isEmpty && directory.clusterID != .unnamed)
-        let survey = ServerSurvey(path: directory.path, names: try DataDirectory.list(directory.path))
-        #expect(survey.servers == [directory.clusterID: [1, 2]])
+        let scan = ServerScan(path: directory.path, names: try DataDirectory.list(directory.path))
+        #expect(scan.servers == [directory.clusterID: [1, 2]])
         #expect(failure { try DataDirectory.restore(file, options) }?.message.contains("never replaces") == true)
     }
 

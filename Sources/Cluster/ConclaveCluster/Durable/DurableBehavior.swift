@@ -54,7 +54,7 @@ public protocol DurableBehavior: Codable, SendableMetatype {
     /// has hosted this version, and a recorded field is kept.
     ///
     /// The record has the fields of the value of `init()`. To add those inside collections, optionals and enums, the
-    /// first build of a version surveys the states of lower versions, while it runs turns. If that survey has met no
+    /// first build of a version scans the states of lower versions, while it runs turns. If that scan has met no
     /// value of a nested type, or has found more than 3,072 fields, what it could not record is kept.
     ///
     /// A state keeps its version until a turn changes it. To change all states, call

@@ -3,8 +3,8 @@ import ConclaveCoding
 
 /// What the cluster has recorded for one version of a kind: the paths of its fields, and marks that look like paths.
 struct VersionRecord: Sendable {
-    /// Marks a survey whose server hosts the kind before `FieldPath.surveyMark` ends it.
-    static var beganMark: UInt64 { FieldPath.surveyMark.mixed }
+    /// Marks a scan whose server hosts the kind before `FieldPath.scanMark` ends it.
+    static var beganMark: UInt64 { FieldPath.scanMark.mixed }
 
     /// Marks a process that hosts this version.
     static func mark(of host: ServerProcess) -> UInt64 {
@@ -20,19 +20,19 @@ struct VersionRecord: Sendable {
         hosts = map.kinds[kind]?.hosts.compactMap { ownership.membership(epoch: $0) } ?? []
     }
 
-    var isSurveyed: Bool { digests.contains(FieldPath.surveyMark) }
+    var isScanned: Bool { digests.contains(FieldPath.scanMark) }
 
     /// Whether a build has hosted this version, and may know nested fields that the record lacks.
-    var isSurveyOpen: Bool { Self.isSurveyOpen(digests) }
+    var isScanOpen: Bool { Self.isScanOpen(digests) }
 
-    static func isSurveyOpen(_ digests: Set<UInt64>) -> Bool {
-        digests.contains(beganMark) && !digests.contains(FieldPath.surveyMark)
+    static func isScanOpen(_ digests: Set<UInt64>) -> Bool {
+        digests.contains(beganMark) && !digests.contains(FieldPath.scanMark)
     }
 
     /// Each start adds a mark. They must leave space for the fields of later builds.
     var hasCapacityForHosts: Bool { digests.count < DurableLimit.fields / 2 }
 
-    /// The active hosts of this version. While the survey is open, each of them works on it.
+    /// The active hosts of this version. While the scan is open, each of them works on it.
     var activeHosts: [MembershipEntry] { hosts.filter { $0.phase == .active && isMarked($0) } }
 
     /// They have another version, or run a release without these marks, or have found no space for theirs.

@@ -23,15 +23,15 @@ struct MigrationConditions: Sendable {
         }
     }
 
-    /// The migration must wait for its end, because only the survey's own build knows which fields it may drop.
-    var isSurveyRunning: Bool { record.isSurveyOpen && !record.activeHosts.isEmpty }
+    /// The migration must wait for its end, because only the scan's own build knows which fields it may drop.
+    var isScanRunning: Bool { record.isScanOpen && !record.activeHosts.isEmpty }
 
-    /// Why the migration must not change a state. Nil if it may, unless `isSurveyRunning`.
+    /// Why the migration must not change a state. Nil if it may, unless `isScanRunning`.
     func obstacle(isForced: Bool) -> ClusterError? {
         guard checksPlans else {
             return ClusterError(.incompatible, "a server of release 0.4.0 or older is a member. Upgrade all servers")
         }
-        guard !record.digests.isEmpty, isSurveyRunning || !record.isSurveyOpen else {
+        guard !record.digests.isEmpty, isScanRunning || !record.isScanOpen else {
             return ClusterError(.conflict, "no server hosts version \(version) of \(kind). Deploy that build first")
         }
         guard !isForced, record.hasCapacityForHosts, let doubt else { return nil }

@@ -99,7 +99,7 @@ package struct StateMigration: Sendable {
 
     // MARK: The steps
 
-    /// Returns `previous` while the migration waits for a survey.
+    /// Returns `previous` while the migration waits for a scan.
     package func step(after previous: MigrationProgress) async throws -> MigrationProgress {
         guard !repairs.isDryRun else { return try await plan() }
         try require(plan: previous.plan)
@@ -128,13 +128,13 @@ package struct StateMigration: Sendable {
         }
     }
 
-    /// Waits, because a program may migrate right after `host`. Nil if only a survey is still in the way.
+    /// Waits, because a program may migrate right after `host`. Nil if only a scan is still in the way.
     private func readiness() async throws -> MigrationConditions? {
         let began = local.now
         while true {
             let conditions = try await conditions()
             let obstacle = conditions.obstacle(isForced: repairs.isForced)
-            if obstacle == nil, !conditions.isSurveyRunning { return conditions }
+            if obstacle == nil, !conditions.isScanRunning { return conditions }
             if Duration.nanoseconds(local.now.since(began)) >= timeout {
                 if let obstacle { throw obstacle }
                 return nil

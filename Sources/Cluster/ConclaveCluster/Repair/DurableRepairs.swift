@@ -175,7 +175,7 @@ public struct DurableRepairs: Sendable {
         guard let (stored, recorded) = found else { return Receipt(wasRepeated: true) }
         guard let old = stored else { throw Self.noState(actor) }
         guard old.bytes.revisionText == revision else { throw Self.changed }
-        let fields = try await fieldsAfterSurvey(recorded, toOpen: old, of: actor.kind, as: type, timeout)
+        let fields = try await fieldsAfterScan(recorded, toOpen: old, of: actor.kind, as: type, timeout)
         let mayOpen = try await typedJSON(of: old, kind: actor.kind, mustBeExact: false, timeout) != nil
         let (new, isFresh, hints) = try await decode(request.digest, timeout) {
             try type.state(from: tree, replacing: old, mayOpen: mayOpen, of: actor, fieldsOfVersion: fields)

@@ -14,7 +14,7 @@ struct Isolation {
         var budget: Int {
             switch self {
             case .turns, .jobs, .inspection, .migrations: 32
-            // A survey ends at its first trap.
+            // A scan ends at its first trap.
             case .surveys: DurableLimit.kinds
             case .repairs: 8
             // All kinds may be checked at once, in the background and for a caller.

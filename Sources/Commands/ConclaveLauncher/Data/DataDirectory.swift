@@ -41,7 +41,7 @@ package final class DataDirectory {
             // Check again, because a restore may have begun before the lock was taken.
             try Self.refuseIncompleteRestore(path)
             (manifest, clusterID, notice) = try Self.identify(path, nodes: nodes)
-            let empty = (1...nodes).filter { !Self.hasData("\(path)/\(ServerSurvey.directoryName(of: $0))") }
+            let empty = (1...nodes).filter { !Self.hasData("\(path)/\(ServerScan.directoryName(of: $0))") }
             // A single server has no peer to confirm that the cluster is new.
             isNewCluster = manifest.isFounded == false && (empty.count == nodes || nodes == 1)
             serversWithoutData = manifest.isFounded == true ? empty : []
@@ -99,14 +99,14 @@ package final class DataDirectory {
     /// Returns `names` sorted, without those that a failed start of an empty cluster may leave behind.
     static func strangers(among names: [String], in path: String) -> [String] {
         Set(names).subtracting(RaftStorage.ignoredNames + [lockName, temporaryName])
-            .filter { !ServerSurvey.isEmptyServer($0, in: path) }.sorted()
+            .filter { !ServerScan.isEmptyServer($0, in: path) }.sorted()
     }
 
     /// Refuses a directory with other content, before any file is written to it.
     private static func refuseStrangers(_ path: String) throws(CommandFailure) {
         let names = try list(path)
         guard !names.contains(ClusterManifest.fileName), let first = strangers(among: names, in: path).first,
-            try ServerSurvey(path: path, names: names).cluster(at: path) == nil
+            try ServerScan(path: path, names: names).cluster(at: path) == nil
         else { return }
         throw CommandFailure(
             code: .dataError,
@@ -122,16 +122,16 @@ package final class DataDirectory {
         _ path: String,
         nodes: Int
     ) throws(CommandFailure) -> (ClusterManifest, ClusterID, notice: String?) {
-        let survey = ServerSurvey(path: path, names: try list(path))
+        let scan = ServerScan(path: path, names: try list(path))
         let content = try readManifest(path)
         if let content, let known = try ClusterManifest.reading(content, path: path),
-            !survey.contradicts(known.clusterID)
+            !scan.contradicts(known.clusterID)
         {
             try requireSize(known.manifest.nodes, nodes, path)
             return (known.manifest, known.clusterID, nil)
         }
         let file = "\(path)/\(ClusterManifest.fileName)"
-        guard let clusterID = try survey.cluster(at: path) else {
+        guard let clusterID = try scan.cluster(at: path) else {
             // A crash or full disk can leave an empty or zero-filled file. Any other content may be valuable.
             guard (content ?? []).allSatisfy({ $0 == 0 }) else {
                 throw CommandFailure(
@@ -147,16 +147,16 @@ package final class DataDirectory {
             try write(manifest, path)
             return (manifest, new, nil)
         }
-        if survey.count < nodes {
+        if scan.count < nodes {
             throw CommandFailure(
                 code: .dataError,
                 message: """
-                    \(path) has no valid \(ClusterManifest.fileName), and the directories of \(survey.count) servers, not \
-                    \(nodes); start it with --nodes \(survey.count), or create the deleted directories again, empty
+                    \(path) has no valid \(ClusterManifest.fileName), and the directories of \(scan.count) servers, not \
+                    \(nodes); start it with --nodes \(scan.count), or create the deleted directories again, empty
                     """
             )
         }
-        try requireSize(survey.count, nodes, path)
+        try requireSize(scan.count, nodes, path)
         var manifest = ClusterManifest(clusterID: clusterID, nodes: nodes, created: Date())
         // There is data, so the cluster is not new. But it is unknown whether it has had a leader.
         manifest.isFounded = nil

@@ -83,7 +83,7 @@ extension DataDirectory {
     private static func undoRestore(_ path: String, keepsMarker: Bool, removesDirectory: Bool) throws {
         try discardServers(path)
         // Those that remain are mount points.
-        for name in try list(path) where ServerSurvey.serverID(ofDirectory: name) != nil {
+        for name in try list(path) where ServerScan.serverID(ofDirectory: name) != nil {
             try synchronizeDirectory("\(path)/\(name)")
         }
         try synchronizeDirectory(path)
@@ -96,7 +96,7 @@ extension DataDirectory {
 
     /// Removes what an interrupted restore has written.
     private static func discardServers(_ path: String) throws {
-        for name in try list(path) where ServerSurvey.serverID(ofDirectory: name) != nil {
+        for name in try list(path) where ServerScan.serverID(ofDirectory: name) != nil {
             for file in try list("\(path)/\(name)") where !RaftStorage.ignoredNames.contains(file) {
                 try FileManager.default.removeItem(atPath: "\(path)/\(name)/\(file)")
             }

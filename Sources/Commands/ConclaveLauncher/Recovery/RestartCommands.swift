@@ -61,7 +61,7 @@ struct RestartCommands {
     private func server(_ id: NodeID, _ members: Configuration) -> AdvisedServer {
         let number = Int(clamping: id.rawValue)
         let record = members.record(of: id)
-        let launched = launcher.map { "\($0.path)/\(ServerSurvey.directoryName(of: number))" }
+        let launched = launcher.map { "\($0.path)/\(ServerScan.directoryName(of: number))" }
         return AdvisedServer(
             id: number,
             directory: launched ?? neighbours.first { $0.id == id }?.path,

@@ -205,11 +205,11 @@ private struct Opening {
             let file = IdentityFile.name
             throw .corrupt(Corruption(kind: .mixedIdentities, location: disk.location, file: file, offset: 0))
         }
-        let survey = try SnapshotSurvey(disk, names, cluster: identity.cluster, recorded: recovery.replay.snapshot)
+        let scan = try SnapshotScan(disk, names, cluster: identity.cluster, recorded: recovery.replay.snapshot)
         let mark = EndMark.latest(among: names, of: identity.incarnation)
         let lostEnd = knownLoss ?? mark?.loss(in: tail, recovery.replay)
         if let lostEnd, ifEndIsLost == .refuse { throw .lostEnd(lostEnd) }
-        let needsRecord = try reconcile(&recovery, survey, leftOver)
+        let needsRecord = try reconcile(&recovery, scan, leftOver)
         try refuseDamage(&recovery)
 
         let torn = try recovery.tornTail(&tail)
@@ -219,7 +219,7 @@ private struct Opening {
         let needsNextSegment = torn != nil && recovery.corruptions.contains { $0.file == tail.reader.file.name }
         var remaining: TornTail?
         if let torn, !needsNextSegment, ifEndIsLost != .salvage, try !recovery.remove(torn, tail) { remaining = torn }
-        try survey.complete(disk)
+        try scan.complete(disk)
         try recovery.makeDurable(&tail)
         let lost = try io { () throws(DiskError) in
             try LossFile.read(disk, among: names, term: recovery.replay.hardState.term)
@@ -231,13 +231,13 @@ private struct Opening {
             options: options,
             active: ActiveSegment(tail),
             sealed: recovery.sealed,
-            spares: ifEndIsLost == .salvage ? SpareSegments([]) : try removeStale(survey, leftOver, sizes, mark),
+            spares: ifEndIsLost == .salvage ? SpareSegments([]) : try removeStale(scan, leftOver, sizes, mark),
             replay: recovery.replay
         )
         files.tornTail = remaining
         files.mark = mark
         let log = WriteAheadLog(files: files, lockFile: lockFile, replay: recovery.replay)
-        log.snapshot = survey.best
+        log.snapshot = scan.best
         log.noteOpened(with: recovery.replay.entries)
         log.restore(lost: lost)
 
@@ -247,7 +247,7 @@ private struct Opening {
             start: recovery.replay.start,
             entries: recovery.replay.entries
         )
-        recovered.snapshot = survey.best
+        recovered.snapshot = scan.best
         recovered.tornTail = torn
         recovered.lostEnd = lostEnd
         recovered.corruptions = recovery.corruptions
@@ -271,12 +271,12 @@ private struct Opening {
     /// Checks that log and snapshot match (rule P30). Returns true if the snapshot has to replace the log.
     private func reconcile(
         _ recovery: inout Recovery,
-        _ survey: SnapshotSurvey,
+        _ scan: SnapshotScan,
         _ leftOver: ArraySlice<UInt64>
     ) throws(LogError) -> Bool {
         let start = recovery.replay.start.index
-        guard start <= survey.best?.position.index ?? .zero else {
-            if let damaged = survey.damaged { throw damaged }
+        guard start <= scan.best?.position.index ?? .zero else {
+            if let damaged = scan.damaged { throw damaged }
             if let last = leftOver.last {
                 let file = SegmentHeader.fileName(last + 1)
                 throw .corrupt(Corruption(kind: .missingSegment, location: disk.location, file: file, offset: 0))
@@ -285,12 +285,12 @@ private struct Opening {
             throw .gap(
                 location: disk.location,
                 first: start.next,
-                snapshot: survey.best?.position.index ?? .zero,
+                snapshot: scan.best?.position.index ?? .zero,
                 missingFile: recorded.index >= start
                     ? SnapshotFormat.fileName(recorded) : SegmentHeader.fileName(ids[0] &- 1)
             )
         }
-        guard let snapshot = survey.best?.position else { return false }
+        guard let snapshot = scan.best?.position else { return false }
         // Snapshots hold only committed entries. A log that lacks the snapshot's last entry has no later commits.
         guard recovery.replay.contains(snapshot) else {
             recovery.replaceLog(by: snapshot)
@@ -314,12 +314,12 @@ private struct Opening {
 
     /// Removes files that crashes left. Returns the spare segments that are kept.
     private func removeStale(
-        _ survey: SnapshotSurvey,
+        _ scan: SnapshotScan,
         _ leftOver: ArraySlice<UInt64>,
         _ sizes: SegmentSizes,
         _ mark: EndMark?
     ) throws(LogError) -> SpareSegments {
-        var stale = survey.stale + leftOver.map(SegmentHeader.fileName)
+        var stale = scan.stale + leftOver.map(SegmentHeader.fileName)
         stale += names.filter { name in
             ["segment-", "IDENTITY", LossFile.name].contains(where: name.hasPrefix) && name.hasSuffix(".tmp")
         }

@@ -30,7 +30,7 @@ package final class SalvagedLog {
             guard case .lostEnd(let loss) = error else { throw error }
             let lock = try WriteAheadLog.lock(disk)
             guard
-                let snapshot = try? SnapshotSurvey(disk, disk.list(), cluster: identity.cluster, recorded: .start).best
+                let snapshot = try? SnapshotScan(disk, disk.list(), cluster: identity.cluster, recorded: .start).best
             else {
                 disk.close(lock)
                 throw .lost(location: loss.location, file: loss.file)

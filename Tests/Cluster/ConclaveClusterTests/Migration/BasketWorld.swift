@@ -92,7 +92,7 @@ struct Basket<Build: BasketBuild>: DurableBehavior, Sendable {
 
 @Suite(.admitted(.alone)) enum BasketSuites {}
 
-/// Simulated servers with baskets of version 0. Only the key `rare` has a line, and a survey meets it last.
+/// Simulated servers with baskets of version 0. Only the key `rare` has a line, and a scan meets it last.
 struct BasketWorld {
     final class Log: Sendable {
         let lines = Mutex<[String]>([])

@@ -119,11 +119,11 @@ extension BasketSuites {
         }
 
         @Test("a migration waits for the survey of its version")
-        func survey() throws {
-            let world = try BasketWorld(keys: 50) { $0.surveySliceBytes = 1 }
+        func scan() throws {
+            let world = try BasketWorld(keys: 50) { $0.scanSliceBytes = 1 }
             try world.deploy(Remarked.self)
             try world.migrate(to: Remarked.self)
-            #expect(try world.record().isSurveyed && world.versions() == [1: 50] && !world.hasNote())
+            #expect(try world.record().isScanned && world.versions() == [1: 50] && !world.hasNote())
         }
 
         @Test("a migration is refused while a host has a lower version, unless it is forced", .proves("migration-3"))

@@ -106,11 +106,11 @@ private struct Renamed: Raised { var total = 0, text = "" }
         #expect(try untypedJSON(change(retained(), as: Later.self, { $0.tip = 1 }).bytes).contains("1999"))
         let text = String(repeating: "x", count: DurableLimit.stateBytes - 24)
         #expect(try change(retained(), as: Renamed.self, { $0.text = text }).bytes.count <= DurableLimit.stateBytes)
-        // A repeated survey must not record the field, or idle states would seem renamed within the version.
-        var survey = try #require(FieldSurvey<Renamed>())
-        let paths = survey.paths
-        _ = survey.add([try retained()], skips: false)
-        #expect(survey.paths == paths)
+        // A repeated scan must not record the field, or idle states would seem renamed within the version.
+        var scan = try #require(FieldScan<Renamed>())
+        let paths = scan.paths
+        _ = scan.add([try retained()], skips: false)
+        #expect(scan.paths == paths)
     }
 
     @Test("a plain removal erases its field, and the list erases a retained one", .proves("types-6"))

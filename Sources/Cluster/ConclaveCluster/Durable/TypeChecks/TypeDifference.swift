@@ -99,7 +99,7 @@ extension DurableBehavior {
 
     /// The fields that a turn of this build must not drop, given those that the cluster has recorded for its version.
     ///
-    /// A first survey adds only fields that this build reads, so it need not have run.
+    /// A first scan adds only fields that this build reads, so it need not have run.
     static func fieldsOnceHosted(_ recorded: [UInt64: Set<UInt64>]) -> Set<UInt64> {
         recorded[UInt64(clamping: version), default: []].union(declaredFields(of: Self.self))
     }

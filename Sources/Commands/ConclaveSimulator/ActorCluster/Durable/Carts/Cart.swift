@@ -31,7 +31,7 @@ struct OldCart: DurableBehavior {
 
 /// The new build raises the version, converts a field, and removes two.
 ///
-/// It adds none. That would look like a renaming if the old build stored the first line after the survey.
+/// It adds none. That would look like a renaming if the old build stored the first line after the scan.
 struct NewCart: DurableBehavior, Sendable {
     struct Line: Codable { var item: String }
 

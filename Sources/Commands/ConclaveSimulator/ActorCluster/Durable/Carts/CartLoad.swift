@@ -19,9 +19,9 @@ final class CartLoad: Sendable {
         self.callers = callers
     }
 
-    /// With small steps, faults meet surveys and migrations halfway.
+    /// With small steps, faults meet scans and migrations halfway.
     func configure(_ options: inout ActorClusterOptions) {
-        options.durable.surveySliceBytes = 1
+        options.durable.scanSliceBytes = 1
         options.durable.migrationBatchCount = 2
     }
 

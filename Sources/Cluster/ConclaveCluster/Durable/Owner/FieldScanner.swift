@@ -5,11 +5,11 @@ import ConclaveRaft
 
 /// Records the fields of the first build of a version, and says when this server may host the kind.
 ///
-/// The kind is hosted after one slice of the survey. Until `FieldPath.surveyMark` is recorded, a turn drops each field
-/// that neither its build nor the record knows. That is right only for a build that surveys. So a later build does not
-/// host the kind before that mark, unless the survey's server has failed. It then surveys again, and begins with the
+/// The kind is hosted after one slice of the scan. Until `FieldPath.scanMark` is recorded, a turn drops each field
+/// that neither its build nor the record knows. That is right only for a build that scans. So a later build does not
+/// host the kind before that mark, unless the scan's server has failed. It then scans again, and begins with the
 /// states that turns have stored meanwhile: they may have fields of the first build that the record lacks.
-struct Surveyor<Actor: DurableBehavior> {
+struct FieldScanner<Actor: DurableBehavior> {
     private let kind: ClusterName
     private let directory: DurableDirectory
 
@@ -24,54 +24,54 @@ struct Surveyor<Actor: DurableBehavior> {
 
     /// Calls `host` once, with the digests to record, unless this server stops before.
     func run(host: (Set<UInt64>) -> Void) async {
-        guard let record = await recordWithoutSurveyor() else { return }
+        guard let record = await recordWithoutScanner() else { return }
         let own = VersionRecord.mark(of: local.own)
         let marks: Set = record.hasCapacityForHosts ? [own] : []
-        guard !record.isSurveyed else { return host(marks) }
-        guard var survey = FieldSurvey<Actor>() else {
-            // Other servers wait while a marked host leaves a survey open.
-            return host(record.isSurveyOpen ? marks.union([FieldPath.surveyMark]) : marks)
+        guard !record.isScanned else { return host(marks) }
+        guard var scan = FieldScan<Actor>() else {
+            // Other servers wait while a marked host leaves a scan open.
+            return host(record.isScanOpen ? marks.union([FieldPath.scanMark]) : marks)
         }
         var isSound = true
-        if record.isSurveyOpen { isSound = await addCurrentStates(to: &survey) }
+        if record.isScanOpen { isSound = await addCurrentStates(to: &scan) }
         var states = olderStates
-        if isSound { isSound = await advance(&survey, through: &states, skips: true) }
+        if isSound { isSound = await advance(&scan, through: &states, skips: true) }
         guard !access.localStatus.isStopped else { return }
         if isSound, !states.isEmpty {
-            host(survey.paths.union([VersionRecord.beganMark, own]))
-            isSound = await finish(&survey, through: &states, skips: true, rest: local.times.tick / 50)
-            // The next host must repeat a survey that a stop has interrupted.
+            host(scan.paths.union([VersionRecord.beganMark, own]))
+            isSound = await finish(&scan, through: &states, skips: true, rest: local.times.tick / 50)
+            // The next host must repeat a scan that a stop has interrupted.
             guard !access.localStatus.isStopped else { return }
-            await add([FieldPath.surveyMark])
+            await add([FieldPath.scanMark])
         } else {
-            host(survey.paths.union(marks).union([FieldPath.surveyMark]))
+            host(scan.paths.union(marks).union([FieldPath.scanMark]))
         }
         // Whether a type reads a field may depend on a value. The calls that have waited for the start go first.
-        guard isSound, survey.hasSkipped, await add([]), await pause(local.times.lease) else { return }
+        guard isSound, scan.hasSkipped, await add([]), await pause(local.times.lease) else { return }
         states = olderStates
-        _ = await finish(&survey, through: &states, skips: false, rest: local.times.tick)
+        _ = await finish(&scan, through: &states, skips: false, rest: local.times.tick)
     }
 
     private var olderStates: OlderStates {
         OlderStates(of: kind, below: version, in: directory, timeout: .nanoseconds(local.times.lease))
     }
 
-    /// Waits for a majority, and while another server surveys. That server hosts the kind meanwhile.
-    private func recordWithoutSurveyor() async -> VersionRecord? {
+    /// Waits for a majority, and while another server scans. That server hosts the kind meanwhile.
+    private func recordWithoutScanner() async -> VersionRecord? {
         repeat {
             let record = try? await directory.read(.nanoseconds(local.times.lease)) {
                 [kind, version, access] in
                 VersionRecord(of: kind, version: version, in: $0.map, access.replica.view.content.ownership)
             }
-            if let record, !record.isSurveyOpen || record.activeHosts.allSatisfy({ $0.server == local.id }) {
+            if let record, !record.isScanOpen || record.activeHosts.allSatisfy({ $0.server == local.id }) {
                 return record
             }
         } while await pause(local.times.tick)
         return nil
     }
 
-    /// Surveys the states that already have this version. Returns false if it has ended early.
-    private func addCurrentStates(to survey: inout FieldSurvey<Actor>) async -> Bool {
+    /// Scans the states that already have this version. Returns false if it has ended early.
+    private func addCurrentStates(to scan: inout FieldScan<Actor>) async -> Bool {
         let timeout = Duration.nanoseconds(local.times.lease)
         var states = OlderStates(
             of: kind,
@@ -81,45 +81,45 @@ struct Surveyor<Actor: DurableBehavior> {
             timeout: timeout
         )
         while !states.isEmpty {
-            guard await advance(&survey, through: &states, skips: true) else { return false }
+            guard await advance(&scan, through: &states, skips: true) else { return false }
         }
         return true
     }
 
-    /// Surveys all further states, and records each new path at once. Returns false if it has ended early.
+    /// Scans all further states, and records each new path at once. Returns false if it has ended early.
     private func finish(
-        _ survey: inout FieldSurvey<Actor>,
+        _ scan: inout FieldScan<Actor>,
         through states: inout OlderStates,
         skips: Bool,
         rest: Nanoseconds
     ) async -> Bool {
         while !states.isEmpty {
-            let count = survey.paths.count
-            guard await pause(rest), await advance(&survey, through: &states, skips: skips) else { return false }
-            if survey.paths.count > count { await add(survey.paths) }
+            let count = scan.paths.count
+            guard await pause(rest), await advance(&scan, through: &states, skips: skips) else { return false }
+            if scan.paths.count > count { await add(scan.paths) }
         }
         return true
     }
 
-    /// Surveys one slice. Returns false if the survey must end.
+    /// Scans one slice. Returns false if the scan must end.
     ///
     /// A state whose decoding traps or hangs ends it early. Otherwise one idle key would stop every server.
-    private func advance(_ survey: inout FieldSurvey<Actor>, through states: inout OlderStates, skips: Bool) async
+    private func advance(_ scan: inout FieldScan<Actor>, through states: inout OlderStates, skips: Bool) async
         -> Bool
     {
-        var found = try? await states.peek(bytes: access.registry.options.surveySliceBytes)
+        var found = try? await states.peek(bytes: access.registry.options.scanSliceBytes)
         while found == nil {
             guard await pause(local.times.tick) else { return false }
-            found = try? await states.peek(bytes: access.registry.options.surveySliceBytes)
+            found = try? await states.peek(bytes: access.registry.options.scanSliceBytes)
         }
         guard let slice = found?.map(\.state), !slice.isEmpty else { return true }
         do {
-            let (next, count) = try await access.coders.run(for: .surveys) { [survey] in
-                var survey = survey
-                let count = survey.add(slice, skips: skips)
-                return (survey, count)
+            let (next, count) = try await access.coders.run(for: .surveys) { [scan] in
+                var scan = scan
+                let count = scan.add(slice, skips: skips)
+                return (scan, count)
             }
-            survey = next
+            scan = next
             states.removeFirst(count)
             return true
         } catch {

@@ -2,10 +2,10 @@ import Conclave
 import ConclaveClusterState
 
 extension DurableRepairs {
-    /// The record with which this server may change a state. For an older state, it waits for another server's survey.
+    /// The record with which this server may change a state. For an older state, it waits for another server's scan.
     ///
     /// That server's build may know nested fields that the record still lacks, and that this build would drop.
-    func fieldsAfterSurvey(
+    func fieldsAfterScan(
         _ recorded: Set<UInt64>,
         toOpen state: StoredState,
         of kind: ClusterName,
@@ -13,7 +13,7 @@ extension DurableRepairs {
         _ timeout: Duration
     ) async throws -> Set<UInt64> {
         let version = UInt64(clamping: type.version)
-        guard state.version < version, VersionRecord.isSurveyOpen(recorded) else { return recorded }
+        guard state.version < version, VersionRecord.isScanOpen(recorded) else { return recorded }
         let local = cluster.local
         let replica = cluster.replica
         let began = local.now
@@ -21,8 +21,8 @@ extension DurableRepairs {
             let record = try await read(timeout) {
                 VersionRecord(of: kind, version: version, in: $0.map, replica.view.content.ownership)
             }
-            let surveyors = record.isSurveyOpen ? record.activeHosts.map(\.holder) : []
-            if surveyors.isEmpty || surveyors.contains(local.own) { return record.digests }
+            let scanners = record.isScanOpen ? record.activeHosts.map(\.holder) : []
+            if scanners.isEmpty || scanners.contains(local.own) { return record.digests }
             guard Duration.nanoseconds(local.now.since(began)) < timeout else {
                 throw ClusterError(.conflict, "another server is still surveying the fields of \(kind). Try again")
             }

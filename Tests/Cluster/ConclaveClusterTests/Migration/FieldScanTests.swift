@@ -11,10 +11,10 @@ private typealias Bare = BasketBuilds.Bare
 private typealias Remarked = BasketBuilds.Remarked
 
 extension BasketSuites {
-    @Suite struct SurveyTests {
-        /// Its survey takes 2 ms for each key.
+    @Suite struct FieldScanTests {
+        /// Its scan takes 2 ms for each key.
         private func slowWorld(servers: Int = 1, keys: Int = 150) throws -> BasketWorld {
-            try BasketWorld(servers: servers, keys: keys) { $0.surveySliceBytes = 1 }
+            try BasketWorld(servers: servers, keys: keys) { $0.scanSliceBytes = 1 }
         }
 
         private func replaceRare(in world: BasketWorld, on server: UInt64) throws {
@@ -44,7 +44,7 @@ extension BasketSuites {
             let world = try slowWorld()
             try world.deploy(Remarked.self)
             try world.visit(world.rare, as: Remarked.self)
-            #expect(try world.record().isSurveyOpen && !world.hasNote())
+            #expect(try world.record().isScanOpen && !world.hasNote())
             try world.simulation.advance(by: .seconds(1))
             try world.deploy(Remarked.self)
             #expect(try world.visit(world.rare, as: Remarked.self) == 2)
@@ -56,10 +56,10 @@ extension BasketSuites {
             for _ in 0..<2 {
                 try world.deploy(Remarked.self)
                 try world.visit("today", as: Remarked.self)
-                try #require(try world.record().isSurveyOpen)
+                try #require(try world.record().isScanOpen)
             }
             try world.simulation.advance(by: .seconds(2))
-            try #require(try world.record().isSurveyed)
+            try #require(try world.record().isScanned)
             #expect(try world.visit(world.rare, as: Remarked.self) == 1 && !world.hasNote())
         }
 
@@ -68,17 +68,17 @@ extension BasketSuites {
             let world = try slowWorld()
             try world.deploy(Remarked.self)
             try world.visit("today", as: Remarked.self)
-            try #require(try world.record().isSurveyOpen)
+            try #require(try world.record().isScanOpen)
             // Prolongs the moment of a stop in which Raft still accepts commands.
             let server = try world.cluster()
             server.localStatus.shared.withLock { $0.isStopped = true }
             try world.simulation.advance(by: .seconds(1))
             server.localStatus.shared.withLock { $0.isStopped = false }
-            #expect(try world.record().isSurveyOpen)
+            #expect(try world.record().isScanOpen)
             try world.deploy(Remarked.self)
             try world.visit("today", as: Remarked.self)
             try world.simulation.advance(by: .seconds(2))
-            #expect(try world.record().isSurveyed)
+            #expect(try world.record().isScanned)
         }
 
         @Test("after a crash during the survey, no build drops a field that a turn stored", .proves("migration-1"))
@@ -92,7 +92,7 @@ extension BasketSuites {
             }
             try world.deploy(Noted.self)
             try world.visit(late, as: Noted.self)
-            try #require(try world.record().isSurveyOpen)
+            try #require(try world.record().isScanOpen)
             try world.deploy(Bare.self)
             #expect(try world.refusal { try world.visit(world.rare, as: Bare.self) }.hasPrefix("incompatible"))
             try world.migrate(to: Bare.self)
@@ -105,10 +105,10 @@ extension BasketSuites {
             try world.restartAll()
             try world.visit("today", as: Remarked.self, on: 2)
             try world.cluster().host(Basket<Remarked>.self)
-            try #require(try world.record().isSurveyOpen)
+            try #require(try world.record().isScanOpen)
             world.servers.kill(NodeID(2))
             try world.simulation.advance(by: .seconds(10))
-            try #require(try world.record().isSurveyed)
+            try #require(try world.record().isScanned)
             #expect(try world.visit(world.rare, as: Remarked.self) == 1 && !world.hasNote())
         }
 
@@ -118,7 +118,7 @@ extension BasketSuites {
             try world.deploy(Remarked.self)
             try world.visit("today", as: Remarked.self)
             try replaceRare(in: world, on: 1)
-            #expect(try world.record().isSurveyOpen && !world.hasNote())
+            #expect(try world.record().isScanOpen && !world.hasNote())
         }
 
         @Test("the types that an interrupted survey has met lose their removed fields")
@@ -131,7 +131,7 @@ extension BasketSuites {
             }
             try world.deploy(Remarked.self)
             try world.visit("today", as: Remarked.self)
-            try #require(try world.record().isSurveyOpen)
+            try #require(try world.record().isScanOpen)
             try world.deploy(Remarked.self)
             try world.visit(world.rare, as: Remarked.self)
             #expect(try !world.hasNote())
@@ -145,9 +145,9 @@ extension BasketSuites {
             try world.cluster(2).host(Basket<Bare>.self)
             try world.visit("today", as: Bare.self, on: 2)
             try world.simulation.advance(by: .milliseconds(200))
-            #expect(try world.record().isSurveyOpen && world.record().activeHosts.count == 1)
+            #expect(try world.record().isScanOpen && world.record().activeHosts.count == 1)
             try replaceRare(in: world, on: 2)
-            #expect(try world.record().isSurveyed && world.hasNote())
+            #expect(try world.record().isScanned && world.hasNote())
             try world.simulation.advance(by: .seconds(2))
             #expect(try world.record().activeHosts.count == 2)
             try world.deploy(Bare.self)

@@ -6,7 +6,7 @@ import ConclaveCoding
 ///
 /// The value of `init()` does not show the fields inside an empty collection or a nil. Calling `init(from:)` with
 /// invented values would, but it may trap.
-struct FieldSurvey<Actor: DurableBehavior>: Sendable {
+struct FieldScan<Actor: DurableBehavior>: Sendable {
     /// Leaves space in the cluster's record for the fields of later builds.
     private static var mostPaths: Int { DurableLimit.fields * 3 / 4 }
     /// Of one call of `add`.
@@ -32,7 +32,7 @@ struct FieldSurvey<Actor: DurableBehavior>: Sendable {
         guard paths.count + 3 <= DurableLimit.fields else { return nil }
     }
 
-    /// Surveys the first of these states, and returns their number.
+    /// Scans the first of these states, and returns their number.
     ///
     /// - Parameter skips: whether to leave out a state whose stored paths have all been met.
     mutating func add(_ states: [StoredState], skips: Bool) -> Int {

@@ -1,7 +1,7 @@
 import RaftCore
 
 /// Finds the current snapshot among the files that a crash left. Changes nothing until `complete` is called.
-struct SnapshotSurvey {
+struct SnapshotScan {
     private(set) var best: SnapshotInfo?
     /// Files to remove once the log is accepted.
     private(set) var stale: [String] = []

@@ -3,7 +3,7 @@ import ConclaveCollections
 /// The bytes of a value, and what a type has made of each part of them.
 ///
 /// A path is the digest of the names that lead to a field. All elements of a list or dictionary have the same path.
-struct Survey {
+struct ValueScan {
     /// A value that the type did not read.
     struct Unread {
         enum Kind {
@@ -81,7 +81,7 @@ struct Survey {
             || (input[offset] == Tag.bytes && marks[input.end(at: offset) - 1].contains(.read))
     }
 
-    /// The paths that `value` writes, including those of nil optionals. Its dictionaries are those of this survey.
+    /// The paths that `value` writes, including those of nil optionals. Its dictionaries are those of this scan.
     func paths(writtenBy value: some Encodable, context: AnyObject?, withPositions: Bool = true) throws -> Set<UInt64> {
         var listing = [UInt8]()
         var paths = Set<UInt64>()
@@ -164,18 +164,18 @@ struct Survey {
 
 extension WireBytes {
     /// The elements of a list, or the fields that count of a record. Other values have none.
-    func children(at offset: Int, isDictionary: Bool) -> [Survey.Child] {
-        var children: [Survey.Child] = []
+    func children(at offset: Int, isDictionary: Bool) -> [ValueScan.Child] {
+        var children: [ValueScan.Child] = []
         if self[offset] == Tag.list {
             forEachElement(at: offset) {
-                children.append(Survey.Child(offset: $0, field: nil, name: Digest.element + 1 + UInt64(children.count)))
+                children.append(ValueScan.Child(offset: $0, field: nil, name: Digest.element + 1 + UInt64(children.count)))
             }
         } else if self[offset] == Tag.record {
             children.reserveCapacity(8)
             let payloads = isDictionary ? 0 : Payloads.scan(offset, in: self).written
             Record(at: offset, in: self).forEachField(in: self) { field in
                 let name = Digest.name(self[field.name], payloads: payloads)
-                children.append(Survey.Child(offset: Int(field.value), field: field, name: name))
+                children.append(ValueScan.Child(offset: Int(field.value), field: field, name: name))
             }
         }
         return children
@@ -207,8 +207,8 @@ extension WireFormat {
         let bytes = Array(bytes)
         let log = ReadLog(findsPairs: false)
         let value = try decode(type, from: bytes, context: context, log: log)
-        let survey = Survey(bytes, log)
-        unread = survey.names(of: survey.unread)
+        let scan = ValueScan(bytes, log)
+        unread = scan.names(of: scan.unread)
         return value
     }
 
@@ -229,14 +229,14 @@ extension WireFormat {
             throw error
         }
         if log.isPlainlyComplete(for: bytes) { return value }
-        let survey = Survey(bytes, log)
-        audit?.noteDropped(survey.unread.filter { $0.kind == .failed }, in: survey)
-        var unknown = survey.unread.filter { $0.kind != .failed && bytes[$0.offset] != Tag.null }
+        let scan = ValueScan(bytes, log)
+        audit?.noteDropped(scan.unread.filter { $0.kind == .failed }, in: scan)
+        var unknown = scan.unread.filter { $0.kind != .failed && bytes[$0.offset] != Tag.null }
         if unknown.isEmpty { return value }
-        let own = try survey.paths(writtenBy: value, context: encodingContext())
+        let own = try scan.paths(writtenBy: value, context: encodingContext())
         unknown.removeAll { own.contains($0.path) }
         if unknown.isEmpty { return value }
-        audit?.noteUnknown(unknown, in: survey)
-        throw CodingFailure(.mismatch, "it has fields that this build does not know: \(survey.describe(unknown))")
+        audit?.noteUnknown(unknown, in: scan)
+        throw CodingFailure(.mismatch, "it has fields that this build does not know: \(scan.describe(unknown))")
     }
 }

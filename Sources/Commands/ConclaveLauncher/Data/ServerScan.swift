@@ -11,7 +11,7 @@ import RaftCore
 #endif
 
 /// Identifies the cluster from the servers' data, in case the manifest is lost or damaged.
-package struct ServerSurvey {
+package struct ServerScan {
     /// The highest N in `node-N`. This is the server count, because the launcher creates all directories up front.
     private(set) var count = 0
     /// For each cluster, the servers with its data.
