@@ -66,7 +66,7 @@ final class Sleeper: TimerEntry, @unchecked Sendable {
     var hasFired: Bool { state.withLock { $0.isOver } }
 
     func wait() async {
-        defer { noteEndOfWait() }
+        defer { recordEndOfWait() }
         await withTaskCancellationHandler {
             await withCheckedContinuation { continuation in
                 let isOver = state.withLock { state in

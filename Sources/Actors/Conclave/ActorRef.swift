@@ -46,7 +46,7 @@ public struct ActorRef<Message>: Sendable {
 
     @inlinable @inline(never)
     func makeWatchedNode(_ message: consuming Message, _ wait: HandlerWait?) -> NodePointer {
-        ThreadState.current.noteSend(in: cell.owningSystem)
+        ThreadState.current.recordSend(in: cell.owningSystem)
         let node = makeNode(message, in: Envelope(to: cell, wait: wait))
         if let wait, cell.header.pointee.keyedRole == .parent {
             (Message.self as? any ForwardedMessage.Type)?.attach(ticket: nil, wait: wait, to: node.payload)

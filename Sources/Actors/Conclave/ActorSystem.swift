@@ -380,7 +380,7 @@ extension ActorCell {
         _ options: SpawnOptions,
         _ factory: AnyObject?
     ) throws(SpawnError) -> ActorCell {
-        ThreadState.current.noteSend(in: parent.owningSystem)
+        ThreadState.current.recordSend(in: parent.owningSystem)
         if options.isSignificant { try parent.checkSignificant(options) }
         if options.backoff != nil { parent.checkBackoff(of: runtime, named: name, options) }
         let cell = ActorCell(

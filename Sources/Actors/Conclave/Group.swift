@@ -74,7 +74,7 @@ public final class Group<Message>: @unchecked Sendable {
     ///
     ///     workers.nextMember()?.send(.resize(image))
     public func nextMember() -> ActorRef<Message>? {
-        defer { SimulatedEffect.note(.shares) }
+        defer { SimulatedEffect.record(.shares) }
         return lock.withLock { entries.next(after: &lastChosen) }?.actor
     }
 

@@ -55,7 +55,7 @@ public final class Registry: @unchecked Sendable {
     }
 
     func visibleEntry(_ name: String) -> Entry? {
-        defer { SimulatedEffect.note(.shares) }
+        defer { SimulatedEffect.record(.shares) }
         let entry = lock.withLock { entries[name] }
         return entry?.isVisible == true ? entry : nil
     }
@@ -77,7 +77,7 @@ public final class Registry: @unchecked Sendable {
     // MARK: Adding and removing
 
     func add(_ name: String, _ cell: ActorCell, isVisible: Bool, agent: (any Sendable)? = nil) throws(RegistryError) {
-        defer { SimulatedEffect.note(.shares) }
+        defer { SimulatedEffect.record(.shares) }
         // If the actor ends during or after this check, the watch below removes the name.
         if cell.isKnownToHaveEnded { throw .ended }
         let watch = CallbackWatch(target: cell, comesFirst: true) { [weak self, unowned cell] _ in

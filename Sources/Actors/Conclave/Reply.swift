@@ -20,25 +20,25 @@ public struct Reply<Value>: Sendable {
     @inlinable @inline(__always)
     func deliver(_ value: consuming sending Value) -> Bool {
         guard token.promise.isPending, ThreadState.sender != nil || !ThreadState.current.isDiscarding else {
-            token.promise.noteLateReply()
+            token.promise.recordLateReply()
             return false
         }
-        if !_isPOD(Value.self) { token.promise.noteSend() }
+        if !_isPOD(Value.self) { token.promise.recordSend() }
         if ThreadState.current.pointee.simulation.isExplored { token.promise.willReply(value) }
         let node = NodePool.store(value)
         if token.promise.succeed(node) { return true }
         _ = NodePool.take(Value.self, node)
-        token.promise.noteLateReply()
+        token.promise.recordLateReply()
         return false
     }
 
     /// Fails the ask: the asker gets `error` instead of a value.
     public func callAsFunction(throwing error: any Error) {
-        token.promise.noteSend()
-        SimulatedEffect.note(.shares)
-        defer { SimulatedEffect.note(.shares) }
+        token.promise.recordSend()
+        SimulatedEffect.record(.shares)
+        defer { SimulatedEffect.record(.shares) }
         let isDiscarded = ThreadState.sender == nil && ThreadState.current.isDiscarding
-        if isDiscarded || !token.promise.end(throwing: error) { token.promise.noteLateReply() }
+        if isDiscarded || !token.promise.end(throwing: error) { token.promise.recordLateReply() }
     }
 
     /// Replies with the value, or fails the ask.
@@ -76,7 +76,7 @@ final class ReplyToken: Sendable {
         if let failure = thread.pointee.cleanUp.askFailure {
             thread.fail(promise, failure)
         } else if let sender = thread.scheduledIncarnation {
-            if sender.call({ $0.noteDropped(promise) }) == nil { thread.fail(promise, .stopped(.killed)) }
+            if sender.call({ $0.recordDropped(promise) }) == nil { thread.fail(promise, .stopped(.killed)) }
         } else {
             thread.fail(promise, .unanswered)
         }

@@ -43,7 +43,7 @@ public struct RestartIntensity: Hashable, Sendable {
 struct RestartHistory {
     fileprivate var instants: Ring<UInt64> = Ring()
 
-    /// Notes an attempt at `now` in nanoseconds. Returns how many more are allowed: negative if this one is not.
+    /// Records an attempt at `now` in nanoseconds. Returns how many more are allowed: negative if this one is not.
     mutating func restartsLeft(at now: UInt64, _ intensity: RestartIntensity) -> Int {
         dropExpired(at: now, intensity)
         instants.append(now)
@@ -64,7 +64,8 @@ struct RestartBudget {
     private var pruningCount = RestartBudget.leastPruningCount
     private static var leastPruningCount: Int { 64 }
 
-    /// Notes an attempt to restart `child`. Returns how many more are allowed, or a negative number if this one is not.
+    /// Records an attempt to restart `child`. Returns how many more are allowed, or a negative number if this one is
+    /// not.
     mutating func restartsLeft(after child: ChildNumber, at now: UInt64, _ rules: SupervisionRules) -> Int {
         let intensity = rules.intensity
         guard rules.countsEachChild else { return shared.restartsLeft(at: now, intensity) }

@@ -132,7 +132,7 @@ extension ActorCluster {
             try await coders.run(for: .typeChecks, timeout: .seconds(300)) { sample.examine(batch) }
             return true
         } catch is CoderTrap {
-            guard sample.noteTrap() else { throw ClusterError(.invalid, "the type traps for the value of init()") }
+            guard sample.recordTrap() else { throw ClusterError(.invalid, "the type traps for the value of init()") }
             return false
         }
     }

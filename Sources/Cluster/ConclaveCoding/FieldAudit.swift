@@ -66,7 +66,7 @@ package final class FieldAudit {
         return first.keys.filter { first[$0] != second[$0] }.sorted()
     }
 
-    func noteFailure(_ error: any Error, in bytes: [UInt8]) {
+    func recordFailure(_ error: any Error, in bytes: [UInt8]) {
         var path: [any CodingKey] = []
         var neighbours: [String]?
         switch (error as? CodingFailure)?.underlying as? DecodingError {
@@ -81,7 +81,7 @@ package final class FieldAudit {
         mismatch = Mismatch(field: field.isEmpty ? nil : field, cause: "\(error)", neighbours: neighbours)
     }
 
-    func noteDecoding(of bytes: [UInt8], _ log: ReadLog, added: [[[UInt8]]], stored: [UInt8]) {
+    func recordDecoding(of bytes: [UInt8], _ log: ReadLog, added: [[[UInt8]]], stored: [UInt8]) {
         defaulted = added.map { $0.map { String(decoding: $0, as: UTF8.self) }.joined(separator: ".") }
         if log.dictionaries.isEmpty && log.absences.isEmpty && log.numbersAsDates.isEmpty { return }
         let scan = ValueScan(bytes, log)
@@ -92,8 +92,8 @@ package final class FieldAudit {
     }
 
     func record(_ unread: UnreadFields, in scan: ValueScan) {
-        noteDropped(unread.removed.map(\.value), in: scan)
-        noteUnknown(unread.all(to: .keep).map(\.value), in: scan)
+        recordDropped(unread.removed.map(\.value), in: scan)
+        recordUnknown(unread.all(to: .keep).map(\.value), in: scan)
         mayReplaceDropped = unread.seemsReplaced
         unlisted = dropped.filter { !unread.rule.lists($0) }
         refused = unread.all(to: .refuse).names
@@ -105,14 +105,14 @@ package final class FieldAudit {
         }
     }
 
-    func noteUnknown(_ values: [ValueScan.Unread], in scan: ValueScan) {
+    func recordUnknown(_ values: [ValueScan.Unread], in scan: ValueScan) {
         let fields = scan.fields(of: values)
         unknown = Set(fields.map(\.name)).sorted()
         if values.contains(where: { $0.kind == .failed }) { hasCaughtErrors = true }
         hasUnknownInElements = fields.contains(where: \.isInElement)
     }
 
-    func noteDropped(_ values: [ValueScan.Unread], in scan: ValueScan) {
+    func recordDropped(_ values: [ValueScan.Unread], in scan: ValueScan) {
         let values = values.filter { scan.bytes[$0.offset] != Tag.null }
         dropped = Set(scan.fields(of: values).map(\.name)).sorted()
         hasCaughtErrors = values.contains { $0.kind == .failed }

@@ -34,14 +34,14 @@ final class ReadLog {
     /// Makes space for the reads of a usual value of this size.
     func expect(bytes: Int) { reads.reserveCapacity(32 + bytes / 16) }
 
-    func noteRead(at offset: Int) {
+    func recordRead(at offset: Int) {
         guard offset != lastRead else { return }
         lastRead = offset
         reads.append(Int32(offset))
     }
 
-    func noteWholeRead(at offset: Int) {
-        noteRead(at: offset)
+    func recordWholeRead(at offset: Int) {
+        recordRead(at: offset)
         lastRead = -1
         reads.append(~Int32(offset))
     }
@@ -51,7 +51,7 @@ final class ReadLog {
         lastRead = -1
     }
 
-    func noteAbsent(_ name: UnsafeRawBufferPointer, in record: Int) {
+    func recordAbsent(_ name: UnsafeRawBufferPointer, in record: Int) {
         absences.append(Absence(record: record, name: Digest.of(name)))
     }
 

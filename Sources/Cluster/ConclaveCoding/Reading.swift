@@ -68,7 +68,7 @@ final class Reading {
             let found = readScalar(T.self, Array(input[place.offset..<input.end(at: place.offset)])),
             let value = found as? T
         {
-            noteRead(at: place.offset)
+            recordRead(at: place.offset)
             return value
         }
         log?.failures.append(Int32(place.offset))
@@ -79,7 +79,7 @@ final class Reading {
         try check()
         // SAFETY: each cast is from the type that `T` is. `as` would look it up at run time.
         func cast<U>(_ value: U) -> T {
-            noteRead(at: place.offset)
+            recordRead(at: place.offset)
             return unsafeBitCast(value, to: T.self)
         }
         if T.self == Int.self { return cast(try integer(Int.self, place)) }
@@ -106,7 +106,7 @@ final class Reading {
 
     func readNil(at place: Place) -> Bool {
         guard !isHalted && tag(at: place) == Tag.null else { return false }
-        noteRead(at: place.offset)
+        recordRead(at: place.offset)
         return true
     }
 
@@ -114,14 +114,14 @@ final class Reading {
     func readBytes(at place: Place) throws -> UnsafeRawBufferPointer {
         try check()
         guard tag(at: place) == Tag.bytes else { throw mismatch([UInt8].self, "bytes", place) }
-        noteRead(at: place.offset)
+        recordRead(at: place.offset)
         return input[input.content(at: place.offset)]
     }
 
     func openRecord(at place: Place) throws -> Record {
         try check()
         guard tag(at: place) == Tag.record else { throw mismatch([String: Any].self, "a record", place) }
-        noteRead(at: place.offset)
+        recordRead(at: place.offset)
         return Record(at: place.offset, in: input)
     }
 
@@ -131,7 +131,7 @@ final class Reading {
         let tag = tag(at: place)
         guard tag == Tag.list || tag == Tag.bytes else { throw mismatch([Any].self, "a list", place) }
         let content = input.content(at: place.offset)
-        if tag == Tag.list || content.isEmpty { noteRead(at: place.offset) }
+        if tag == Tag.list || content.isEmpty { recordRead(at: place.offset) }
         if tag == Tag.bytes { return (content.count, content.lowerBound) }
         var count = 0
         var cursor = content.lowerBound
@@ -149,7 +149,7 @@ final class Reading {
         calls += 1
         defer { calls -= 1 }
         // A type without fields need not open its record.
-        if tag(at: place) == Tag.record { noteRead(at: place.offset) }
+        if tag(at: place) == Tag.record { recordRead(at: place.offset) }
         if T.self is AnyClass { log?.hasObjects = true }
         if let log, log.findsPairs, tag(at: place) == Tag.list, OrderMark(of: type) == .dictionary {
             log.pairLists.append(Int32(place.offset))
@@ -217,8 +217,8 @@ final class Reading {
     }
 
     @inline(__always)
-    private func noteRead(at offset: Int) {
-        log?.noteRead(at: offset)
+    private func recordRead(at offset: Int) {
+        log?.recordRead(at: offset)
     }
 
     // MARK: Errors

@@ -56,13 +56,13 @@ package struct ShapeSet {
             else { return true }
             visit(0, root, input)
             let sum = placeSum
-            note(.layout, sum, at: whole)
+            record(.layout, sum, at: whole)
             return isNew
         }
     }
 
     /// From now on, the keys of the dictionaries that a type has read count as strings, and not as fields.
-    package mutating func noteDictionaries(of audit: FieldAudit) {
+    package mutating func recordDictionaries(of audit: FieldAudit) {
         guard !audit.dictionaryPaths.isSubset(of: dictionaryPaths) else { return }
         dictionaryPaths.formUnion(audit.dictionaryPaths)
         for index in places.indices where dictionaryPaths.contains(places[index].path) {
@@ -85,9 +85,9 @@ package struct ShapeSet {
             isNew = true
         }
         switch tag {
-        case ..<Tag.null: note(.integer, Self.hash(input[offset..<input.end(at: offset)]), at: place)
-        case Tag.string: note(.text, Self.hash(input[input.content(at: offset)]), at: place)
-        case Tag.bytes: note(.bytes, Self.hash(input[input.content(at: offset)]), at: place)
+        case ..<Tag.null: record(.integer, Self.hash(input[offset..<input.end(at: offset)]), at: place)
+        case Tag.string: record(.text, Self.hash(input[input.content(at: offset)]), at: place)
+        case Tag.bytes: record(.bytes, Self.hash(input[input.content(at: offset)]), at: place)
         case Tag.list: visitList(offset, place, input)
         case Tag.record: visitRecord(offset, place, input)
         default: break
@@ -101,7 +101,7 @@ package struct ShapeSet {
             count += 1
             visit(element, inner, input)
         }
-        note(.layout, count, at: place)
+        record(.layout, count, at: place)
     }
 
     private mutating func visitRecord(_ offset: Int, _ place: Int, _ input: WireBytes) {
@@ -111,7 +111,7 @@ package struct ShapeSet {
         input.forEachWrittenField(at: offset) { field in
             let name = Self.hash(input[field.name])
             if places[place].isDictionary {
-                note(.text, name, at: place)
+                record(.text, name, at: place)
                 if let inner = elementPlace(in: place) { visit(Int(field.value), inner, input) }
                 return
             }
@@ -128,7 +128,7 @@ package struct ShapeSet {
             }
             visit(Int(field.value), inner, input)
         }
-        note(.layout, names, at: place)
+        record(.layout, names, at: place)
     }
 
     private mutating func elementPlace(in place: Int) -> Int? {
@@ -156,7 +156,7 @@ package struct ShapeSet {
     }
 
     @inline(__always)
-    private mutating func note(_ variant: Variant, _ digest: @autoclosure () -> UInt64, at place: Int) {
+    private mutating func record(_ variant: Variant, _ digest: @autoclosure () -> UInt64, at place: Int) {
         guard places[place].variantCounts[variant.rawValue] < Self.mostVariants else { return }
         let key = Digest.join(places[place].key &+ UInt64(variant.rawValue), digest())
         let slot = Int(truncatingIfNeeded: key) & (Self.cacheSize - 1)

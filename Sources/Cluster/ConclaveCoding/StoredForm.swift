@@ -63,11 +63,11 @@ package struct StoredForm<Value: Codable> {
     ) throws -> Value {
         let decoded: Decoded
         do { decoded = try Self.decode(stored, readScalar: audit?.readScalar, defaults: defaults) } catch {
-            if case Problem.undecodable(let cause) = error { audit?.noteFailure(cause, in: stored) }
+            if case Problem.undecodable(let cause) = error { audit?.recordFailure(cause, in: stored) }
             throw error
         }
-        Self.note(decoded.added, in: decoded.bytes, decoded.log)
-        audit?.noteDecoding(of: decoded.bytes, decoded.log, added: decoded.added, stored: stored)
+        Self.recordAdded(decoded.added, in: decoded.bytes, decoded.log)
+        audit?.recordDecoding(of: decoded.bytes, decoded.log, added: decoded.added, stored: stored)
         mayHoldObjects = decoded.log.hasObjects
         if decoded.log.isPlainlyComplete(for: decoded.bytes) { return decoded.value }
         let scan = ValueScan(decoded.bytes, decoded.log)
@@ -284,13 +284,13 @@ package struct StoredForm<Value: Codable> {
     }
 
     /// Logs the fields that were added to `bytes` as absent.
-    private static func note(_ added: [[[UInt8]]], in bytes: [UInt8], _ log: ReadLog) {
+    private static func recordAdded(_ added: [[[UInt8]]], in bytes: [UInt8], _ log: ReadLog) {
         bytes.withUnsafeBytes { bytes in
             let input = WireBytes(checked: bytes)
             for path in added {
                 var record: Int? = 0
                 for name in path.dropLast() { record = record.flatMap { input.value(named: name, at: $0) } }
-                if let record { path.last?.withUnsafeBytes { log.noteAbsent($0, in: record) } }
+                if let record { path.last?.withUnsafeBytes { log.recordAbsent($0, in: record) } }
             }
         }
     }

@@ -225,18 +225,18 @@ extension WireFormat {
         let log = ReadLog(findsPairs: false)
         let value: T
         do { value = try decode(type, from: bytes, context: context, log: log) } catch {
-            audit?.noteFailure(error, in: bytes)
+            audit?.recordFailure(error, in: bytes)
             throw error
         }
         if log.isPlainlyComplete(for: bytes) { return value }
         let scan = ValueScan(bytes, log)
-        audit?.noteDropped(scan.unread.filter { $0.kind == .failed }, in: scan)
+        audit?.recordDropped(scan.unread.filter { $0.kind == .failed }, in: scan)
         var unknown = scan.unread.filter { $0.kind != .failed && bytes[$0.offset] != Tag.null }
         if unknown.isEmpty { return value }
         let own = try scan.paths(writtenBy: value, context: encodingContext())
         unknown.removeAll { own.contains($0.path) }
         if unknown.isEmpty { return value }
-        audit?.noteUnknown(unknown, in: scan)
+        audit?.recordUnknown(unknown, in: scan)
         throw CodingFailure(.mismatch, "it has fields that this build does not know: \(scan.describe(unknown))")
     }
 }

@@ -99,7 +99,7 @@ struct RecordDecoder<Key: CodingKey>: RecordDecoding {
             if let position = Payloads.position(named: name) { return try payload(at: position, isRequired) }
             let last = reading.lastField
             let offset = record.find(name, in: reading.input, after: last.record == record.offset ? last.value : nil)
-            if offset == nil { reading.log?.noteAbsent(name, in: record.offset) }
+            if offset == nil { reading.log?.recordAbsent(name, in: record.offset) }
             return offset
         }
     }

@@ -106,7 +106,7 @@ struct ClusterShell {
         var queue = [event]
         while !queue.isEmpty {
             let next = queue.removeFirst()
-            for news in dataWatch.note(next, plan) { display.announce(news) }
+            for news in dataWatch.record(next, plan) { display.announce(news) }
             for action in launcher.handle(next, at: ContinuousClock.now - startedAt) {
                 if case .exit(let code) = action {
                     display.show(ClusterTable(rows: launcher.rows))
@@ -146,7 +146,7 @@ struct ClusterShell {
         case .schedule(let timer, let delay):
             schedule(.event(.timerFired(timer)), after: delay)
         case .announce(let announcement):
-            if case .leader = announcement, !directory.isFounded { noteFounding() }
+            if case .leader = announcement, !directory.isFounded { recordFounding() }
             display.announce(announcement)
             page?.announce(announcement)
         case .exit:
@@ -156,9 +156,9 @@ struct ClusterShell {
     }
 
     /// Records that the cluster has a leader. From now on, an empty server directory means lost data.
-    private mutating func noteFounding() {
+    private mutating func recordFounding() {
         plan.isNewCluster = false
-        do throws(CommandFailure) { try directory.noteFounding() } catch {
+        do throws(CommandFailure) { try directory.recordFounding() } catch {
             display.announce(.error(error.message))
         }
     }

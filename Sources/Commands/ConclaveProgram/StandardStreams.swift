@@ -24,14 +24,14 @@ package enum StandardStreams {
     @discardableResult
     package static func writeOutput(_ bytes: [UInt8]) -> Bool {
         do { try FileDescriptor.standardOutput.writeAll(bytes) } catch {
-            noteOutputFault(error)
+            recordOutputFault(error)
             return false
         }
         return true
     }
 
     /// Reports lost output on standard error, but only once.
-    package static func noteOutputFault(_ error: Errno) {
+    package static func recordOutputFault(_ error: Errno) {
         let isFirst = hasLostOutput.withLock { hasLost in
             defer { hasLost = true }
             return !hasLost

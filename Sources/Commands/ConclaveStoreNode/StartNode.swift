@@ -95,13 +95,13 @@ private struct ReportingObserver: NodeObserver {
         if let lost = recovered.missing { reporter.send(.tell(.quarantined(id: id, entries: lost))) }
     }
 
-    func note(_ event: RaftEvent) {
+    func record(_ event: RaftEvent) {
         reporter.send(.changed(event))
         if json, case .error(let text) = event { reporter.send(.trouble(NodeTrouble(.error, text))) }
     }
 
-    func note(_ event: NetworkEvent) { reporter.send(.network(event)) }
-    func note(_ standing: MemberStanding) { reporter.send(.standing(standing)) }
+    func record(_ event: NetworkEvent) { reporter.send(.network(event)) }
+    func record(_ standing: MemberStanding) { reporter.send(.standing(standing)) }
     func failed(_ reason: ExitReason) { onFailure(reason) }
 }
 

@@ -9,7 +9,7 @@ extension TortureRun: ProcessDriver {
     var processes: [HarnessServer] { members.map(\.process) }
 
     func record(_ fault: Fault, on servers: [NodeID], isHarmful: Bool) {
-        note(fault.text(on: servers), kind: TortureKind(fault))
+        recordEvent(fault.text(on: servers), kind: TortureKind(fault))
         if let reason = reasonForNoEffect(of: fault, on: servers.map(member), isHarmful: isHarmful) { skip(reason) }
     }
 
@@ -30,7 +30,7 @@ extension TortureRun: ProcessDriver {
     }
 
     private func skip(_ reason: String) {
-        note(reason)
+        recordEvent(reason)
         skipReason = skipReason ?? reason
     }
 
@@ -62,7 +62,7 @@ extension TortureRun: ProcessDriver {
     func start(_ ids: [NodeID]) throws {
         let servers = ids.map(member).filter { !$0.process.hasProcess }
         guard !servers.isEmpty else { return }
-        note("restart \(servers.names)")
+        recordEvent("restart \(servers.names)")
         for server in servers { try server.start(in: cluster) }
         try require("\(servers.names) to restart") { servers.allSatisfy { $0.ask(["PING"]) != nil } }
     }

@@ -37,7 +37,7 @@ extension TortureRun {
         guard let (new, isVoter) = joining else {
             let number = Int(members.ids.max()?.rawValue ?? 0) + 1
             let new = try TortureServer(number: number, in: directory, joins: leader.plan.clientPort)
-            note("the new \(new.name) joins in place of \(old.name)")
+            recordEvent("the new \(new.name) joins in place of \(old.name)")
             joining = (new, false)
             members.append(new)
             try new.start(in: cluster)
@@ -56,7 +56,7 @@ extension TortureRun {
         joining = nil
         replacements.removeFirst()
         clients?.use(members.map(\.address))
-        note("the members are \(members.names)")
+        recordEvent("the members are \(members.names)")
     }
 
     private func add(_ new: TortureServer, through leader: TortureServer) {

@@ -104,7 +104,7 @@ final class TortureRun {
             archive: archive
         )
         self.clients = clients
-        note("\(members.names) are running" + (currentLeader.map { "; \(member($0).name) leads" } ?? ""))
+        recordEvent("\(members.names) are running" + (currentLeader.map { "; \(member($0).name) leads" } ?? ""))
         let isHealthy = attempt {
             if let written {
                 try follow(written, clients)
@@ -112,7 +112,7 @@ final class TortureRun {
                 try follow(TorturePlan(options, seed: seed), clients)
             }
             try wait(until: end, clients)
-            note(interrupts.first.isUp ? "interrupted; final checks" : "final checks")
+            recordEvent(interrupts.first.isUp ? "interrupted; final checks" : "final checks")
         }
         clients.finish()
         if isHealthy {
@@ -188,7 +188,7 @@ final class TortureRun {
     }
 
     /// Adds a line to the timeline.
-    func note(_ text: String, kind: TortureKind? = nil) {
+    func recordEvent(_ text: String, kind: TortureKind? = nil) {
         guard let time = clients?.now.hundredthsText else { return }
         let line = "\(padded("", to: 9 - time.count))\(time)  \(padded(kind?.rawValue ?? "", to: 12))\(text)\n"
         timeline += line
@@ -218,7 +218,7 @@ final class TortureRun {
 
     private func report(_ exit: ChildExit, of server: TortureServer) {
         exits.append(server.id)
-        note("unexpected: \(server.name) \(exit.description)")
+        recordEvent("unexpected: \(server.name) \(exit.description)")
         findings.append(Finding(.serverFailed, "\(server.name) \(exit.description); see \(server.logFile)"))
     }
 
@@ -226,9 +226,9 @@ final class TortureRun {
         switch event {
         case .role(let id, .leader, let term, _) where leader.map({ $0.term < term }) ?? true:
             leader = (id, term)
-            note("\(server.name) leads term \(term.rawValue)")
-        case .quarantined(_, let entries): note("\(server.name) finds entry \(entries.lowerBound.rawValue) damaged")
-        case .repaired: note("\(server.name) has repaired its log")
+            recordEvent("\(server.name) leads term \(term.rawValue)")
+        case .quarantined(_, let entries): recordEvent("\(server.name) finds entry \(entries.lowerBound.rawValue) damaged")
+        case .repaired: recordEvent("\(server.name) has repaired its log")
         default: break
         }
     }

@@ -30,7 +30,7 @@ public struct DeliveryChecker: Sendable {
         return pairs[pair, default: Progress()].sent - 1
     }
 
-    /// Notes that a message arrived. Returns nil, or a description of the violation.
+    /// Records that a message arrived. Returns nil, or a description of the violation.
     public mutating func received(_ number: Int, from sender: Int, by receiver: Int) -> String? {
         let pair = Pair(sender: sender, receiver: receiver)
         let progress = pairs[pair] ?? Progress()

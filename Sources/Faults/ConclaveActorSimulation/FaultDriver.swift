@@ -178,7 +178,7 @@ package struct FaultDriver: Sendable {
         let result = Result(catching: change)
         world.locked { $0.isInjecting = false }
         switch result {
-        case .success(let text): if let text { world.noteFault(text) }
+        case .success(let text): if let text { world.recordFault(text) }
         case .failure(let error): world.fail(.violation("a server did not start during the faults: \(error)"))
         }
     }

@@ -19,7 +19,7 @@ final class MachineScheduler: Scheduler {
 
     /// Detects messages from threads outside the simulation, whose timing is not repeatable. Checking in `schedule` is
     /// not enough, because messages to a running actor bypass it.
-    var onOutsider: (@Sendable () -> Void)? { world.noteOutsider }
+    var onOutsider: (@Sendable () -> Void)? { world.recordOutsider }
 
     func shutdown() async {}
 
@@ -57,7 +57,7 @@ final class MachineTime: TimeSource {
 
     func isSteady(_ actor: ActorHandle) -> Bool { server?.isOwn(actor) ?? false }
 
-    func noteSkip(of nanoseconds: UInt64) { skippedTime.add(nanoseconds, ordering: .relaxed) }
+    func recordSkip(of nanoseconds: UInt64) { skippedTime.add(nanoseconds, ordering: .relaxed) }
 
     func setAlarm(at deadline: UInt64?, _ handler: @escaping @Sendable () -> Void) {
         guard hasCrashed.withLock({ $0 }) else { return world.setAlarm(of: machine, at: deadline, handler) }
@@ -65,7 +65,7 @@ final class MachineTime: TimeSource {
         if let deadline { world.at(world.now.addingWithoutOverflow(deadline - min(deadline, now)), handler) }
     }
 
-    func noteCrash() {
+    func recordCrash() {
         hasCrashed.withLock { $0 = true }
         server = nil
     }

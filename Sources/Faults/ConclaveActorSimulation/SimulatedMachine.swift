@@ -40,9 +40,9 @@ public final class SimulatedMachine: Sendable {
     }
 
     /// Hides a jump of the machine's clock from its server.
-    func noteSkip(of nanoseconds: UInt64) {
+    func recordSkip(of nanoseconds: UInt64) {
         guard let (system, time) = running.withLock({ $0 }), time.server != nil else { return }
-        time.noteSkip(of: nanoseconds)
+        time.recordSkip(of: nanoseconds)
         system.postponeSteadyTimers(by: nanoseconds)
     }
 
@@ -56,7 +56,7 @@ public final class SimulatedMachine: Sendable {
             system.onEvent { [weak self] in if let self, isUp { world.observe($0, on: name) } }
         }
         running.withLock { $0 = (system, time) }
-        world.note(.boot, machine: number, "")
+        world.record(.boot, machine: number, "")
         try world.onHomeThread { try boot(self) }
     }
 
@@ -64,7 +64,7 @@ public final class SimulatedMachine: Sendable {
     public func crash() {
         world.finishInterruptedSteps()
         guard let (system, time) = running.withLock({ $0.take() }) else { return }
-        world.note(.crash, machine: number, "")
+        world.record(.crash, machine: number, "")
         if world.isExplored, let work = time.server?.work { world.locked { $0.explored?.coverage.add(work) } }
         world.onHomeThread {
             system.kill()
@@ -72,7 +72,7 @@ public final class SimulatedMachine: Sendable {
             system.releaseTimers()
             world.drain(number)
         }
-        time.noteCrash()
+        time.recordCrash()
     }
 
     /// Reruns the boot closure, first crashing the machine if it is up.
@@ -86,7 +86,7 @@ public final class SimulatedMachine: Sendable {
     /// Runs nothing on the machine for this much virtual time. Messages and timers wait.
     public func pause(for duration: Duration) {
         world.finishInterruptedSteps()
-        world.note(.pause, machine: number, "\(duration)")
+        world.record(.pause, machine: number, "\(duration)")
         world.pause(number, until: world.now + duration.nanoseconds)
     }
 
@@ -98,31 +98,31 @@ public final class SimulatedMachine: Sendable {
             (-100_000...100_000).contains(partsPerMillion),
             "a clock rate must be within 100,000 ppm of the right one, not \(partsPerMillion)"
         )
-        world.note(.clock, machine: number, "\(partsPerMillion) ppm")
+        world.record(.clock, machine: number, "\(partsPerMillion) ppm")
         world.changeClock(of: number) { $0.setRate(partsPerMillion: partsPerMillion, at: $1) }
     }
 
     /// Makes the machine's clock jump ahead, as after an unnoticed sleep. It is monotonic and cannot jump back.
     public func jumpClock(by duration: Duration) {
-        world.note(.clock, machine: number, "\(duration) ahead")
+        world.record(.clock, machine: number, "\(duration) ahead")
         world.changeClock(of: number) { $0.jump(by: duration.nanoseconds, at: $1) }
     }
 
     /// Simulates a slow disk by delaying each batch of actors that have their own thread; zero removes the delay.
     public func slowDisk(by delay: Duration) {
-        world.note(.disk, machine: number, "slower by \(delay)")
+        world.record(.disk, machine: number, "slower by \(delay)")
         world.slowDisk(of: number, by: delay.nanoseconds)
     }
 
     /// Simulates a hung disk: actors on their own threads do not run for this long.
     public func hangDisk(for duration: Duration) {
-        world.note(.disk, machine: number, "hangs for \(duration)")
+        world.record(.disk, machine: number, "hangs for \(duration)")
         world.hangDisk(of: number, until: world.now + duration.nanoseconds)
     }
 
     /// Simulates handlers that occupy all workers for this long. Only actors with a standby or their own thread run.
     package func occupyWorkers(for duration: Duration) {
-        world.note(.pause, machine: number, "busy workers for \(duration)")
+        world.record(.pause, machine: number, "busy workers for \(duration)")
         world.occupyWorkers(of: number, until: world.now + duration.nanoseconds)
     }
 }

@@ -16,11 +16,11 @@ package final class SimulatedWorld: @unchecked Sendable {
         var homeThread: SystemThread?
         var isInterferedWith = false
 
-        mutating func noteThread() {
+        mutating func recordThread() {
             if let homeThread, !homeThread.isCurrent { isInterferedWith = true }
         }
 
-        mutating func noteEscape() { if simulation_take_escape() != 0 { isInterferedWith = true } }
+        mutating func recordEscape() { if simulation_take_escape() != 0 { isInterferedWith = true } }
     }
 
     private let lock = Mutex(())
@@ -56,7 +56,7 @@ package final class SimulatedWorld: @unchecked Sendable {
     /// Like `locked`, but also detects calls from outside threads. Used for calls from actors, tasks and timers.
     private func lockedBySeam(_ body: (inout WorldState) -> Void) {
         lock.withLock { _ in
-            guarded.noteThread()
+            guarded.recordThread()
             body(&guarded.state)
         }
     }
@@ -67,7 +67,7 @@ package final class SimulatedWorld: @unchecked Sendable {
 
     func now(on machine: Int) -> UInt64 { locked { $0.now(on: machine) } }
 
-    func noteOutsider() { lockedBySeam { _ in } }
+    func recordOutsider() { lockedBySeam { _ in } }
 
     func add(_ runnable: Runnable) { lockedBySeam { $0.add(runnable) } }
 
@@ -110,21 +110,21 @@ package final class SimulatedWorld: @unchecked Sendable {
 
     func addMachine(_ name: String) -> Int { locked { $0.addMachine(name) } }
 
-    func note(_ kind: SimulationTrace.Kind, machine: Int, _ detail: String) {
-        locked { $0.note(kind, machine: machine, detail) }
+    func record(_ kind: SimulationTrace.Kind, machine: Int, _ detail: String) {
+        locked { $0.recordEvent(kind, machine: machine, detail) }
     }
 
     /// Like `Simulation.note`, but the line is not part of a story.
-    package func noteDetail(_ text: String) { locked { $0.signAndRecord(.note, machine: 0, text) } }
+    package func recordDetail(_ text: String) { locked { $0.signAndRecord(.note, machine: 0, text) } }
 
     /// Adds a fault or a repair to the trace, and to the story of an explored run.
-    package func noteFault(_ text: String) { locked { $0.noteFault(text) } }
+    package func recordFault(_ text: String) { locked { $0.recordFault(text) } }
 
     package func fail(_ error: SimulationError) { locked { $0.fail(error) } }
 
     var currentFailure: SimulationError? {
         lock.withLock { _ in
-            guarded.noteEscape()
+            guarded.recordEscape()
             return guarded.isInterferedWith ? .outsideInterference : guarded.state.failure
         }
     }
@@ -164,7 +164,7 @@ package final class SimulatedWorld: @unchecked Sendable {
             if let outerStep { endNestedCall(outerStep) }
             SimulatedEffect.observer = observer
             lock.withLock { _ in
-                guarded.noteEscape()
+                guarded.recordEscape()
                 guarded.homeThread = outer
             }
             if isOutermost { simulation_leave() }
@@ -212,7 +212,7 @@ package final class SimulatedWorld: @unchecked Sendable {
         SimulatedEffect.observer = { self.observe($0) }
         takeOverLoop()
         defer {
-            noteEscape()
+            recordEscape()
             SimulatedEffect.observer = nil
             simulation_leave()
         }
@@ -221,21 +221,21 @@ package final class SimulatedWorld: @unchecked Sendable {
 
     func takeOverLoop() { lock.withLock { _ in guarded.homeThread = .current } }
 
-    func noteEscape() { lock.withLock { _ in guarded.noteEscape() } }
+    func recordEscape() { lock.withLock { _ in guarded.recordEscape() } }
 
     /// Runs what is ready without letting time pass, but not forever if an actor polls.
     func runReadyWork(atMost limit: Int) {
         onHomeThread {
             for _ in 0..<limit where !step(until: now) { break }
             // A condition may have been added after the last step.
-            if let complaint = properties.check() { noteViolation(complaint, after: nil) }
+            if let complaint = properties.check() { recordViolation(complaint, after: nil) }
         }
     }
 
     /// Returns false if nothing is due by `deadline` or the run has failed.
     func step(until deadline: UInt64) -> Bool {
         let next = lock.withLock { _ in
-            guarded.noteEscape()
+            guarded.recordEscape()
             return guarded.isInterferedWith ? .nothing : guarded.state.next(until: deadline)
         }
         switch next {
@@ -245,7 +245,7 @@ package final class SimulatedWorld: @unchecked Sendable {
         case .nothing: return false
         }
         let participant = isExplored ? endExploredStep() : nil
-        if let complaint = properties.check() { noteViolation(complaint, after: participant) }
+        if let complaint = properties.check() { recordViolation(complaint, after: participant) }
         return true
     }
 

@@ -165,7 +165,7 @@ public final class Simulation: Sendable {
     public func sleep(for duration: Duration) async {
         if Task.isCancelled { return await sleepIgnoringCancellation(for: min(duration, .milliseconds(1))) }
         let caller = world.isExplored ? world.source() : nil
-        defer { if Task.isCancelled { world.noteCancelledWait(of: caller) } }
+        defer { if Task.isCancelled { world.recordCancelledWait(of: caller) } }
         let sleeper = SleepingTask()
         await withTaskCancellationHandler {
             await world.sleep(sleeper, until: world.now + duration.nanoseconds)
@@ -190,7 +190,7 @@ public final class Simulation: Sendable {
     public var trace: SimulationTrace { world.currentTrace }
 
     /// Adds a line to the trace. It also changes the signature.
-    public func note(_ text: String) { world.note(.note, machine: 0, text) }
+    public func note(_ text: String) { world.record(.note, machine: 0, text) }
 
     /// Fails the run: the function that runs the simulation throws `SimulationError.violation` with this message.
     ///

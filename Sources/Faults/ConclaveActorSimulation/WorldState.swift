@@ -453,7 +453,7 @@ extension WorldState {
     }
 
     /// Also adds a line to the story of an explored run.
-    mutating func note(_ kind: SimulationTrace.Kind, machine: Int, _ detail: String) {
+    mutating func recordEvent(_ kind: SimulationTrace.Kind, machine: Int, _ detail: String) {
         signAndRecord(kind, machine: machine, detail)
         if kind != .note { disturbedAt = clock }
         defer { if kind == .crash { loseCalls(on: machines[machine].name) } }
@@ -473,13 +473,13 @@ extension WorldState {
         if kind == .boot { machines[machine].hasBooted = true }
     }
 
-    mutating func noteGracefulStop(of machine: Int, hasEnded: Bool) {
+    mutating func recordGracefulStop(of machine: Int, hasEnded: Bool) {
         machines[machine].hasStopped = hasEnded
         if !hasEnded { addToStory(.fault, "\(machines[machine].name) begins a graceful stop") }
     }
 
     /// Does not change the signature, so that a fault's text may change.
-    mutating func noteFault(_ text: String) {
+    mutating func recordFault(_ text: String) {
         disturbedAt = clock
         guard !isInjecting else { return }
         record(.fault, 0, text)

@@ -29,7 +29,7 @@ extension ProcessCluster {
     }
 
     /// A server that leads has reached others. This finds most mistakes without waiting for a timeout.
-    func noteLeadersWithoutRoutes() {
+    func recordLeadersWithoutRoutes() {
         for server in members where server.role?.leads == true && hasNoRoutedLink(server.id) {
             fail(.bypassed, "server \(server.id.rawValue) leads over a link that bypasses the harness, \(Self.advice)")
         }

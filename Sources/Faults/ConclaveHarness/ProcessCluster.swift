@@ -167,7 +167,7 @@ public final class ProcessCluster: Sendable {
     }
 
     private func conclude<Value>(_ result: Result<Value, any Error>) throws(ProcessClusterError) -> Value {
-        noteExits()
+        recordExits()
         let ended = ProcessClusterError(.invalid, "the run has ended. Use the cluster only in the body of `run`")
         var failure = state.withLock { exchange(&$0.failure, with: ended) }
         switch result {
@@ -346,12 +346,12 @@ public final class ProcessCluster: Sendable {
 
     /// Throws if the run has failed.
     func check() throws(ProcessClusterError) {
-        noteExits()
-        noteLeadersWithoutRoutes()
+        recordExits()
+        recordLeadersWithoutRoutes()
         if let failure = state.withLock({ $0.failure }) { throw failure }
     }
 
-    private func noteExits() {
+    private func recordExits() {
         for server in members {
             guard let exit = server.takeExit() else { continue }
             let text = "server \(server.id.rawValue) \(exit.text)"

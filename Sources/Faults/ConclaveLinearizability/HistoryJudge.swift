@@ -32,7 +32,7 @@ package struct HistoryJudge {
         if section == nil, jepsen == nil, !text.isBlank { jepsen = JepsenHistory(firstLine: text) }
         if try jepsen?.read(text, &notes) != nil || text.isBlank { return }
         let line = try HistoryLine(text)
-        if line.isHeader { try line.noteExtras(&notes) }
+        if line.isHeader { try line.recordExtras(&notes) }
         guard section != nil, !line.isHeader else { return try beginSection(line) }
         if !closedKeys.isEmpty, case let key = try line.string(.key), closedKeys.contains(Array(key.utf8)) {
             throw line.error(

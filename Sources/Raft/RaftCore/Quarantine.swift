@@ -81,7 +81,7 @@ extension RaftCore {
     ) {
         // This server won this term, so a message from another leader is damaged or hostile.
         guard role != .leader else { return }
-        noteLeaderContact(sender)
+        recordLeaderContact(sender)
         guard position.index > commitIndex, !holds(position) else { return }
         let agreed = log.lastPosition(atOrBefore: position.index, termAtMost: position.term)
         let reported = Quarantine(bound: bound)

@@ -180,7 +180,7 @@ extension RaftCore {
     mutating func follow(_ sender: NodeID, _ append: AppendEntries) {
         // This server won this term, so a message from another leader is damaged or hostile.
         guard role != .leader else { return }
-        noteLeaderContact(sender)
+        recordLeaderContact(sender)
         guard isConsecutive(append) else { return }
         following.goal.leaderCommitted(append.leaderCommit, delay: UInt64(timing.electionTicks.upperBound), now: now)
 
@@ -198,14 +198,14 @@ extension RaftCore {
         accept(upTo: proven, append, from: sender)
     }
 
-    mutating func noteLeaderContact(_ sender: NodeID) {
+    mutating func recordLeaderContact(_ sender: NodeID) {
         if role != .follower || leader != sender { becomeFollower(term: term, leader: sender) }
         // Record the leader as the vote. If the disk lost this term's vote, the server cannot vote again (rule P34).
         if hardState.vote == nil {
             hardState.vote = sender
             hardStateChanged = true
         }
-        following.noteLeaderContact(at: now)
+        following.recordLeaderContact(at: now)
         campaigns = 0
         timeoutAt = now + random.ticks(in: timing.electionTicks)
         promise()

@@ -69,7 +69,7 @@ extension RaftCore {
     mutating func receive(_ chunk: SnapshotChunk, from sender: NodeID) {
         // This server won this term, so a message from another leader is damaged or hostile.
         guard role != .leader else { return }
-        noteLeaderContact(sender)
+        recordLeaderContact(sender)
         let last = chunk.snapshot.last
         if last.index <= commitIndex || log.contains(last) {
             // The log already has all the entries that the snapshot covers, and snapshots cover only committed entries.

@@ -23,7 +23,7 @@ extension RaftCore {
         if role == .leader, let place = place(of: peer) {
             leading.peers[place].heardAt = now
         } else if role == .follower, leader == peer {
-            following.noteLeaderContact(at: now)
+            following.recordLeaderContact(at: now)
             timeoutAt = now + random.ticks(in: timing.electionTicks)
         }
     }

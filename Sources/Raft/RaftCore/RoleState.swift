@@ -48,7 +48,7 @@ struct FollowerState: Sendable {
     var receipt: SnapshotReceipt?
     var goal = CatchUpGoal()
 
-    mutating func noteLeaderContact(at now: UInt64) {
+    mutating func recordLeaderContact(at now: UInt64) {
         leader?.heardAt = now
         leader?.isConnected = true
         knowsItWasRemoved = false

@@ -35,7 +35,7 @@ extension WriteAheadLog {
     }
 
     /// Call this once, when the log has been opened with these entries and `snapshot` is set.
-    func noteOpened(with entries: [LogEntry]) {
+    func recordOpened(with entries: [LogEntry]) {
         let covered = snapshot?.position.index ?? .zero
         var contentBytes = 0
         for place in entries.indices where entries[place].index > covered {

@@ -79,17 +79,17 @@ struct DataDirectoryTests {
             try store(1)
             let interrupted = try DataDirectory(path: path, nodes: 3)
             #expect(!interrupted.isNewCluster && interrupted.serversWithoutData.isEmpty)
-            try interrupted.noteFounding()
+            try interrupted.recordFounding()
         }
         try withFreshPath { path in
-            try DataDirectory(path: path, nodes: 3).noteFounding()
+            try DataDirectory(path: path, nodes: 3).recordFounding()
             try FileManager.default.createDirectory(atPath: "\(path)/node-2", withIntermediateDirectories: true)
             try Data().write(to: URL(filePath: "\(path)/node-2/IDENTITY"))
             let directory = try DataDirectory(path: path, nodes: 3)
             #expect(!directory.isNewCluster && directory.serversWithoutData == [1, 3])
         }
         try withFreshPath { path in
-            try DataDirectory(path: path, nodes: 3).noteFounding()
+            try DataDirectory(path: path, nodes: 3).recordFounding()
             #expect(failure(path)?.code == .dataError)
             #expect(failure(path)?.message.contains("that of all its servers is gone") == true)
         }
@@ -100,7 +100,7 @@ struct DataDirectoryTests {
         try withFreshPath { path in
             let cluster = try {
                 let directory = try DataDirectory(path: path, nodes: 3)
-                try directory.noteFounding()
+                try directory.recordFounding()
                 return directory.clusterID
             }()
             for id in 1...3 as ClosedRange<UInt64> {

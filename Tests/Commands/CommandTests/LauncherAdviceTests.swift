@@ -19,7 +19,7 @@ import Testing
     private func makeCluster(voters: [UInt64], learners: [UInt64] = []) throws -> (DataDirectory, ClusterPlan) {
         let options = ClusterOptions(nodes: voters.count + learners.count, dataDirectory: path)
         let directory = try DataDirectory(path: path, nodes: options.nodes)
-        try directory.noteFounding()
+        try directory.recordFounding()
         let plan = ClusterPlan(options, clusterID: directory.clusterID)
         let members = Configuration(voters: voters.map { NodeID($0) }, learners: learners.map { NodeID($0) })
         let entry = LogEntry(term: Term(1), index: LogIndex(1), kind: .configuration, payload: members.encoded())
@@ -59,13 +59,13 @@ import Testing
         let (directory, plan) = try makeCluster(voters: [1, 2, 3])
         var watch = DataWatch(ClusterOptions(), directory) { _ in }
         for step in [ServerReplacement.Step.remove, .add] {
-            _ = watch.note(.membershipChanged(step, NodeID(3), failure: nil), plan)
+            _ = watch.record(.membershipChanged(step, NodeID(3), failure: nil), plan)
         }
         for id: UInt64 in [2, 3] {
             let line = #"{"event":"error","id":\#(id),"message":"settled"}"#
-            _ = watch.note(.wrote(NodeID(id), line: line), plan)
+            _ = watch.record(.wrote(NodeID(id), line: line), plan)
         }
-        let text = watch.note(refusal(of: 1), plan).map(\.sentence).joined()
+        let text = watch.record(refusal(of: 1), plan).map(\.sentence).joined()
         #expect(text.contains("remove 1") && !text.contains("too many servers"))
     }
 
@@ -82,10 +82,10 @@ import Testing
         var text = ""
         for id: UInt64 in [1, 3] {
             let line = #"{"event":"error","id":\#(id),"message":"settled"}"#
-            text += watch.note(.wrote(NodeID(id), line: line), plan).map(\.sentence).joined()
+            text += watch.record(.wrote(NodeID(id), line: line), plan).map(\.sentence).joined()
         }
         #expect(text.contains("remove 2") && text.contains("add 2") && !text.contains(" mv "))
-        text = watch.note(refusal(of: 2), plan).map(\.sentence).joined()
+        text = watch.record(refusal(of: 2), plan).map(\.sentence).joined()
         #expect(text.contains(" mv "))
     }
 

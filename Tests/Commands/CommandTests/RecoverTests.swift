@@ -16,7 +16,7 @@ import Testing
     /// Makes the directory of a cluster of three servers, of which the third one has data.
     private func makeCluster(_ path: String) throws -> ClusterID {
         let directory = try DataDirectory(path: path, nodes: 3)
-        try directory.noteFounding()
+        try directory.recordFounding()
         let disk = try PosixDisk(directory: "\(path)/node-3", createIfMissing: true)
         let (log, _) = try WriteAheadLog.openServer(NodeID(3), of: directory.clusterID, on: disk)
         defer { log.close() }

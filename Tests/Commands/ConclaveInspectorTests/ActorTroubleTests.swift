@@ -97,7 +97,7 @@ struct ActorTroubleTests {
         for index in 0..<3 * 1000 {
             now += 1000
             let subject = RecentFailures.Subject(path: "/\(index % 1000)")
-            _ = failures.note(subject, .init(path: subject.path, name: nil, type: Int.self, number: 0), at: now)
+            _ = failures.record(subject, .init(path: subject.path, name: nil, type: Int.self, number: 0), at: now)
         }
         #expect(failures.streaks(at: now).values.count { $0.isRepeating(at: now) } >= RecentFailures.limit / 4)
     }

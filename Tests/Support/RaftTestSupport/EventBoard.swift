@@ -70,7 +70,7 @@ struct BoardObserver: NodeObserver {
 
     func opened(_ recovered: Recovered) {}
 
-    func note(_ event: RaftEvent) {
+    func record(_ event: RaftEvent) {
         board.change { facts in
             switch event {
             case .leaderChanged(let leader, _): facts.leaders[id] = leader
@@ -84,11 +84,11 @@ struct BoardObserver: NodeObserver {
         }
     }
 
-    func note(_ event: NetworkEvent) {
+    func record(_ event: NetworkEvent) {
         if case .linkFailed(_, .refusedByPeer(.incarnation), _) = event { board.change { _ = $0.refused.insert(id) } }
     }
 
-    func note(_ standing: MemberStanding) { board.change { $0.standings[id] = standing } }
+    func record(_ standing: MemberStanding) { board.change { $0.standings[id] = standing } }
 
     func failed(_ reason: ExitReason) { board.change { $0.failures[id, default: 0] += 1 } }
 }

@@ -16,7 +16,7 @@ struct SpinBackoff {
         return false
     }
 
-    mutating func note(hasPaid: Bool) {
+    mutating func record(hasPaid: Bool) {
         skips = hasPaid ? 0 : penalty
         penalty = hasPaid ? penalty / 2 : min(2 * penalty + 1, Self.mostSkips)
     }

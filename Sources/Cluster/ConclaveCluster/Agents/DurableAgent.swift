@@ -72,7 +72,7 @@ public struct DurableAgent<State: DurableAgentState>: Sendable {
     public func cast(_ function: some AgentFunction<State>) {
         guard agents.offer(.to(key, DurableAgentCall(function))) != nil else { return }
         let error = refusal(of: DurableAgentCall(function))
-        cluster.local.noteDeadLetter(for: actor.description, of: DurableAgentCall<State>.self, error)
+        cluster.local.recordDeadLetter(for: actor.description, of: DurableAgentCall<State>.self, error)
         cluster.registry.logCast(to: key, of: actor.kind, error)
     }
 

@@ -96,7 +96,7 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
         let start = CommitStep.startTimer(name, delay: due - min(due, time), interval: 0, try encodeStored(message))
         let move = CommitStep.moveTimer(name, due: due)
         try reserve(start.sizeBytes + move.sizeBytes)
-        try noteTrace()
+        try recordTrace()
         steps += [start, move]
     }
 
@@ -139,11 +139,11 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     private func timerName(_ name: String) throws -> ClusterName { try ClusterName(name, as: "a timer's name") }
 
     private mutating func addTraced(_ step: CommitStep) throws {
-        try noteTrace()
+        try recordTrace()
         try add(step)
     }
 
-    private mutating func noteTrace() throws {
+    private mutating func recordTrace() throws {
         guard let instrument = cluster?.registry.options.instrument else { return }
         let current = instrument.boundedTrace ?? ""
         guard !current.utf8.elementsEqual(trace) else { return }

@@ -87,11 +87,11 @@ package struct DurableInspection: Sendable {
             {
                 report.shares[index].keys += 1
             }
-            noteIfFailing(record, among: runners, in: &report)
+            recordIfFailing(record, among: runners, in: &report)
         }
     }
 
-    private mutating func noteIfFailing(
+    private mutating func recordIfFailing(
         _ record: JobRecord,
         among runners: [ServerProcess],
         in report: inout KindReport
@@ -118,7 +118,7 @@ package struct DurableInspection: Sendable {
         }
         for (key, state) in shard.oldJobs {
             let record = OldJob.record(ActorKey(kind: shard.id.kind, key: key), state, nil, number: 0, at: 0)
-            if let record { noteIfFailing(record, among: [], in: &report) }
+            if let record { recordIfFailing(record, among: [], in: &report) }
         }
     }
 

@@ -144,7 +144,7 @@ struct ClusterLog {
         local.log(.warning, "this server has no vote, and cannot become active yet: \(gap)")
     }
 
-    func note(_ event: RemoteEvent) {
+    func record(_ event: RemoteEvent) {
         switch event {
         case .associated(let server, _): local.log(.info, "actors reach \(server)", ["peer": "\(server)"])
         case .lost(let server, let reason):

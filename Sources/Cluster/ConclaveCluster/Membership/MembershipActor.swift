@@ -345,7 +345,7 @@ struct MembershipActor: Behavior {
         localStatus.shared.withLock { $0.peers[server] = process }
         singletons.associationChanged(with: server, context)
         drainedFor[server] = nil
-        log.note(event)
+        log.record(event)
     }
 
     // MARK: Graceful stops

@@ -91,7 +91,7 @@ package struct StateImport: Sendable {
         let lines = try await decode(texts)
         nextLine += texts.count
         for text in texts where !text.isEmpty { progress.content = (progress.content &+ text.revision).mixed }
-        try note(lines, of: part)
+        try record(lines, of: part)
         let rows = lines.compactMap { line -> Row? in line.entry.map { ($0, line.revision, line.cluster) } }
         let found = try await repairs.read(timeout) { [kind, request, repairs] table in
             (
@@ -207,7 +207,7 @@ package struct StateImport: Sendable {
     // MARK: Checks
 
     /// Refuses what the file alone shows to be wrong.
-    private mutating func note(_ lines: [StateLine], of part: ImportPart) throws {
+    private mutating func record(_ lines: [StateLine], of part: ImportPart) throws {
         for line in lines {
             if let mark = line.mark { progress.openExports += mark == .begins ? 1 : -1 }
             if let entry = line.entry {

@@ -48,7 +48,7 @@ final class LocalServer: Sendable {
         LogLine(level, "\(id): \(text)", event: "cluster", fields.merging(["node": "\(id)"]) { $1 })
     }
 
-    func noteDeadLetter(for recipient: String, of type: Any.Type, _ error: any Error) {
-        root.noteDeadLetter(for: recipient, of: type, .failed(error))
+    func recordDeadLetter(for recipient: String, of type: Any.Type, _ error: any Error) {
+        root.recordDeadLetter(for: recipient, of: type, .failed(error))
     }
 }

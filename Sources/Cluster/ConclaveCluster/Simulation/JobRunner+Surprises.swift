@@ -85,7 +85,7 @@ extension JobRunner {
             return end(claim, .returned(value))
         }
         // The attempt counts. A crash would also lose its last checkpoint.
-        log.note(.reported(.outcome(value), record))
+        log.record(.reported(.outcome(value), record))
         core.ended(claim.token, .stopped)
     }
 

@@ -78,7 +78,7 @@ extension JobRunner {
             var effects: [JobRunnerCore.Effect] = []
             core.takeEffects(into: &effects)
             // The work gets no cancellation yet, so the log must not say that it ignores one.
-            for case .log(.reported(let result, let record)) in effects { log.note(.reported(result, record)) }
+            for case .log(.reported(let result, let record)) in effects { log.record(.reported(result, record)) }
         default: preconditionFailure("\(kind) ends no attempt")
         }
     }

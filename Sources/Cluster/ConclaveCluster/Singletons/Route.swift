@@ -135,7 +135,7 @@ final class RouteDestination<Message: Sendable>: Sendable {
     }
 
     func waitForChange() async throws {
-        defer { noteEndOfWait() }
+        defer { recordEndOfWait() }
         await withTaskCancellationHandler {
             await withCheckedContinuation { continuation in
                 let waits = state.withLock { state in

@@ -59,9 +59,9 @@ struct SizeLedger: Sendable {
         }
         for record in changes.jobs {
             let kind = record.job.id.kind
-            notePeak(.job(kind: kind), record.job.stored.bytes.count)
-            notePeak(.checkpoint(kind: kind), StoredCheckpoint(record.checkpoint).bytes.count)
-            notePeak(.jobResult(kind: kind), record.outcomeBytes)
+            recordPeak(.job(kind: kind), record.job.stored.bytes.count)
+            recordPeak(.checkpoint(kind: kind), StoredCheckpoint(record.checkpoint).bytes.count)
+            recordPeak(.jobResult(kind: kind), record.outcomeBytes)
         }
     }
 
@@ -138,7 +138,7 @@ struct SizeLedger: Sendable {
 
     private func isNear(_ limit: GrowthLimit) -> Bool { watches[limit]?.crossings.amounts.isEmpty == false }
 
-    private mutating func notePeak(_ limit: GrowthLimit, _ bytes: Int) {
+    private mutating func recordPeak(_ limit: GrowthLimit, _ bytes: Int) {
         guard bytes > peaks[limit] ?? 0, peaks[limit] != nil || peaks.count < Self.peakLimit else { return }
         peaks[limit] = bytes
     }

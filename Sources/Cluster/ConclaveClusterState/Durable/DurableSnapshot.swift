@@ -196,7 +196,7 @@ extension DurableTable {
             }
         case 8 where map.version.guardsRequestIDs:
             let shard = try from.shard()
-            noteForgotten(through: try from.short(), in: shard)
+            recordForgotten(through: try from.short(), in: shard)
         case 9 where map.version.recordsFields:
             let name = try from.name()
             let fields = try from.fields()

@@ -3,7 +3,7 @@ extension DurableTable {
     /// A command visits further shards only until it has seen this many inboxes, so that it does not hold up the log.
     private static let inboxesPerCommand = 10_000
 
-    /// Notes a step, if there was one, and moves the timers of the next shards.
+    /// Records a step, if there was one, and moves the timers of the next shards.
     mutating func follow(timeOfDay: Microseconds, _ output: inout Output) {
         if let step = time.follow(timeOfDay: timeOfDay) {
             steppedShards = shards.compactMap { $0.value.inboxes.isEmpty ? nil : $0.key }.sorted(by: >)

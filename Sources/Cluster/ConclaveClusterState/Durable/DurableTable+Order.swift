@@ -4,8 +4,8 @@ extension DurableTable {
     /// counts only if a send follows it.
     ///
     /// Nil if the inbox has no send, or if it is stuck: its next item has failed, waits for a full inbox, or was held
-    /// by two owners that failed. Ids grow. So a caller that notes the upper bound in a linearizable query may continue
-    /// once the result is nil or starts above that bound, however many sends follow.
+    /// by two owners that failed. Ids grow. So a caller that records the upper bound in a linearizable query may
+    /// continue once the result is nil or starts above that bound, however many sends follow.
     package func awaitedSends(of actor: ActorKey) -> ClosedRange<UInt64>? {
         guard mailCount > 0, let inbox = inbox(of: actor), let first = inbox.mail.first,
             first.due == 0, inbox.waitsFor == nil, let last = inbox.mail.last(where: { $0.job == nil })

@@ -143,7 +143,7 @@ extension DurableTable {
             let shard = ShardID(kind: kind, index: index)
             let keys = shards[shard]?.states.keys.sorted() ?? []
             for key in keys {
-                output.note(setState(nil, of: ActorKey(key, in: shard)))
+                output.record(setState(nil, of: ActorKey(key, in: shard)))
             }
             for key in shards[shard]?.inboxes.keys.sorted() ?? [] {
                 changeInbox(of: ActorKey(key, in: shard)) { $0 = Inbox() }

@@ -70,10 +70,10 @@ extension DurableTable {
         }
         sizeBytes += bytes
         if isFirst { expiries.oldest.add(actor, at: entry.time) }
-        if isFirst || mayExpireEarlier { noteExpiry(of: actor) }
+        if isFirst || mayExpireEarlier { recordExpiry(of: actor) }
     }
 
-    mutating func noteForgotten(through time: Microseconds, in shard: ShardID) {
+    mutating func recordForgotten(through time: Microseconds, in shard: ShardID) {
         guard map.version.guardsRequestIDs, case let old = shards[shard]?.forgottenThrough ?? 0, time > old else {
             return
         }
@@ -87,7 +87,7 @@ extension DurableTable {
     }
 
     /// An actor without state also loses its last ids, all at once.
-    mutating func noteExpiry(of actor: ActorKey) {
+    mutating func recordExpiry(of actor: ActorKey) {
         guard let log = requests(of: actor), let first = log.firstTime else { return }
         if log.count > RequestLog.keptCount { expiries.actors.add(actor, at: first + requestsKeptFor) }
         if let lifetime = lastRequestsKeptFor { expiries.actors.add(actor, at: first + lifetime) }
@@ -98,7 +98,7 @@ extension DurableTable {
     mutating func beginRequestLifetime() {
         guard lastRequestsKeptFor != nil else { return }
         for (shard, content) in shards {
-            for key in content.requests.keys { noteExpiry(of: ActorKey(key, in: shard)) }
+            for key in content.requests.keys { recordExpiry(of: ActorKey(key, in: shard)) }
         }
     }
 
@@ -112,14 +112,14 @@ extension DurableTable {
                 guard hasState || log.lastTime >= surplusEnd else { return exchange(&log, with: RequestLog()).lastTime }
                 return max(log.removeSurplus(before: surplusEnd), log.removeSurplus(before: lastEnd, keeping: 0))
             }
-            noteForgotten(through: latest ?? 0, in: actor.shard)
+            recordForgotten(through: latest ?? 0, in: actor.shard)
         }
         if now >= fingerprintsEndAt ?? .max { removeFingerprints() }
         while now >= forgottenEndsAt ?? .max, let first = expiries.shards.first {
             expiries.shards.remove(first)
             guard let time = shards[first.value]?.forgottenThrough else { continue }
             shards[first.value]?.forgottenThrough = 0
-            if time > first.time { noteForgotten(through: time, in: first.value) } else { removeIfEmpty(first.value) }
+            if time > first.time { recordForgotten(through: time, in: first.value) } else { removeIfEmpty(first.value) }
         }
     }
 
@@ -133,7 +133,7 @@ extension DurableTable {
         {
             rest -= entry.id.count + answerBytes + 32
             if entry.time + requestsKeptFor <= time.now {
-                noteForgotten(through: entry.time, in: actor.shard)
+                recordForgotten(through: entry.time, in: actor.shard)
             } else {
                 add(fingerprint: Self.fingerprint(of: entry.id, actor), to: actor.shard)
                 expiries.fingerprintedThrough = max(expiries.fingerprintedThrough, entry.time, 1)
@@ -182,7 +182,7 @@ extension DurableTable {
         for (shard, content) in shards where !content.fingerprints.isEmpty {
             sizeBytes -= content.fingerprints.count * Self.fingerprintBytes
             shards[shard]?.fingerprints = []
-            noteForgotten(through: time, in: shard)
+            recordForgotten(through: time, in: shard)
         }
     }
 
@@ -203,7 +203,7 @@ extension DurableTable {
         }
         shards[actor.shard]?.requests[actor.key] = log
         expiries.oldest.add(actor, at: first)
-        noteExpiry(of: actor)
+        recordExpiry(of: actor)
         return result
     }
 }

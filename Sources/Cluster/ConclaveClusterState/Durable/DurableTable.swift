@@ -60,7 +60,7 @@ package struct DurableTable: Sendable {
 
         package init() {}
 
-        mutating func note(_ change: Replacement) {
+        mutating func record(_ change: Replacement) {
             if isWatched { changed.append(change.actor) }
             if indexedKinds.contains(change.actor.kind) { replacements.append(change) }
         }
@@ -246,7 +246,7 @@ package struct DurableTable: Sendable {
             if case .noteError(let reason) = step, mayGrow { noteError(reason, of: actor, at: now) }
             apply(step, to: actor, trace: trace, at: now, ownership, &output)
         }
-        if changesAnInbox || !startedKinds.isEmpty { noteTurn(commit, at: now) }
+        if changesAnInbox || !startedKinds.isEmpty { recordTurn(commit, at: now) }
         if changesAnInbox, commit.steps.contains(where: \.changesOwnInbox) {
             wake(actor, &output)
             if jobs.hasOutcomes { jobs.startersWithOutcomes.append(actor) }
@@ -276,14 +276,14 @@ package struct DurableTable: Sendable {
         let version = map.version
         switch step {
         case .save(let state):
-            output.note(setState(state, of: actor))
+            output.record(setState(state, of: actor))
         case .delete:
-            output.note(setState(nil, of: actor))
+            output.record(setState(nil, of: actor))
             changeInbox(of: actor) {
                 $0.removeTimers()
                 if version.cancelsSetAsideTimers { $0.removeSetAsideTimers(named: nil) }
             }
-            noteExpiry(of: actor)
+            recordExpiry(of: actor)
             jobs.detachJobs(of: actor, cancels: false)
         case .consume(let id):
             guard let old = changeInbox(of: actor, { $0.remove(id) }), old.interval > 0 else { return }
@@ -313,7 +313,7 @@ package struct DurableTable: Sendable {
                 }
                 inbox.change(id) { $0.reason = reason }
             }
-        case .attempt(let id): noteAttempt(id, of: actor, ownership)
+        case .attempt(let id): recordAttempt(id, of: actor, ownership)
         case .mayWait, .trace, .noteError: break
         case .startJob(let job): jobs.start(job, by: actor, at: now)
         case .cancelJob(let id): intervene(.cancel, inJob: id, at: now)
@@ -365,7 +365,7 @@ package struct DurableTable: Sendable {
         }
     }
 
-    private mutating func noteAttempt(_ id: UInt64, of actor: ActorKey, _ ownership: Ownership) {
+    private mutating func recordAttempt(_ id: UInt64, of actor: ActorKey, _ ownership: Ownership) {
         let since = next()
         let failed = map[actor.shard].failedOwner
         changeInbox(of: actor) { inbox in
@@ -433,7 +433,7 @@ package struct DurableTable: Sendable {
         if map.version.keepsKeyHistory { state?.turnAt = stamp ?? time.now }
         if state == nil { forgetError(of: actor) }
         let change = Replacement(actor: actor, old: store(state, of: actor), new: state)
-        if stamp != nil { feeds.note(change, settings.feedLimits) }
+        if stamp != nil { feeds.record(change, settings.feedLimits) }
         return change
     }
 

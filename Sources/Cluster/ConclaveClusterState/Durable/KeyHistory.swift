@@ -50,7 +50,7 @@ package struct KeyHistory: Sendable {
 
 extension DurableTable {
     /// Records the time of a turn that has not saved its state. A turn that only reads, or that fails, does not count.
-    mutating func noteTurn(_ commit: Commit, at now: Microseconds) {
+    mutating func recordTurn(_ commit: Commit, at now: Microseconds) {
         guard map.version.keepsKeyHistory else { return }
         var hasTurn = false
         for index in commit.steps.indices {

@@ -32,7 +32,7 @@ package enum StoredVersion: UInt8, Sendable {
     var cancelsSetAsideTimers: Bool { includes(.v1) }
     /// A turn waits for capacity in a full inbox, instead of failing.
     var waitsForCapacity: Bool { includes(.v1) }
-    /// Request ids have digests and deadlines, and shards note which ids they have forgotten.
+    /// Request ids have digests and deadlines, and shards record which ids they have forgotten.
     var guardsRequestIDs: Bool { includes(.v1) }
     var namesFailedOwners: Bool { includes(.v1) }
     @inlinable package var sendsTimesOfCalls: Bool { includes(.v1) }

@@ -87,7 +87,7 @@ struct BlockedSenders {
         enter(sender, shortage)
     }
 
-    mutating func noteSent(_ sender: WaitingSender) { remove(sender, .sent) }
+    mutating func recordSent(_ sender: WaitingSender) { remove(sender, .sent) }
 
     /// For a cancelled task. The session must then try the senders that lack `queue`.
     mutating func withdraw(_ sender: WaitingSender) {

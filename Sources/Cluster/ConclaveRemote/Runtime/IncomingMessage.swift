@@ -112,7 +112,7 @@ final class IncomingMessage: @unchecked Sendable {
     func acceptValue() -> Bool {
         accept()
         if session.takeReply(header.target) != nil { return true }
-        noteLate()
+        recordLate()
         return false
     }
 
@@ -129,7 +129,7 @@ final class IncomingMessage: @unchecked Sendable {
         }
         release()
         let path = export?.actor.path ?? "an asker"
-        session.directory.root.noteDeadLetter(for: path, of: recipient.valueType, .failed(error))
+        session.directory.root.recordDeadLetter(for: path, of: recipient.valueType, .failed(error))
         if header.kind == .value { session.takeReply(header.target)?.fail(error) }
         returnCredit()
     }
@@ -150,8 +150,8 @@ final class IncomingMessage: @unchecked Sendable {
 
     private func finishWithoutRecipient() {
         dropReplies(isMessage ? .noProcess : .unanswered) { _ in true }
-        guard isMessage else { return noteLate() }
-        session.directory.root.noteDeadLetter(for: "the ended actor \(header.target)", of: Any.self, .noProcess)
+        guard isMessage else { return recordLate() }
+        session.directory.root.recordDeadLetter(for: "the ended actor \(header.target)", of: Any.self, .noProcess)
         returnCredit()
     }
 
@@ -176,7 +176,7 @@ final class IncomingMessage: @unchecked Sendable {
         if header.kind == .waitingSend { session.post(.credit(export: header.target), .none) }
     }
 
-    private func noteLate() { session.directory.root.noteLateReply() }
+    private func recordLate() { session.directory.root.recordLateReply() }
 }
 
 /// Decodes one large message and ends, so that other senders' messages need not wait for it.

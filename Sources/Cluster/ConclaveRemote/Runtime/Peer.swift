@@ -86,7 +86,7 @@ final class Peer: Sendable {
     }
 
     /// Called when the actor takes a frame out of its mailbox.
-    func noteFrame(recordBytes: Int) {
+    func recordFrame(recordBytes: Int) {
         state.withLock { state in
             state.inboxBytes -= Self.cost(recordBytes)
             state.traffic.bytesReceived += recordBytes

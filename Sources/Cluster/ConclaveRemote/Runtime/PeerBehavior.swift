@@ -47,7 +47,7 @@ struct PeerBehavior: Behavior {
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         switch consume message {
         case .frame(let header, let records):
-            peer.noteFrame(recordBytes: records.count)
+            peer.recordFrame(recordBytes: records.count)
             if heartbeat != nil { receive(header, records, context) }
         case .flush: break
         case .tick:
@@ -55,7 +55,7 @@ struct PeerBehavior: Behavior {
             session?.sweep()
             session?.releaseUnusedProxies()
         case .linkUp: association.offerAgain()
-        case .progress: association.noteProgress(at: context.now.nanoseconds)
+        case .progress: association.recordProgress(at: context.now.nanoseconds)
         case .end(let reason): end(reason)
         case .wantChanged where peer.isWanted:
             if heartbeat == nil { heartbeat = context.every(options.heartbeat) { .tick } }
@@ -178,12 +178,12 @@ struct PeerBehavior: Behavior {
             guard let whole = try pieces.add(reader.take(size), to: stream, totalBytes: total) else { return }
             try unpack(whole, stream, session, context)
         case .receipt(let stream):
-            guard session.state.withLock({ $0.queue.noteReceipt(of: stream) }) else {
+            guard session.state.withLock({ $0.queue.recordReceipt(of: stream) }) else {
                 throw .malformed("a receipt is for no message")
             }
         case .credit(let export): session.returnCredit(at: export)
         case .thrown(let number, let error):
-            guard let reply = session.takeReply(number) else { return peer.directory.root.noteLateReply() }
+            guard let reply = session.takeReply(number) else { return peer.directory.root.recordLateReply() }
             reply.fail(error.unpacked(options.errors))
         case .dropped(let number, let error):
             error.unpacked(options.errors).failAsks { session.takeReply(number)?.release() }

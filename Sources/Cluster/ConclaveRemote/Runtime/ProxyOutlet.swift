@@ -71,7 +71,7 @@ final class ProxyOutlet: Outlet, @unchecked Sendable {
             }
             type?.destroy(at: message)
         } catch .full {
-            proxy.noteProxyOverflow()
+            proxy.recordProxyOverflow()
             return false
         } catch {
             Self.refuse(error, proxy) { type?.destroy(at: message) }
@@ -84,7 +84,7 @@ final class ProxyOutlet: Outlet, @unchecked Sendable {
         let kind: MessageHeader.Kind = original.address.credits > 0 ? .waitingSend : .message
         guard let refusal = session.admit(outgoing, kind, to: original) else { return nil }
         guard case .full = refusal else { throw Self.refuse(refusal, proxy, outgoing.releaseReplies) }
-        proxy.noteProxyOverflow()
+        proxy.recordProxyOverflow()
         let waiter = WaitingSender(outgoing, kind, to: original)
         session.add(waiter)
         return {
@@ -120,17 +120,17 @@ final class ProxyOutlet: Outlet, @unchecked Sendable {
     private static func refuse(_ refusal: Refusal, _ proxy: ActorHandle, _ destroy: () -> Void) -> any Error {
         switch refusal {
         case .full:
-            proxy.noteProxyOverflow()
+            proxy.recordProxyOverflow()
             AskError.mailboxFull.failAsks(droppedBy: destroy)
-            proxy.noteDeadLetter(.mailboxFull(.rejectNewest))
+            proxy.recordDeadLetter(.mailboxFull(.rejectNewest))
             return AskError.mailboxFull
         case .ended(let reason):
             AskError.afterEnd(reason).failAsks(droppedBy: destroy)
-            proxy.noteDeadLetter(.ended(reason))
+            proxy.recordDeadLetter(.ended(reason))
             return SendError.ended(reason)
         case .unsendable(let error):
             AskError.undeliverable(error).failAsks(droppedBy: destroy)
-            proxy.noteDeadLetter(.ended(.failed(error)))
+            proxy.recordDeadLetter(.ended(.failed(error)))
             return error
         }
     }

@@ -52,7 +52,7 @@ extension Session {
                     if let lacked {
                         state.blockedSenders.move(waiter, to: lacked)
                     } else {
-                        state.blockedSenders.noteSent(waiter)
+                        state.blockedSenders.recordSent(waiter)
                         served.append(waiter)
                     }
                 }

@@ -60,10 +60,10 @@ extension Session {
                     if !hasCapacity { post(.thrown(reply: number, .other(.replyRefused)), .after(outgoing.sender), &state) }
                 }
                 if !hasCapacity {
-                    directory.root.noteDeadLetter(for: "/\(server)", of: Value.self, .failed(RemoteError.replyRefused))
+                    directory.root.recordDeadLetter(for: "/\(server)", of: Value.self, .failed(RemoteError.replyRefused))
                 }
             } catch {
-                directory.root.noteDeadLetter(for: "/\(server)", of: Value.self, .failed(error))
+                directory.root.recordDeadLetter(for: "/\(server)", of: Value.self, .failed(error))
                 endRelay(number, with: .thrown(reply: number, .other(error)))
             }
         case .thrown(let error): endRelay(number, with: .thrown(reply: number, TravelingError(error, pack)))

@@ -108,7 +108,7 @@ struct Association {
     }
 
     /// Part of a frame has arrived on a thin link.
-    mutating func noteProgress(at now: UInt64) { lastHeard = now }
+    mutating func recordProgress(at now: UInt64) { lastHeard = now }
 
     /// Call this once for each heartbeat. Returns `silent` if that ends the association.
     mutating func tick(at now: UInt64) -> AssociationEnd? {

@@ -72,7 +72,7 @@ struct SendQueue<Sender: Equatable & Sendable> {
             let before = chunk.count
             record.write(to: &chunk)
             chunk.append(contentsOf: payload)
-            return noteSmall(chunk.count - before)
+            return recordSmall(chunk.count - before)
         }
         var head: [UInt8] = []
         record.write(to: &head)
@@ -89,7 +89,7 @@ struct SendQueue<Sender: Equatable & Sendable> {
         }
     }
 
-    private mutating func noteSmall(_ count: Int) {
+    private mutating func recordSmall(_ count: Int) {
         smallBytesAppended += count
         guard chunk.count >= WireLimit.pieceBytes else { return }
         chunks.append(chunk)
@@ -128,7 +128,7 @@ struct SendQueue<Sender: Equatable & Sendable> {
     }
 
     /// Returns false if no message waits for this receipt.
-    mutating func noteReceipt(of stream: UInt64) -> Bool {
+    mutating func recordReceipt(of stream: UInt64) -> Bool {
         let lane = lanes.firstIndex { $0.large.number == stream && $0.sentBytes == $0.large.sizeBytes }
         if let lane { advance(lane) }
         return lane != nil
@@ -157,6 +157,6 @@ struct SendQueue<Sender: Equatable & Sendable> {
         laneBytes -= item.sizeBytes
         chunk.append(contentsOf: item.head)
         chunk.append(contentsOf: item.payload)
-        noteSmall(item.sizeBytes)
+        recordSmall(item.sizeBytes)
     }
 }

@@ -55,7 +55,7 @@ struct ClientDialogue: ~Copyable {
     /// Runs one command per line. The caller then closes the connection, which discards an open transaction.
     mutating func runScript(_ nextLine: () throws(CommandFailure) -> TextLine?) throws(CommandFailure) -> ExitCode {
         var code = ExitCode.success
-        func note(_ new: ExitCode) { if code != .unknownOutcome, new != .success { code = new } }
+        func record(_ new: ExitCode) { if code != .unknownOutcome, new != .success { code = new } }
         while let line = try nextLine() {
             let words = try? CommandWords.split(line.bytes)
             if words?.isEmpty == true { continue }
@@ -64,14 +64,14 @@ struct ClientDialogue: ~Copyable {
                 let outcome = try run(words)
                 // Stop here: without output, the replies to further commands would be lost.
                 guard outcome.isShown else { return .ioError }
-                note(outcome.code)
+                record(outcome.code)
                 if outcome.code != .success, [.multi, .watch].contains(CommandName(words[0][...])) {
                     let fault = "line \(line.number) has failed. Its transaction is not applied"
                     throw CommandFailure(code: code, message: "\(fault), and no later line was sent")
                 }
                 continue
             }
-            note(.errorReply)
+            record(.errorReply)
             let fault = "line \(line.number): \(objection ?? "a quote does not close: \(line.text.excerpt)")"
             guard !isInTransaction, !Self.beginsTransaction(line) else {
                 let outcome = "Its transaction is not applied, and no later line was sent"
@@ -80,7 +80,7 @@ struct ClientDialogue: ~Copyable {
             StandardStreams.writeError("conclave: \(fault)\n")
         }
         guard isInTransaction else { return code }
-        note(.errorReply)
+        record(.errorReply)
         throw CommandFailure(code: code, message: "the last transaction is not applied: end it with EXEC")
     }
 

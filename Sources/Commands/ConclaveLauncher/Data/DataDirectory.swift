@@ -59,7 +59,7 @@ package final class DataDirectory {
     var isFounded: Bool { manifest.isFounded == true }
 
     /// Records that the cluster has had a leader. From now on, an empty server directory means lost data.
-    func noteFounding() throws(CommandFailure) {
+    func recordFounding() throws(CommandFailure) {
         manifest.isFounded = true
         try Self.write(manifest, path)
     }

@@ -53,7 +53,7 @@ final class LauncherOutput: Sendable {
         do throws(Errno) {
             while written < bytes.count { written += try descriptor.write(bytes[written...]) }
         } catch {
-            StandardStreams.noteOutputFault(error)
+            StandardStreams.recordOutputFault(error)
             if error == .brokenPipe { onClose() }
         }
         if written > 0 { isCut.withLock { $0 = written < bytes.count } }

@@ -34,10 +34,10 @@ struct DataWatch {
     }
 
     /// Call it with each event, before the launcher handles it.
-    mutating func note(_ event: LauncherEvent, _ plan: ClusterPlan) -> [Announcement] {
+    mutating func record(_ event: LauncherEvent, _ plan: ClusterPlan) -> [Announcement] {
         switch event {
         case .begin:
-            return noteEmpty(plan.servers.filter { directory.serversWithoutData.contains(Int($0.id.rawValue)) })
+            return recordEmpty(plan.servers.filter { directory.serversWithoutData.contains(Int($0.id.rawValue)) })
         case .wrote(let id, let line): return heard(line, from: id, plan) + advise(plan)
         case .membershipChanged(.remove, let id, nil):
             // The launcher empties the directory itself.
@@ -72,7 +72,7 @@ struct DataWatch {
             plan.servers[index].joins = contact.clientPort
         }
         // Running servers notice the loss of their files only at their next write.
-        let news = noteEmpty(plan.servers.filter { Self.hasNoLog($0.directory) })
+        let news = recordEmpty(plan.servers.filter { Self.hasNoLog($0.directory) })
         do throws(CommandFailure) { try makeDataDirectory(server.directory) } catch {
             return news + [.error(error.message)]
         }
@@ -86,7 +86,7 @@ struct DataWatch {
         !ServerDirectory.dataFiles(in: directory).contains { $0 == "IDENTITY" || $0.hasPrefix("segment-") }
     }
 
-    private mutating func noteEmpty(_ servers: [ServerPlan]) -> [Announcement] {
+    private mutating func recordEmpty(_ servers: [ServerPlan]) -> [Announcement] {
         let new = servers.filter { !lost.contains($0.id) }
         lost.formUnion(new.map(\.id))
         return new.map {

@@ -32,7 +32,7 @@ extension ActorWorkload {
     private func play(_ plan: FaultPlan, _ runState: RunState, _ options: RaftRunOptions) throws -> RaftRunReport {
         let simulation = runState.simulation
         let servers = try SimulatedActorCluster(simulation, servers: options.nodes, options: configure) { cluster in
-            cluster.system.onLog { runState.note($0.text) }
+            cluster.system.onLog { runState.record($0.text) }
             return try setUp(cluster, in: runState.process(on: cluster.id))
         }
         defer {
@@ -134,7 +134,7 @@ private final class ActorLoad<Workload: ActorWorkload>: RunLoad, @unchecked Send
     }
 
     func probe() async {
-        runState.note("everything works")
+        runState.record("everything works")
         deployment.servers.story.tell("everything works")
         deployment.servers.compareReplicas()
         await workload.probe(deployment)

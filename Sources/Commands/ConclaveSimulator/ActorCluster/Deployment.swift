@@ -31,8 +31,8 @@ final class Deployment<Program: Sendable>: @unchecked Sendable {
         founderCount = servers.servers.count
         random = runState.simulation.makeRandom()
         servers.onCrash { [runState] server in
-            runState.note("the process of \(server) ends")
-            runState.noteCrash(of: server)
+            runState.record("the process of \(server) ends")
+            runState.recordCrash(of: server)
         }
     }
 
@@ -42,7 +42,7 @@ final class Deployment<Program: Sendable>: @unchecked Sendable {
     /// Handles its own faults, and passes the others to the cluster.
     @discardableResult
     func inject(_ fault: Fault) -> FaultOutcome {
-        runState.note("fault: \(fault)")
+        runState.record("fault: \(fault)")
         history.append(FaultPlan.Step(time: runState.simulation.time, fault: fault))
         wrongClocks = wrongClocks.filter(members.contains)
         func on(_ place: NodeID, _ body: (NodeID) -> FaultOutcome) -> FaultOutcome {
@@ -64,7 +64,7 @@ final class Deployment<Program: Sendable>: @unchecked Sendable {
         case .pause(let place, let duration), .busyWorkers(let place, let duration):
             // With busy workers, an actor that is killed handles no more messages, but ends only when it gets a worker.
             if let server = servers.member(in: place), servers.machine(of: server).isUp {
-                runState.notePause(of: server, for: duration)
+                runState.recordPause(of: server, for: duration)
             }
         case .wipe(let place), .loseWrites(let place), .oldCopy(let place), .rotSnapshot(let place),
             .misdirectWrite(let place), .replace(let place):
@@ -73,7 +73,7 @@ final class Deployment<Program: Sendable>: @unchecked Sendable {
         default: break
         }
         let (outcome, text) = servers.face(fault)
-        if let text { runState.note(text) }
+        if let text { runState.record(text) }
         if fault == .repair || fault == .check { restartAll() }
         return outcome
     }
@@ -112,7 +112,7 @@ final class Deployment<Program: Sendable>: @unchecked Sendable {
     /// Ends the server's process, unless it has this build. After a graceful stop, the next repair restarts it.
     private func install(_ build: Build, on server: NodeID, isGraceful: Bool) {
         guard runState.build(of: server) != build else { return }
-        runState.note("install the \(build) build on \(server)")
+        runState.record("install the \(build) build on \(server)")
         runState.setBuild(build, of: server)
         guard !isGraceful else {
             _ = stop(server)
@@ -136,8 +136,8 @@ final class Deployment<Program: Sendable>: @unchecked Sendable {
     private func setClockShift(of server: NodeID, seconds: Int) {
         guard seconds != 0 || wrongClocks.contains(server) else { return }
         if !wrongClocks.contains(server) { wrongClocks.append(server) }
-        runState.note("the clock of \(server) is off by \(seconds) s")
-        runState.noteWrongClock()
+        runState.record("the clock of \(server) is off by \(seconds) s")
+        runState.recordWrongClock()
         servers.setClockShift(of: server, seconds: seconds)
     }
 

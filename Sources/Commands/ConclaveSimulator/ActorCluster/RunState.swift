@@ -26,7 +26,7 @@ final class RunState: Sendable {
         var notes: ArraySlice<(time: Duration, text: String)> = []
     }
 
-    private static let noteLimit = 2_000
+    private static let recordLimit = 2_000
     /// The time that a resumed process gets to notice that its lease has ended.
     private static let wakingTime = Duration.milliseconds(20)
 
@@ -50,7 +50,7 @@ final class RunState: Sendable {
         return isRunning(process) && end.map { simulation.time > $0 + Self.wakingTime } ?? true
     }
 
-    func noteCrash(of server: NodeID) {
+    func recordCrash(of server: NodeID) {
         state.withLock { state in
             state.lives[server, default: 0] += 1
             state.pausedUntil[server] = nil
@@ -58,7 +58,7 @@ final class RunState: Sendable {
         }
     }
 
-    func notePause(of server: NodeID, for duration: Duration) {
+    func recordPause(of server: NodeID, for duration: Duration) {
         state.withLock { [end = simulation.time + duration] in
             $0.pausedUntil[server] = max(end, $0.pausedUntil[server] ?? end)
         }
@@ -75,7 +75,7 @@ final class RunState: Sendable {
 
     // MARK: Clocks
 
-    func noteWrongClock() { state.withLock { $0.hasWrongClocks = true } }
+    func recordWrongClock() { state.withLock { $0.hasWrongClocks = true } }
 
     /// How far the cluster's time may differ from the true time. Zero until a time of day is wrong.
     var clockTolerance: Duration { state.withLock { $0.hasWrongClocks } ? WorkloadSetting.allowedLead : .zero }
@@ -128,10 +128,10 @@ final class RunState: Sendable {
     /// Fails the run if `body` throws.
     func check(_ body: () throws(Violation) -> Void) { do { try body() } catch { fail(error.checker, error.finding) } }
 
-    func note(_ text: String) {
+    func record(_ text: String) {
         state.withLock { [now = simulation.time] state in
             state.notes.append((now, text))
-            if state.notes.count > Self.noteLimit { state.notes.removeFirst() }
+            if state.notes.count > Self.recordLimit { state.notes.removeFirst() }
         }
     }
 

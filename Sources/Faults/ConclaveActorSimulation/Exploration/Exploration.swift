@@ -102,7 +102,7 @@ struct Exploration {
         schedule.lockHolders = lockHolders
         let outcome = run(seed: seed, batch: strategy.messagesPerBatch, schedule)
         if seed == 0 { length = (outcome.steps, outcome.sendPoints) }
-        if outcome.stuckStep != nil { noteStuckRun(outcome.lockHolder) }
+        if outcome.stuckStep != nil { recordStuckRun(outcome.lockHolder) }
         if outcome.stuckStep != nil || outcome.hasSkippedInterruption { return false }
         guard let failure = outcome.failure else {
             for suspect in outcome.suspects where examinations[suspect.code, default: 0] < Self.examinationLimit {
@@ -200,7 +200,7 @@ struct Exploration {
         throw ExplorationFailure(seed: seed, cause: cause, runs: runs, story: told, replay: nil)
     }
 
-    private mutating func noteStuckRun(_ holder: Participant?) {
+    private mutating func recordStuckRun(_ holder: Participant?) {
         stuckCount += 1
         if let holder {
             lockHolders.insert(holder.key)

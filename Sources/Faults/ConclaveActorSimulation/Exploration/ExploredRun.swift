@@ -128,11 +128,11 @@ final class ExploredRun {
         return lateness - testWait.latenessAtStart
     }
 
-    func noteMessage(from sender: Int?, to receiver: Int?, at time: UInt64, step: Int) {
-        if isUser(sender) || isUser(receiver) { noteMoment(at: time, step: step, isTurn: false) }
+    func recordMessage(from sender: Int?, to receiver: Int?, at time: UInt64, step: Int) {
+        if isUser(sender) || isUser(receiver) { recordMoment(at: time, step: step, isTurn: false) }
     }
 
-    func noteMoment(at time: UInt64, step: Int, isTurn: Bool) {
+    func recordMoment(at time: UInt64, step: Int, isTurn: Bool) {
         guard lastFaultStep == nil, userMoments.count < Self.userMomentLimit else { return }
         if isTurn, time == userMoments.last?.time { userMoments.removeLast() }
         if time > userMoments.last?.time ?? 0 { userMoments.append(Moment(time: time, step: step, isTurn: isTurn)) }

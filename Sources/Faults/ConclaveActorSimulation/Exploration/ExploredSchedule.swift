@@ -140,7 +140,7 @@ struct ExploredSchedule {
     }
 
     /// Returns true if the actor has not been ready before.
-    mutating func noteReady(_ actor: ActorInfo) -> Bool {
+    mutating func recordReady(_ actor: ActorInfo) -> Bool {
         let number = participants.number(of: actor)
         addNewParticipants()
         return !exchange(&progress[number].hasBeenReady, with: true)

@@ -7,14 +7,14 @@ extension SimulatedWorld {
         switch effect {
         case .willSend(let message, let target):
             offerInterruption()
-            noteSend(of: message, to: target)
+            recordSend(of: message, to: target)
         case .willSendToChannel(let value):
             offerInterruption()
             addEvent { "sends to a channel: " + messageText(value) }
         case .shares: offerInterruption()
-        case .waitIsCancelled: noteCancelledWait(of: source())
+        case .waitIsCancelled: recordCancelledWait(of: source())
         case .receivesTimer(let message):
-            noteMessage(from: nil, to: source())
+            recordMessage(from: nil, to: source())
             addEvent(isRoutine: true) { "gets from its timer: " + messageText(message) }
         case .asks(let id):
             let asker = source()
@@ -28,13 +28,13 @@ extension SimulatedWorld {
             offerInterruption()
             let sender = source()
             let ask = endAsk(id, isTimeout: false)
-            noteMessage(from: sender, to: ask?.asker)
+            recordMessage(from: sender, to: ask?.asker)
             // A cluster only passes the reply on, so the story has it from the actor that was asked.
             let role = locked { state in sender.flatMap { state.explored?.schedule.participants.all[$0].role } }
             let replier = role == .cluster ? ask?.asked ?? sender : sender
             guard ask?.isOfCluster != true else { return }
             addToStory(from: replier, to: ask?.asker, key: ask?.key) { "reply " + messageText(value) }
-        case .askFailed(let error, let promise, let asked): noteFailure(of: promise, error, asked: asked)
+        case .askFailed(let error, let promise, let asked): recordFailure(of: promise, error, asked: asked)
         case .findsAskOver(let id):
             locked { state in
                 if state.explored?.unansweredAsk?.id == id { state.explored?.unansweredAsk = nil }
@@ -43,7 +43,7 @@ extension SimulatedWorld {
         }
     }
 
-    private func noteSend(of message: Any, to target: ActorInfo) {
+    private func recordSend(of message: Any, to target: ActorInfo) {
         // Every run numbers the same actors here, so that their keys do not depend on the story.
         let sender = source()
         let (receiver, ask, isNeeded) = locked { state -> (Int?, ObjectIdentifier?, Bool) in
@@ -52,7 +52,7 @@ extension SimulatedWorld {
             let ask = run.unsentAsks.isEmpty ? nil : sender.flatMap { run.unsentAsks.removeValue(forKey: $0) }
             if let ask { run.asks[ask]?.asked = receiver }
             guard run.isUser(sender) || run.isUser(receiver) else { return (receiver, ask, false) }
-            run.noteMoment(at: state.clock, step: state.stepCount, isTurn: false)
+            run.recordMoment(at: state.clock, step: state.stepCount, isTurn: false)
             return (receiver, ask, state.recordsStory)
         }
         guard isNeeded else { return }
@@ -68,11 +68,11 @@ extension SimulatedWorld {
         if let key, let receiver { locked { $0.beginCall(to: key, of: receiver, isAsk: ask != nil) } }
     }
 
-    private func noteFailure(of promise: AnyObject, _ error: any Error, asked: ActorInfo) {
+    private func recordFailure(of promise: AnyObject, _ error: any Error, asked: ActorInfo) {
         let id = ObjectIdentifier(promise)
         let ask = endAsk(id, isTimeout: error.isAskTimeout)
         let asker = ask?.asker
-        if error is CancellationError { noteCancelledWait(of: asker) }
+        if error is CancellationError { recordCancelledWait(of: asker) }
         let target = locked { $0.explored?.schedule.participants.number(of: asked) }
         addToStory(from: target, to: asker, key: ask?.key) { "the ask fails: \(error)" }
         guard asker == Participants.test, let target, let start = ask?.start else { return }
@@ -83,7 +83,7 @@ extension SimulatedWorld {
 
     /// Fails the run if an actor has failed that should not.
     func observe(_ event: SystemEvent, on machine: String) {
-        func note(_ path: String, _ text: @autoclosure () -> String) {
+        func record(_ path: String, _ text: @autoclosure () -> String) {
             guard let participant = locked({ $0.explored?.schedule.participants.number(at: path, on: machine) }),
                 locked({ $0.recordsStory && $0.belongsToUser(participant) })
             else { return }
@@ -92,11 +92,11 @@ extension SimulatedWorld {
         }
         switch event {
         case .actorFailed(let path, let error):
-            note(path, "fails: \(error)")
+            record(path, "fails: \(error)")
             checkFailure(error, of: path, on: machine)
-        case .actorStopped(let path, let reason): note(path, "ends: \(reason)")
-        case .actorRestarted(let path, _): note(path, "restarts")
-        case .deadLetter(let letter): note(letter.recipient, "loses a message: \(letter.reason)")
+        case .actorStopped(let path, let reason): record(path, "ends: \(reason)")
+        case .actorRestarted(let path, _): record(path, "restarts")
+        case .deadLetter(let letter): record(letter.recipient, "loses a message: \(letter.reason)")
         default: break
         }
     }
@@ -118,7 +118,7 @@ extension SimulatedWorld {
     }
 
     /// Fails the run because a condition of `always` is false after a step of `participant`.
-    func noteViolation(_ complaint: String, after participant: Int?) {
+    func recordViolation(_ complaint: String, after participant: Int?) {
         locked { state in
             if state.recordsStory, let participant, state.belongsToUser(participant) {
                 state.addToStory(.event(of: participant), "has run, and the condition is now false")
@@ -131,7 +131,7 @@ extension SimulatedWorld {
         }
     }
 
-    /// Notes for the story that the test reads the actor's state. Returns false if it is not safe to read.
+    /// Records for the story that the test reads the actor's state. Returns false if it is not safe to read.
     func willInspect(_ path: @autoclosure () -> String) -> Bool {
         locked { state in
             guard let run = state.explored else { return true }
@@ -154,8 +154,8 @@ extension SimulatedWorld {
         }
     }
 
-    private func noteMessage(from sender: Int?, to receiver: Int?) {
-        locked { $0.explored?.noteMessage(from: sender, to: receiver, at: $0.clock, step: $0.stepCount) }
+    private func recordMessage(from sender: Int?, to receiver: Int?) {
+        locked { $0.explored?.recordMessage(from: sender, to: receiver, at: $0.clock, step: $0.stepCount) }
     }
 
     private func endAsk(_ id: ObjectIdentifier, isTimeout: Bool) -> ExploredRun.Ask? {

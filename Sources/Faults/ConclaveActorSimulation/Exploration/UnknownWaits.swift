@@ -44,10 +44,10 @@ struct HandlerWatch: Instrument {
         examined = world.locked { $0.explored?.waits.examined }
     }
 
-    func handlerBegins(in actor: ActorInfo, mark: UInt64?) { note(actor, isInHandler: true) }
+    func handlerBegins(in actor: ActorInfo, mark: UInt64?) { record(actor, isInHandler: true) }
 
     func handlerEnded(in actor: ActorInfo, error: (any Error)?) {
-        note(actor, isInHandler: false)
+        record(actor, isInHandler: false)
         guard Task.isCancelled,
             let participant = world.locked({ $0.explored?.schedule.participants.number(of: actor) }),
             world.locked({ $0.belongsToUser(participant) })
@@ -55,7 +55,7 @@ struct HandlerWatch: Instrument {
         world.suspect(participant, "the handler of \(actor.path)", code: actor.behaviorName, path: actor.path)
     }
 
-    private func note(_ actor: ActorInfo, isInHandler: Bool) {
+    private func record(_ actor: ActorInfo, isInHandler: Bool) {
         guard let examined else { return }
         world.locked { state in
             guard let run = state.explored, run.schedule.participants.number(of: actor) == examined else { return }
@@ -71,13 +71,13 @@ extension SimulatedWorld {
     private static let stepsToEnd = 200
 
     /// Called in the task of an attempt that has returned or thrown.
-    package func noteEnd(ofAttempt key: String, kind: String) {
+    package func recordEnd(ofAttempt key: String, kind: String) {
         guard Task.isCancelled, let worker = source() else { return }
         suspect(worker, "an attempt of the job \(kind)", code: "job " + kind, path: "\(kind)/\(key)")
     }
 
     /// A cancellation has ended a wait of the simulation.
-    func noteCancelledWait(of participant: Int?) {
+    func recordCancelledWait(of participant: Int?) {
         locked { state in
             guard let participant, let run = state.explored else { return }
             run.waits.cleared.insert(run.schedule.participants.owner(of: participant))

@@ -35,7 +35,7 @@ struct RepeatedAttempts: Sendable {
     /// Places in `attempts`.
     private var running: [ToldAttempt: Int] = [:]
 
-    mutating func note(_ step: ToldAttempt.Step, of told: ToldAttempt, _ line: Story.Line) {
+    mutating func record(_ step: ToldAttempt.Step, of told: ToldAttempt, _ line: Story.Line) {
         switch step {
         case .begin(let input):
             running[told] = attempts.count

@@ -16,14 +16,14 @@ extension SimulatedWorld {
     }
 
     /// Called before the handler of a durable actor. Returns whether the story needs its turn.
-    package func noteTurn() -> Bool {
+    package func recordTurn() -> Bool {
         locked { state in
-            state.explored?.noteMoment(at: state.clock, step: state.stepCount, isTurn: true)
+            state.explored?.recordMoment(at: state.clock, step: state.stepCount, isTurn: true)
             return state.recordsStory
         }
     }
 
-    /// Adds a turn that `noteTurn` has asked for, even if its handler has failed the run.
+    /// Adds a turn that `recordTurn` has asked for, even if its handler has failed the run.
     package func tell(_ turn: ToldTurn) {
         locked { $0.explored?.story?.add(turn, on: $0.runningMachine, at: $0.storyTime) }
     }
@@ -62,7 +62,7 @@ extension SimulatedWorld {
 
     /// Call this when a graceful stop begins, and again before the process ends.
     package func tellGracefulStop(of machine: SimulatedMachine, hasEnded: Bool) {
-        locked { $0.noteGracefulStop(of: machine.number, hasEnded: hasEnded) }
+        locked { $0.recordGracefulStop(of: machine.number, hasEnded: hasEnded) }
     }
 }
 

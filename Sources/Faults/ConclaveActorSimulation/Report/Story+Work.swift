@@ -89,7 +89,7 @@ extension Story {
         line.kind = .work(of: name.printable(limitBytes: Self.nameLimitBytes))
         line.keys = starter.map { [$0] } ?? []
         work.starters[worker] = starter
-        work.attempts.note(step, of: attempt, line.shortened)
+        work.attempts.record(step, of: attempt, line.shortened)
         if isShown { add(line) }
     }
 

@@ -49,6 +49,6 @@ extension Simulation {
         let machines = allMachines
         let before = machines.map { world.now(on: $0.number) }
         world.passTime(to: moment)
-        for (machine, time) in zip(machines, before) { machine.noteSkip(of: world.now(on: machine.number) - time) }
+        for (machine, time) in zip(machines, before) { machine.recordSkip(of: world.now(on: machine.number) - time) }
     }
 }

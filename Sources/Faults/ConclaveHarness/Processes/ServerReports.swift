@@ -58,7 +58,7 @@ struct ServerReports {
         var standing: String?
     }
 
-    /// Takes note of a report at the end of the line. Text may precede it, because the program's buffered output can
+    /// Records a report at the end of the line. Text may precede it, because the program's buffered output can
     /// end in the middle of a line.
     /// - Returns: the line for people, with the report as a sentence.
     mutating func read(_ line: String) -> String {

@@ -59,7 +59,7 @@ public enum HistoryFile<Model: RecordableModel> {
                 guard model == Model.modelName.trimmed.folded else {
                     throw line.error("the history has the model \(model.excerpt), not \(Model.modelName)")
                 }
-                try line.noteExtras(&notes)
+                try line.recordExtras(&notes)
                 isHeaderRead = true
             } else if line.isHeader {
                 throw line.error("a second header; parse each section on its own")

@@ -30,7 +30,7 @@ struct HistoryLine {
         try parser.finish()
     }
 
-    /// Finds a field whose name is long, or has spaces or escapes. Notes any other name.
+    /// Finds a field whose name is long, or has spaces or escapes. Records any other name.
     private mutating func unusualField(named name: String) -> Field? {
         let plain = name.trimmed.folded
         let field = plain == Field.version.rawValue ? .version : Self.fields[plain.utf8]
@@ -50,8 +50,8 @@ struct HistoryLine {
         return try string(.model).trimmed.folded
     }
 
-    /// Notes the fields of a header that have no meaning.
-    func noteExtras(_ notes: inout HistoryNotes) throws(TextError) {
+    /// Records the fields of a header that have no meaning.
+    func recordExtras(_ notes: inout HistoryNotes) throws(TextError) {
         guard call == nil else { throw error("a header and an operation share this line; give each its own") }
         try notes.add(extras, absent: nil, isComplete: false, line: line)
     }

@@ -21,7 +21,7 @@ struct HistoryNotes {
     private var harmless: [String] = []
     private var remarks: [(text: String, firstLine: Int, count: Int)] = []
 
-    /// Notes the unknown fields of a line.
+    /// Records the unknown fields of a line.
     /// - Parameters:
     ///   - extras: their names.
     ///   - absent: a field that the line leaves out, although its value matters.

@@ -69,7 +69,7 @@ final class CommittedStates: @unchecked Sendable {
     private var shownIndex = LogIndex.zero
 
     /// Call this when a replica has started, changed or ended.
-    func noteChange() {
+    func recordChange() {
         lock.withLock { _ in
             revision += 1
             latest = nil

@@ -44,7 +44,7 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
         var common = ActorClusterOptions(directory: "", isNewCluster: false)
         options(&common)
         world = try ActorWorld(simulation, common, setUp) { [states] in
-            states.noteChange()
+            states.recordChange()
         }
         let ids = world.site.withRecord { $0.found(servers: count) }
         let records = ids.map { MemberRecord($0, peerAddress: simulatedAddress(of: $0)) }
@@ -191,14 +191,14 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
 
     /// Discards all traffic from one server to another until ``heal()``.
     public func cut(from: NodeID, to: NodeID) {
-        site.simulation.world.noteFault("nothing from server-\(from.rawValue) reaches server-\(to.rawValue)")
+        site.simulation.world.recordFault("nothing from server-\(from.rawValue) reaches server-\(to.rawValue)")
         for network in world.networks { network.cut(from: from, to: to) }
     }
 
     /// Discards all traffic between these servers and all others until ``heal()``.
     public func partition(_ side: Set<NodeID>) {
         let names = side.sorted().map { "server-\($0.rawValue)" }.joined(separator: ", ")
-        site.simulation.world.noteFault("a partition cuts off \(names)")
+        site.simulation.world.recordFault("a partition cuts off \(names)")
         for inside in side.sorted() {
             for outside in servers where !side.contains(outside) {
                 for network in world.networks { network.cut(from: inside, to: outside) }
@@ -222,7 +222,7 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
 
     /// Repairs all links.
     public func heal() {
-        site.simulation.world.noteFault("the network heals")
+        site.simulation.world.recordFault("the network heals")
         for network in world.networks { network.healLinks() }
     }
 }

@@ -6,7 +6,7 @@ struct StoryWitness: DurableWitness {
     let world: SimulatedWorld
 
     func turnBegins(_ message: Any, state: Any) -> ((WitnessedTurn) -> Void)? {
-        guard world.noteTurn() else { return nil }
+        guard world.recordTurn() else { return nil }
         let message = messageText(message)
         let before = StateText(state)
         return { tell($0, message: message, before: before) }
@@ -15,7 +15,7 @@ struct StoryWitness: DurableWitness {
     func turnIsCommitted(input: String) { world.confirmTurn(input: input) }
 
     func turnCannotBegin(_ turn: WitnessedTurn) {
-        guard world.noteTurn() else { return }
+        guard world.recordTurn() else { return }
         let message = turn.origin == .caller ? "a message" : "a stored message"
         // A line has no space for the advice before the cause.
         let cause = turn.failure?.split(separator: "Cause: ", maxSplits: 1).last ?? ""
@@ -50,7 +50,7 @@ struct StoryWitness: DurableWitness {
                 case .failure(let error): "\(end): throws \(error)"
                 }
             }
-            if !beginsCancelled { world.noteEnd(ofAttempt: attempt.key, kind: kind) }
+            if !beginsCancelled { world.recordEnd(ofAttempt: attempt.key, kind: kind) }
         }
     }
 

@@ -55,7 +55,7 @@ package struct DurabilityChecker: Sendable {
         }
 
         /// Returns the previous commit index, and the term that is durable at the persisted index.
-        mutating func note(_ core: some ObservedCore) -> (commit: LogIndex, durable: Term?) {
+        mutating func record(_ core: some ObservedCore) -> (commit: LogIndex, durable: Term?) {
             defer { commit = core.commitIndex }
             last = core.lastIndex
             if lost != nil, !core.isQuarantined { lost = nil }
@@ -108,7 +108,7 @@ package struct DurabilityChecker: Sendable {
     package mutating func didWrite(_ server: NodeID) -> Bool { disks[server]?.sync() ?? false }
 
     package mutating func look(at core: some ObservedCore) -> String? {
-        let (before, durable) = disks[core.id, default: ServerDisk()].note(core)
+        let (before, durable) = disks[core.id, default: ServerDisk()].record(core)
         if core.persistedIndex > core.snapshotIndex, let term = core.term(at: core.persistedIndex), durable != term {
             return
                 "persisted index: server \(core.id) counts \(core.persistedIndex) of \(term) as durable, but it is not"

@@ -270,13 +270,13 @@ extension SimulatedCluster {
 
     /// Discards all traffic from one node to another.
     public func cut(from: NodeID, to: NodeID) {
-        site.simulation.world.noteFault("nothing from node-\(from.rawValue) reaches node-\(to.rawValue)")
+        site.simulation.world.recordFault("nothing from node-\(from.rawValue) reaches node-\(to.rawValue)")
         site.network.cut(from: from, to: to)
     }
 
     /// Discards all traffic to and from a node.
     public func isolate(_ node: NodeID) {
-        site.simulation.world.noteFault("a partition cuts off node-\(node.rawValue)")
+        site.simulation.world.recordFault("a partition cuts off node-\(node.rawValue)")
         for other in nodes where other != node {
             site.network.cut(from: node, to: other)
             site.network.cut(from: other, to: node)
@@ -294,7 +294,7 @@ extension SimulatedCluster {
 
     /// Repairs all links.
     public func heal() {
-        site.simulation.world.noteFault("the network heals")
+        site.simulation.world.recordFault("the network heals")
         site.network.healLinks()
     }
 

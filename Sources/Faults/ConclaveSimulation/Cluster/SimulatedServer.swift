@@ -154,8 +154,8 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
             if hasPeers, case .roleChanged(.leader, let term) = event {
                 simulation?.world.tellElection(of: name, term: term.rawValue)
             }
-            site?.story.note(event, of: id)
-            simulation?.world.noteDetail("\(id) \(event.traceText)")
+            site?.story.record(event, of: id)
+            simulation?.world.recordDetail("\(id) \(event.traceText)")
             tell(event)
         }
         return configuration
@@ -185,7 +185,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
             return true
         }
         guard isLast else { return }
-        site.simulation.world.noteDetail("\(id) ended: \(reason)")
+        site.simulation.world.recordDetail("\(id) ended: \(reason)")
         launchLater(start: start)
     }
 
@@ -204,7 +204,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         do { try restart() } catch {
             switch error {
             case LogError.io, LogError.diskFull, LogError.failed:
-                site.simulation.world.noteDetail("\(id) does not start: \(error)")
+                site.simulation.world.recordDetail("\(id) does not start: \(error)")
                 let start = state.withLock { state in
                     state.hasFailed = true
                     return state.starts

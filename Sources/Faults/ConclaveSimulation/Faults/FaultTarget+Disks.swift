@@ -48,7 +48,7 @@ extension FaultTarget {
             && allows(operatorsAllowLoss(of: id), else: "a repair or a change of members may be under way")
     }
 
-    func noteLoss(of id: NodeID) { site.withRecord { _ = $0.losses.insert(id) } }
+    func recordLoss(of id: NodeID) { site.withRecord { _ = $0.losses.insert(id) } }
 
     /// Unknown operators may be changing the members.
     func operatorsAllowLoss(of id: NodeID) -> Bool { hasStableVoters }
@@ -102,7 +102,7 @@ extension FaultTarget {
                 !host.mayForgetPeers(after, since: before)
             else { continue }
             countFault()
-            noteLoss(of: id)
+            recordLoss(of: id)
             host.disk.flipBit(of: file, byte: byte, bit: bit)
             simulation.note("\(id) has a wrong bit: \(after.corruptions.first.map { "\($0)" } ?? "")")
             return restarts + " with a damaged log"

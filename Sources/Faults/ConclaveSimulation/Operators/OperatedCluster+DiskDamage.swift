@@ -24,7 +24,7 @@ extension OperatedCluster {
                 if after.lost == nil || host.mayForgetPeers(after, since: before) { continue }
             }
             countFault()
-            noteLoss(of: id)
+            recordLoss(of: id)
             site.withRecord {
                 $0.misdirections += 1
                 if after == nil { $0.mustRefuseToStart.insert(id) }
@@ -84,7 +84,7 @@ extension OperatedCluster {
         if let difference = after?.unreportedDifference(from: before) {
             return simulation.fail("recovery: server \(id) \(difference); its snapshot is damaged at byte \(byte)")
         }
-        noteLoss(of: id)
+        recordLoss(of: id)
         site.withRecord {
             $0.rottenSnapshots += 1
             if after == nil { $0.mustRefuseToStart.insert(id) }

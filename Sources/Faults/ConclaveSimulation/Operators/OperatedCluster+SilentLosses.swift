@@ -48,7 +48,7 @@ extension OperatedCluster {
             let leader = leader(from: before.hardState.term), leader.id != id
         else { return }
         countFault()
-        noteLoss(of: id)
+        recordLoss(of: id)
         site.withRecord { _ = $0.unawareOfLoss.insert(id) }
         host.restore(disk)
         site.watch.forgot(id, talkingOnlyTo: leader.id)

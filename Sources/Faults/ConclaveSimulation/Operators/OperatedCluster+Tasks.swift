@@ -135,7 +135,7 @@ extension OperatedCluster {
     private func takePlaces(_ newcomers: [NodeID], _ old: [NodeID]) {
         for (newcomer, old) in zip(newcomers, old) {
             retire(old)
-            if site.withRecord({ $0.losses.contains(old) }) { noteLoss(of: newcomer) }
+            if site.withRecord({ $0.losses.contains(old) }) { recordLoss(of: newcomer) }
             site.withRecord { record in
                 record.places = record.places.map { $0 == old ? newcomer : $0 }
                 record.newcomers.removeAll { $0 == newcomer }

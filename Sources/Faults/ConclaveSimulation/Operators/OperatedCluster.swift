@@ -88,7 +88,7 @@ extension OperatedCluster {
         guard isKnown else { return }
         countFault()
         crash(id, losesPower: true, isFault: false)
-        noteLoss(of: id)
+        recordLoss(of: id)
         host.wipe()
         launch(id)
         addTask(.replace(id, isLost: true))

@@ -236,9 +236,9 @@ final class RaftWatch: Sendable {
         }
     }
 
-    /// Notes the vote or acknowledgement in a message when it leaves the server.
+    /// Records the vote or acknowledgement in a message when it leaves the server.
     func promised(_ message: RaftMessage) {
-        story?.note(message)
+        story?.record(message)
         check { checkers in
             switch message.kind {
             case .voteResponse(granted: true):
@@ -389,7 +389,7 @@ final class WatchedTransport: Transport {
     }
 }
 
-/// Notes whose messages a server accepts.
+/// Records whose messages a server accepts.
 private struct WatchedSink: TransportSink {
     let id: NodeID
     let sink: any TransportSink

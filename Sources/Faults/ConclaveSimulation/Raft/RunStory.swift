@@ -42,7 +42,7 @@ package final class RunStory: Sendable {
         state.withLock { $0.lines.append($0.lines.count < Self.lineLimit ? line : "The rest is left out.") }
     }
 
-    package func note(_ outcome: FaultOutcome, of step: FaultPlan.Step) {
+    package func record(_ outcome: FaultOutcome, of step: FaultPlan.Step) {
         switch outcome {
         case .happened(let text):
             tell("> \(step.fault): \(text)")
@@ -53,11 +53,11 @@ package final class RunStory: Sendable {
         }
     }
 
-    func note(_ event: RaftEvent, of id: NodeID) {
+    func record(_ event: RaftEvent, of id: NodeID) {
         tell(Self.text(of: event, of: id).map { "server-\(id.rawValue) \($0)" })
     }
 
-    func note(_ message: RaftMessage) {
+    func record(_ message: RaftMessage) {
         guard case .voteResponse(granted: true) = message.kind else { return }
         tell("server-\(message.from.rawValue) votes for server-\(message.to.rawValue) in term \(message.term.rawValue)")
     }

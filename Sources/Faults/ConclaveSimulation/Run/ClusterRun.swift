@@ -48,7 +48,7 @@ struct ClusterRun<Cluster: OperatedCluster, Load: RunLoad>: Sendable {
             // The trace names each fault as a scenario file does.
             simulation.note("fault: \(step.fault)")
             tellLogs()
-            story.note(load.inject(step.fault), of: step)
+            story.record(load.inject(step.fault), of: step)
             if step.fault == .check { try await recover() }
         }
         let end = max(options.faultPhase, time)

@@ -119,7 +119,7 @@ final class ClientRequester: Sendable {
     func request(_ message: (ClientRequests.ID, ClientCompletion) -> ClientActor.Message) async throws -> any Sendable {
         // Relaxed: only the uniqueness of the number matters, not the order of other memory accesses.
         let id = lastRequest.add(1, ordering: .relaxed).newValue
-        defer { noteEndOfWait() }
+        defer { recordEndOfWait() }
         return try await withTaskCancellationHandler {
             try await withCheckedThrowingContinuation { continuation in
                 actor.send(message(id, ClientCompletion(continuation)))

@@ -131,7 +131,7 @@ struct ClockComparison {
     private var usable: [Sample] { isMajority(fresh.count) ? fresh : Array(samples.values) }
 
     /// Remembers the time if a majority agrees on it. Call this after each change while `hasMajority`.
-    mutating func noteAgreement(own: Int64) {
+    mutating func recordAgreement(own: Int64) {
         let clocks = usable + [Sample(lowest: own, highest: own)]
         isDisputed = !clocks.contains { clock in
             clocks.count { max($0.lowest, clock.lowest) <= min($0.highest, clock.highest) + Self.tolerance } >= quorum

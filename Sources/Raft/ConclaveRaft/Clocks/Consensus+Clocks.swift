@@ -76,7 +76,7 @@ extension Consensus {
         let isCompared = changed.comparison.hasMajority && !core.configuration.voters.isEmpty
         // A server is not a majority by itself either while it has not followed the voters yet.
         if isCompared, !changed.comparison.peers.isEmpty || core.configuration.voters == [core.id] {
-            changed.comparison.noteAgreement(own: changed.clock.timeOfDay() - changed.clock.monotonic())
+            changed.comparison.recordAgreement(own: changed.clock.timeOfDay() - changed.clock.monotonic())
         }
         changed.clock.set(changed.comparison.bounds, isCompared: isCompared)
         clocks = changed

@@ -143,7 +143,7 @@ struct HarnessReporter: Sendable {
     /// The harness reads all the time, so this blocks only briefly. A write fails only if the harness has ended.
     static func write(_ line: String) { try? FileDescriptor.standardError.writeAll(Array("\(line)\n".utf8)) }
 
-    func note(_ event: RaftEvent) {
+    func record(_ event: RaftEvent) {
         switch event {
         case .roleChanged(.leader, let term): report("leader", term)
         case .roleChanged(.follower, let term): report("follower", term)
@@ -154,7 +154,7 @@ struct HarnessReporter: Sendable {
         }
     }
 
-    func note(_ standing: MemberStanding) {
+    func record(_ standing: MemberStanding) {
         Self.write(#"{"event":"standing","id":\#(id.rawValue),"standing":"\#(standing.rawValue)"}"#)
     }
 

@@ -43,9 +43,9 @@ package struct NodeInternals: Sendable {
 package protocol NodeObserver: Sendable {
     /// Called once, before the node's actors start.
     func opened(_ recovered: Recovered)
-    func note(_ event: RaftEvent)
-    func note(_ event: NetworkEvent)
-    func note(_ standing: MemberStanding)
+    func record(_ event: RaftEvent)
+    func record(_ event: NetworkEvent)
+    func record(_ standing: MemberStanding)
     /// The node has stopped, because one of its actors failed.
     func failed(_ reason: ExitReason)
 }

@@ -39,9 +39,9 @@ final class NodePublisher: NodeObserver {
         events.publish(.leaderChanged(nil, term: status.term))
     }
 
-    func note(_ standing: MemberStanding) { publish(.standingChanged(standing)) }
+    func record(_ standing: MemberStanding) { publish(.standingChanged(standing)) }
 
-    func note(_ event: RaftEvent) {
+    func record(_ event: RaftEvent) {
         if let event = RaftNodeEvent(event) { return publish(event) }
         if case .warning(let text) = event { log(.warning, text) }
         if case .error(let text) = event { log(.error, text) }
@@ -54,7 +54,7 @@ final class NodePublisher: NodeObserver {
         }
     }
 
-    func note(_ event: NetworkEvent) {
+    func record(_ event: NetworkEvent) {
         links.record(event)
         if let peer = event.refusedForIncarnation { publish(.refused(by: peer)) }
         if let peer = event.differsInTiming { publish(.timingDiffers(from: peer)) }

@@ -52,7 +52,7 @@ extension RaftServer {
 /// Waits until `begin` has called its argument. Nil if the task is cancelled first.
 private func firstResult<Value: Sendable>(_ begin: (@escaping @Sendable (Value) -> Void) -> Void) async -> Value? {
     guard !Task.isCancelled else { return nil }
-    defer { noteEndOfWait() }
+    defer { recordEndOfWait() }
     let (values, continuation) = AsyncStream.makeStream(of: Value.self)
     begin { continuation.yield($0) }
     for await value in values { return value }

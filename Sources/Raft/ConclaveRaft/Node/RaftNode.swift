@@ -273,8 +273,8 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
         configuration.own = transport.record(of: options.id, clientAddress: options.internals.clientAddress)
         if options.internals.reportsToHarness {
             let reporter = HarnessReporter(id: options.id)
-            configuration.onEvent = { reporter.note($0) }
-            configuration.onStanding = { reporter.note($0) }
+            configuration.onEvent = { reporter.record($0) }
+            configuration.onStanding = { reporter.record($0) }
         }
         let clock = (machine as? any CommandStamper)?.clock ?? options.internals.clock ?? AgreedClock()
         do {
@@ -343,7 +343,7 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
             system?.serverFailed(wrap($0))
         }
         configuration.onFailure = { [report = base.onFailure] reason in
-            failure.note(reason)
+            failure.record(reason)
             report(reason)
             observer.failed(reason)
             // The exit reason of a supervisor that gives up does not tell the cause.
@@ -351,8 +351,8 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
         }
         let server = try start(&configuration, observer, publisher)
         system.serverStarted()
-        let noteStop: @Sendable () -> Void = { [status = server.status] in publisher.stopped(as: status.stop()) }
-        server.watchConsensus(noteStop)
+        let recordStop: @Sendable () -> Void = { [status = server.status] in publisher.stopped(as: status.stop()) }
+        server.watchConsensus(recordStop)
         ActorHandle(server.node).watch { reason in
             guard !reason.isNormal else { return }
             let cause: any Error = if case .failed(let error) = reason { error } else { AskError.stopped(reason) }
@@ -366,7 +366,7 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
         events = publisher.events
         end = Task(executorPreference: executor) {
             let reason = await server.terminated()
-            noteStop()
+            recordStop()
             publisher.events.finish()
             // The node may have stopped before this task could watch it, because of a failure or a shutdown.
             if let failure = failure.reason { return failure }
@@ -400,11 +400,11 @@ extension RaftServerConfiguration {
         }
         configuration.onEvent = { [onEvent] in
             onEvent($0)
-            observer.note($0)
+            observer.record($0)
         }
         configuration.onStanding = { [onStanding] in
             onStanding($0)
-            observer.note($0)
+            observer.record($0)
         }
         return configuration
     }
@@ -413,7 +413,7 @@ extension RaftServerConfiguration {
 extension NodeInternals {
     /// Returns a function that logs a warning. It also reaches standard error in a program without a log.
     fileprivate func limitWarning(_ publisher: NodePublisher, in system: ActorSystem) -> @Sendable (String) -> Void {
-        if let observer { return { observer.note(RaftEvent.warning($0)) } }
+        if let observer { return { observer.record(RaftEvent.warning($0)) } }
         return { [weak system] in system?.publishAndPrint(publisher.line(.warning, $0)) }
     }
 }
@@ -423,7 +423,7 @@ private final class NodeFailure: Sendable {
 
     var reason: ExitReason? { first.withLock { $0 } }
 
-    func note(_ reason: ExitReason) { first.withLock { if $0 == nil { $0 = reason } } }
+    func record(_ reason: ExitReason) { first.withLock { if $0 == nil { $0 = reason } } }
 }
 
 extension RaftNodeEvent {
@@ -466,7 +466,7 @@ extension RaftTransport {
             links.routes = options.routes
             links.configured = settings.addresses
             links.refusals = options.internals.refusals
-            links.onEvent = { observer.note($0) }
+            links.onEvent = { observer.record($0) }
             // Urgent, so that peers do not wait for thousands of clients.
             return TCPTransport(listeningOn: settings.port.socket, links, events: try system.socketEvents(.urgent))
         }

@@ -42,7 +42,7 @@ package struct RefusalList: Sendable {
     package func entries(at now: UInt64) -> [Entry] { all.reversed().filter { Self.isRecent($0, at: now) } }
 
     /// Ignores failures that are no refusals.
-    package mutating func note(_ failure: LinkFailure, of peer: Peer, at now: UInt64) {
+    package mutating func record(_ failure: LinkFailure, of peer: Peer, at now: UInt64) {
         var entry: Entry
         switch failure {
         case .refused(let refusal): entry = Entry(peer: peer, refusal: refusal, isByPeer: false, lastAt: now)
@@ -62,7 +62,7 @@ package struct RefusalList: Sendable {
 
     /// Removes the entries that a working connection settles. A server that tries TLS or an old secret first is refused
     /// before it has introduced itself, so those of its host go too. A refusal that persists returns within a second.
-    package mutating func noteAccepted(_ peer: Peer) {
+    package mutating func recordAccepted(_ peer: Peer) {
         all.removeAll {
             guard $0.peer.isInbound == peer.isInbound else { return false }
             return $0.peer.id.map { $0 == peer.id } ?? ($0.peer.address == peer.address)
@@ -87,9 +87,9 @@ package final class RefusalLog: Sendable {
         }
     }
 
-    func note(_ failure: LinkFailure, of peer: RefusalList.Peer) {
-        list.withLock { $0.note(failure, of: peer, at: clock.now.nanoseconds) }
+    func record(_ failure: LinkFailure, of peer: RefusalList.Peer) {
+        list.withLock { $0.record(failure, of: peer, at: clock.now.nanoseconds) }
     }
 
-    func noteAccepted(_ peer: RefusalList.Peer) { list.withLock { $0.noteAccepted(peer) } }
+    func recordAccepted(_ peer: RefusalList.Peer) { list.withLock { $0.recordAccepted(peer) } }
 }

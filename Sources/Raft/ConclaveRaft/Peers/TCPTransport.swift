@@ -380,7 +380,7 @@ private struct LinkToPeer: PeerLinkOwner {
         isEncrypted: Bool
     ) {
         census.add(1, to: peer, isEncrypted: isEncrypted)
-        refusals?.noteAccepted(dialled)
+        refusals?.recordAccepted(dialled)
         onLinked(version, local)
         let handshake = Handshake(introduction)
         sink.linkUp(peer, incarnation: handshake.incarnation)
@@ -395,7 +395,7 @@ private struct LinkToPeer: PeerLinkOwner {
     }
 
     func linkFailed(_ failure: LinkFailure, retryIn wait: Duration) {
-        refusals?.note(failure, of: dialled)
+        refusals?.record(failure, of: dialled)
         onEvent(.linkFailed(peer, failure, retryIn: wait))
     }
 
@@ -427,7 +427,7 @@ private struct ConnectionsFromPeers: PeerConnectionOwner {
         if let refusal = own.refusal(of: handshake, expecting: expected) ?? check(handshake) {
             throw refusal
         }
-        refusals?.noteAccepted(caller(handshake.node))
+        refusals?.recordAccepted(caller(handshake.node))
         onPeer(handshake.node, source)
         var peer = AcceptedPeer(peerTimeout: handshake.timing.linkTimeout) { [sink] frame in
             try sink.received(frame, from: handshake.node)
@@ -445,7 +445,7 @@ private struct ConnectionsFromPeers: PeerConnectionOwner {
         if let handshake, case .refusedByPeer(let refusal) = failure {
             failure = .refusedByPeer(sink.interpret(refusal, by: handshake))
         }
-        refusals?.note(failure, of: caller(node))
+        refusals?.record(failure, of: caller(node))
         onEvent(.peerConnectionEnded(node, failure))
     }
 

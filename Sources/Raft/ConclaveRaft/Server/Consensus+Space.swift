@@ -71,7 +71,7 @@ extension Consensus {
         outbox.send(.diskFull(takesDeletions: disk.space == .low && !disk.isReserveExhausted), to: leader)
     }
 
-    mutating func noteFullDisk(of peer: NodeID, takesDeletions: Bool) {
+    mutating func recordFullDisk(of peer: NodeID, takesDeletions: Bool) {
         guard core.configuration.isVoter(peer) else { return }
         space.fullDisks[peer] = (takesDeletions, now + UInt64(options.timing.electionTicks.lowerBound))
     }

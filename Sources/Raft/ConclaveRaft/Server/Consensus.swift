@@ -126,7 +126,7 @@ struct Consensus: Behavior {
         case .attempts(let attempts): for attempt in attempts { begin(attempt) }
         case .versions(let message): receive(message)
         case .clock(let reading, let peer): receive(reading, from: peer)
-        case .diskFull(let peer, let takesDeletions): noteFullDisk(of: peer, takesDeletions: takesDeletions)
+        case .diskFull(let peer, let takesDeletions): recordFullDisk(of: peer, takesDeletions: takesDeletions)
         case .speaks(let peer, let version):
             if version < .v6 { linkedToOlderBuild(peer) }
             core.setTakesSingleChunks(version < .v8, of: peer)

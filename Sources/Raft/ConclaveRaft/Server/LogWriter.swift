@@ -267,7 +267,7 @@ struct LogWriter: Behavior {
         }
         guard fits else { return false }
         announce(snapshot.info)
-        note(nil)
+        record(nil)
         status.setStateBytesAtSnapshot(0)
         snapshots.applier.send(.restore(snapshot.info))
         try log.append(entries: write.entries)
@@ -372,7 +372,7 @@ struct LogWriter: Behavior {
 
     private mutating func snapshotEnded(_ failure: SnapshotFailure?) {
         isSnapshotUnderWay = false
-        note(failure)
+        record(failure)
         if failure == nil, reclamation.isUnderWay { reclamation.end() }
         let result: AdminResult = failure == nil ? .success(()) : .failure(.refused(.snapshotFailed))
         let waiters = snapshotWaiters
@@ -383,11 +383,11 @@ struct LogWriter: Behavior {
 
     /// A snapshot that was not due is not repeated, so no success would end the report of its failure.
     private mutating func forgetLackOfSpace() {
-        if failures.last?.lacksSpace == true, gauge.space == .ample, !isSnapshotDue { note(nil) }
+        if failures.last?.lacksSpace == true, gauge.space == .ample, !isSnapshotDue { record(nil) }
     }
 
     /// Nil means that a snapshot has succeeded, or that none is needed.
-    private mutating func note(_ failure: SnapshotFailure?) {
+    private mutating func record(_ failure: SnapshotFailure?) {
         status.update { $0.lastSnapshotFailure = failure }
         guard let failure else { return failures.succeeded() }
         if failures.add(failure) { snapshots.warn(failure.warning) }

@@ -20,10 +20,10 @@ struct VersionGate {
 
     mutating func report(_ version: UInt32?, of member: NodeID) {
         reported[member] = version
-        if version != nil { noteLink(to: member) }
+        if version != nil { recordLink(to: member) }
     }
 
-    mutating func noteLink(to member: NodeID) { unseen.remove(member) }
+    mutating func recordLink(to member: NodeID) { unseen.remove(member) }
 
     /// Nil if the command is admitted. Names a member that is known to be older before one that has not reported.
     /// - Parameter inUse: the highest version that an applied command has needed.

@@ -30,7 +30,7 @@ struct UserInfoUse<Value: Decodable>: Decodable {
 
 private final class Counter { var count = 0 }
 
-/// Decodes one JSON value with Foundation's decoder, and notes what the type leaves out: keys that none of its
+/// Decodes one JSON value with Foundation's decoder, and records what the type leaves out: keys that none of its
 /// `CodingKey` types has, and the end of an array.
 private final class WatchedDecoder: Decoder, SingleValueDecodingContainer {
     private let base: any Decoder

@@ -238,7 +238,7 @@ private struct Opening {
         files.mark = mark
         let log = WriteAheadLog(files: files, lockFile: lockFile, replay: recovery.replay)
         log.snapshot = scan.best
-        log.noteOpened(with: recovery.replay.entries)
+        log.recordOpened(with: recovery.replay.entries)
         log.restore(lost: lost)
 
         var recovered = Recovered(

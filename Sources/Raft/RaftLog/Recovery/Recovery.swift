@@ -158,7 +158,7 @@ extension Recovery {
     /// Applies the segment's batches up to the last readable one.
     ///
     /// Each batch is synced before the next is written. So an unreadable batch before a readable one was acknowledged.
-    /// It is noted as corruption, and reading continues. In all segments but the last, `endsBefore` is the first
+    /// It is recorded as corruption, and reading continues. In all segments but the last, `endsBefore` is the first
     /// sequence of the next segment, whose existence proves that all earlier batches were synced.
     private mutating func scan(
         _ reader: inout SegmentReader,
@@ -231,13 +231,13 @@ extension Recovery {
             // `laterFrames` may have moved the reader's window.
             guard let again = try reader.bytes(at: offset, count: header.lengthBytes) else { return false }
             frame = again
-            note(verdict, header, frame, reader.file.name, offset)
+            record(verdict, header, frame, reader.file.name, offset)
         }
         guard replay.apply(header, frame, verdict) else { throw discontinuity(reader.file.name, offset) }
         return true
     }
 
-    private mutating func note(
+    private mutating func record(
         _ verdict: FrameHeader.Verdict,
         _ header: FrameHeader,
         _ frame: UnsafeRawBufferPointer,

@@ -150,7 +150,7 @@ extension SegmentFiles {
             throw error.cause == .noSpace && error.operation == .write ? .diskFull(error) : .failed(error)
         }
         try requireActiveFile()
-        noteDurable(encoded)
+        recordDurable(encoded)
         paddingBytes += padded - length
         addToAverage(length)
     }
@@ -220,7 +220,7 @@ extension SegmentFiles {
             throw lackedSpace ? .diskFull(error) : .failed(error)
         }
         try requireActiveFile()
-        noteDurable(encoded)
+        recordDurable(encoded)
     }
 
     /// Whether another program has deleted or replaced the active segment. Writes and syncs then still succeed.
@@ -300,13 +300,13 @@ extension SegmentFiles {
         return EncodedBatch(batch: batch, lengthBytes: lengthBytes, checksum: checksum)
     }
 
-    private mutating func noteDurable(_ encoded: EncodedBatch) {
+    private mutating func recordDurable(_ encoded: EncodedBatch) {
         let batch = encoded.batch
         lackedSpace = false
         active.end += encoded.lengthBytes
         active.zeroedEnd = max(active.zeroedEnd, active.end + encoded.zeroBytes)
         totalBytes += encoded.lengthBytes
-        sizes.noteBatch(lengthBytes: encoded.lengthBytes)
+        sizes.recordBatch(lengthBytes: encoded.lengthBytes)
         nextSequence += 1
         previousChecksum = encoded.checksum
         previousBase = batch.base.index

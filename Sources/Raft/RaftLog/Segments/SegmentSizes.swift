@@ -31,7 +31,7 @@ struct SegmentSizes {
     /// The most spares to keep. Small ones may be many, so that a busy log reuses all the files that a snapshot frees.
     var spareLimit: Int { spareLimitBytes / nextBytes }
 
-    mutating func noteBatch(lengthBytes: Int) {
+    mutating func recordBatch(lengthBytes: Int) {
         written.batches += 1
         written.bytes += lengthBytes
     }

@@ -198,7 +198,7 @@ final class OwnerRig {
                         core.loaded(slot, LoadedActor(actor, for: calls, at: now, from: table), at: time)
                     }
                 }
-            case .readInboxes(let shards): read { $0.noteWakes(shards.flatMap($1.dueTimes)) }
+            case .readInboxes(let shards): read { $0.recordWakes(shards.flatMap($1.dueTimes)) }
             case .readCapacities(let receivers):
                 read { [unowned self] in $0.endWaits($1.capacities(of: receivers), at: time.now) }
             case .release(let turns, _):
@@ -266,7 +266,7 @@ final class OwnerRig {
         applier.append { [unowned self, table] in
             replica = table
             if changesPlacement { mailbox.append { [unowned self] in $0.follow(view, at: time) } }
-            mailbox.append { $0.noteWakes(wakes) }
+            mailbox.append { $0.recordWakes(wakes) }
         }
     }
 

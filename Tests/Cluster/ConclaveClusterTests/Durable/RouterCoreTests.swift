@@ -105,7 +105,7 @@ private struct RouterWorld {
     mutating func drain(_ server: ServerProcess) {
         guard ownership.membership(of: server.server)?.phase == .active else { return }
         setPhase(.retiring, of: server)
-        core.noteShutdown(of: server)
+        core.recordShutdown(of: server)
         if linked.contains(server) { draining.insert(server) }
     }
 
@@ -194,7 +194,7 @@ private struct RouterWorld {
                 lastApplied[call.actor] = call.number
                 applied.insert(call.number)
             }
-            core.noteOutcome(call.number, isOwner ? .done([]) : .moved, from: server, at: now)
+            core.recordOutcome(call.number, isOwner ? .done([]) : .moved, from: server, at: now)
         }
     }
 

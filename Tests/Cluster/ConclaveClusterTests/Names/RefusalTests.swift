@@ -56,8 +56,8 @@ import Testing
     @Test("strangers fill only their own part of the list, and entries expire", .proves("cluster-13"))
     func bounded() {
         var list = RefusalList()
-        list.note(.refusedByPeer(.version), of: member, at: 0)
-        for host in 0..<200 { list.note(.refused(.badMagic), of: stranger(host), at: 1) }
+        list.record(.refusedByPeer(.version), of: member, at: 0)
+        for host in 0..<200 { list.record(.refused(.badMagic), of: stranger(host), at: 1) }
         #expect(list.entries(at: 1).map(\.peer) == (184..<200).reversed().map(stranger) + [member])
         #expect(list.entries(at: RefusalList.lifetime.nanoseconds).count == RefusalList.limit)
     }
@@ -66,13 +66,13 @@ import Testing
     func settling() {
         var list = RefusalList()
         for failure in [LinkFailure.refused(.version), .timeout, .closed, .refused(.version)] {
-            list.note(failure, of: member, at: 0)
+            list.record(failure, of: member, at: 0)
         }
-        for host in 1...2 { list.note(.encryption(.handshake("no shared group")), of: stranger(host), at: 0) }
+        for host in 1...2 { list.record(.encryption(.handshake("no shared group")), of: stranger(host), at: 0) }
         #expect(list.entries(at: 0).map(\.count) == [1, 1, 2])
-        list.noteAccepted(RefusalList.Peer(member.id, address: stranger(1).address, isInbound: true))
+        list.recordAccepted(RefusalList.Peer(member.id, address: stranger(1).address, isInbound: true))
         #expect(list.entries(at: 0).map(\.peer) == [stranger(2), member])
-        list.noteAccepted(member)
+        list.recordAccepted(member)
         #expect(list.entries(at: 0).map(\.peer) == [stranger(2)])
     }
 }

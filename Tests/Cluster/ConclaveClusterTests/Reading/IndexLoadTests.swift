@@ -149,9 +149,9 @@ extension PackedSet {
         reads.lend(table, after: [])
         #expect(reads.continueLoad(of: 0) { _ in true } == nil)
         #expect(reads.beginLoad(of: 0))
-        _ = reads.continueLoad(of: 0) { $0.noteSorter(bytes: 4000) }
+        _ = reads.continueLoad(of: 0) { $0.recordSorter(bytes: 4000) }
         #expect(reads.continueLoad(of: 0) { $0.memoryBytes } == 4000)
-        _ = reads.continueLoad(of: 0) { $0.noteSorter(bytes: 4001) }
+        _ = reads.continueLoad(of: 0) { $0.recordSorter(bytes: 4001) }
         #expect(reads.continueLoad(of: 0) { _ in true } == nil)
         #expect(reads.reports(of: actor.kind).first?.problem?.contains("memoryLimitBytes") == true)
     }

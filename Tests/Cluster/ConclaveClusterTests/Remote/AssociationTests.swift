@@ -56,7 +56,7 @@ import Testing
     @Test("three seconds of silence end an association, unless a frame is arriving", .proves("remote-8"))
     func silence() {
         var pair = Pair()
-        pair.b.noteProgress(at: 1)
+        pair.b.recordProgress(at: 1)
         let ends = [pair.a.tick(at: 2_999_999_999), pair.a.tick(at: 3_000_000_000), pair.b.tick(at: 3_000_000_000)]
         #expect(ends == [nil, .silent, nil])
     }
@@ -124,7 +124,7 @@ import Testing
                         }
                         try read(whole)
                         pieces.close(stream)
-                        if total > WireLimit.inlineBytes { _ = queue.noteReceipt(of: stream) }
+                        if total > WireLimit.inlineBytes { _ = queue.recordReceipt(of: stream) }
                     default: Issue.record("a record that was not sent")
                     }
                 }

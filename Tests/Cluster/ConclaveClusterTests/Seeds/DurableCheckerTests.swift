@@ -31,7 +31,7 @@ import Testing
         var model = BankModel()
         let transfer = Account.Transfer(id: 0, amount: 0, receiver: "b", delayMilliseconds: nil)
         model.add(BankModel.Payment(payer: "a", transfer: transfer, start: .init(known: 0, time: .zero)))
-        model.noteAttempt(0, deadline: .seconds(5))
+        model.recordAttempt(0, deadline: .seconds(5))
         let replies = [(Account(), readSecond), (Account(entries: [Account.Entry.paid(0).code]), 7)]
         let found = checker {
             for (account, second) in isReadSeenFirst ? replies : replies.reversed() {

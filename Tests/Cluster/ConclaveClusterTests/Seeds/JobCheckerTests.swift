@@ -38,7 +38,7 @@ import Testing
     @Test("an attempt takes a slot until it returns, also after a cancellation")
     mutating func slots() {
         #expect([begin("a"), begin("b"), begin("c", on: 2)] == [nil, nil, nil])
-        ledger.noteCancellation(of: 0)
+        ledger.recordCancellation(of: 0)
         #expect(begin("d") == "slots")
         ledger.end(0, hasValue: false, at: .zero)
         #expect(begin("d") == nil)
@@ -49,8 +49,8 @@ import Testing
         #expect(begin("a") == nil)
         #expect(begin("a", on: 2, mayOverlap: false) == "no overlap")
         #expect(begin("a", on: 2, mayOverlap: false, paused: 1) == nil)
-        ledger.noteCancellation(of: 0)
-        ledger.noteCancellation(of: 1)
+        ledger.recordCancellation(of: 0)
+        ledger.recordCancellation(of: 1)
         #expect(begin("a", on: 3, mayOverlap: false) == nil)
     }
 

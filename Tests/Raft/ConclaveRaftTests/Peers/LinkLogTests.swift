@@ -22,7 +22,7 @@ struct LinkLogTests {
             if line.fields["event"] == "raft" { levels.withLock { $0.append(line.level) } }
         }
         let publisher = NodePublisher(NodeID(1), in: system)
-        for event in events { publisher.note(event) }
+        for event in events { publisher.record(event) }
         await system.shutdown()
         return levels.withLock { $0 }
     }

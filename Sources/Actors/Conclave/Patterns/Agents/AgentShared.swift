@@ -90,7 +90,7 @@ final class AgentShared<State: Sendable>: Unreflected, @unchecked Sendable {
 
     func submit(_ kind: AgentRequest<State>.Kind, _ ask: AskPromise) {
         if ThreadState.current.isDiscarding { return ask.fail(.unanswered) }
-        defer { SimulatedEffect.note(.shares) }
+        defer { SimulatedEffect.record(.shares) }
         lock.lock()
         if let refusal = refusal(of: kind) {
             lock.unlock()

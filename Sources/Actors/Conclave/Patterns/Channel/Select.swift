@@ -46,7 +46,7 @@ public struct SelectCase<Output: Sendable>: Sendable {
     /// Exactly one of these two is set.
     fileprivate var channel: SelectedChannel<Output>?
     fileprivate var timeout: SelectTimeout<Output>?
-    /// Takes a waiting value of the channel, which then notes `turn`. The turn is nil unless the `select` is fair.
+    /// Takes a waiting value of the channel, which then records `turn`. The turn is nil unless the `select` is fair.
     @usableFromInline let receiveAtOnce: @Sendable (_ turn: UInt64?) -> Output?
     /// See `ChannelState.favorsRetry`.
     @usableFromInline let favorsRetry: @Sendable () -> Bool
@@ -61,7 +61,7 @@ public struct SelectCase<Output: Sendable>: Sendable {
     ) -> SelectCase {
         receive(from: channel, transform) { turn in
             guard let value = channel.tryReceive() else { return nil }
-            if let turn { channel.noteTurn(turn) }
+            if let turn { channel.recordTurn(turn) }
             return .some(transform(value))
         } favorsRetry: {
             channel.favorsRetry
@@ -79,7 +79,7 @@ public struct SelectCase<Output: Sendable>: Sendable {
             channel.lastTurn
         } join: { selection, turn in
             let receiver = SelectingReceiver(selection) { (value: Element) in
-                if let turn { channel.noteTurn(turn) }
+                if let turn { channel.recordTurn(turn) }
                 return transform(value)
             }
             channel.join(receiver)
@@ -138,7 +138,7 @@ struct SelectTurns {
     }
 }
 
-/// A channel without its element type. It notes `turn` if it is served.
+/// A channel without its element type. It records `turn` if it is served.
 private struct SelectedChannel<Output: Sendable>: Sendable {
     let lastTurn: @Sendable () -> UInt64
     /// Queues the selection on the channel. Returns a function that removes it.
@@ -207,7 +207,7 @@ private final class Selection<Output: Sendable>: @unchecked Sendable {
     ) async throws -> MakeOutput? {
         var leave: [() -> Void] = []
         defer { for leaveChannel in leave { leaveChannel() } }
-        defer { noteEndOfWait() }
+        defer { recordEndOfWait() }
         return try await withTaskCancellationHandler {
             try await withUnsafeThrowingContinuation { continuation in
                 lock.lock()

@@ -50,7 +50,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         /// Runs after all children are gone, unless the parent's own code was abandoned.
         deinit {
             for entry in inOrder(where: { $0.hasEnded && $0.hasLeftovers }) {
-                if let cell = entry.cell { cell.parent?.noteLeftBehind(entry.discardLeftovers(), for: cell) }
+                if let cell = entry.cell { cell.parent?.recordLeftBehind(entry.discardLeftovers(), for: cell) }
             }
             for entry in entries.values { entry.cell = nil }
         }
@@ -168,13 +168,13 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
             let node = ActorRef(entry.actor).makeNode(Transferred(consume message).value, awaitedBy: wait)
             if let ask { entry.add(ask) }
             schedule.use(entry, at: now)
-            let isAwaited = node.pointee.hasEnvelope && noteDemand(for: entry, by: node, context)
+            let isAwaited = node.pointee.hasEnvelope && recordDemand(for: entry, by: node, context)
             entry.send(node, ticket: ticket)
             if known == nil || isAwaited { performSteps(at: now, context) }
         case .deliverOnce(let key, let message, _):
             context.refuse(consume message, to: "\(key)", .failed(RequestIDUnsupported()))
         case .keys(let reply): reply(keys)
-        case .news(let news, let key, let entry): note(news, of: entry, key, at: now, context)
+        case .news(let news, let key, let entry): record(news, of: entry, key, at: now, context)
         case .checkIdle:
             isIdleTimerSet = false
             performSteps(at: now, context)
@@ -187,20 +187,20 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
 
     /// Returns true if the key waits for a place, and one of the running actors waits for this message.
     @usableFromInline
-    mutating func noteDemand(for entry: KeyedChild, by node: NodePointer, _ context: borrowing Context<Message>) -> Bool
+    mutating func recordDemand(for entry: KeyedChild, by node: NodePointer, _ context: borrowing Context<Message>) -> Bool
     {
         guard entry.stage == .waitsForPlace, node.pointee.hasEnvelope,
             let origin = node.envelope.pointee.cause?.origin,
             origin.parent == ObjectIdentifier(context.cell)
         else { return false }
-        schedule.noteDemand(for: entry, isUrgent: origin.isStopping)
+        schedule.recordDemand(for: entry, isUrgent: origin.isStopping)
         return true
     }
 
     @usableFromInline var keys: [Key] { table.inOrder { $0.stage != .waitsForPlace }.map(\.key) }
 
     @usableFromInline
-    mutating func note(
+    mutating func record(
         _ news: KeyedNews,
         of entry: KeyedChild,
         _ key: Key,
@@ -209,7 +209,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     ) {
         // The news may be for an earlier incarnation of this actor.
         guard table.entries[key] === entry else { return }
-        schedule.note(news, of: entry, at: now)
+        schedule.record(news, of: entry, at: now)
         if news == .ended { replace(entry, key, at: now, context) }
         performSteps(at: now, context)
     }
@@ -254,7 +254,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         next.addAsks(of: ended)
         schedule.use(next, at: now)
         for parcel in ended.takeLeftovers() {
-            _ = noteDemand(for: next, by: parcel.node, context)
+            _ = recordDemand(for: next, by: parcel.node, context)
             next.send(parcel)
         }
     }

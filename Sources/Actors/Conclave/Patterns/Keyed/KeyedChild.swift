@@ -13,7 +13,7 @@ class KeyedChild: ReplyHolder, @unchecked Sendable {
     /// Where the child is in `KeyedSchedule`.
     final var stage = KeyedStage.waitsForPlace
     @exclusivity(unchecked) final var inquiry = KeyedInquiry.none
-    /// The child runs beyond the limit: see `KeyedSchedule.noteDemand`.
+    /// The child runs beyond the limit: see `KeyedSchedule.recordDemand`.
     final var isGuest = false
     /// The actor was killed after its parent's order to stop.
     private var hasMissedDeadline = false

@@ -119,7 +119,7 @@ struct KeyedSchedule {
         if child.inquiry == .caughtUp { child.inquiry = .none }
     }
 
-    mutating func note(_ news: KeyedNews, of child: Child, at now: UInt64) {
+    mutating func record(_ news: KeyedNews, of child: Child, at now: UInt64) {
         // Any news ends the start, because an actor whose start traps may end without `started`.
         if child.stage == .starting {
             starting -= 1
@@ -156,7 +156,7 @@ struct KeyedSchedule {
     /// A running actor waits for this child, and keeps its own place meanwhile. So the child may start as a *guest*.
     ///
     /// - Parameter isUrgent: that actor is stopping, and its time is limited.
-    mutating func noteDemand(for child: Child, isUrgent: Bool) {
+    mutating func recordDemand(for child: Child, isUrgent: Bool) {
         while let first = awaited.first, first.stage != .waitsForPlace { _ = awaited.popFirst() }
         if isUrgent { urgent.append(child) } else { awaited.append(child) }
     }

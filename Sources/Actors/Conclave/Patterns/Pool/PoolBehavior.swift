@@ -102,7 +102,7 @@ struct PoolBehavior: Behavior, QueueingBehavior {
         case .callerTimedOut(let timeout): checkForStall(expiredTimeout: timeout, context)
         case .seemedStuck(let nanoseconds):
             guard let time = suspectedAt.take() else { break }
-            board.withLock { $0.stall.noteReport(at: time) }
+            board.withLock { $0.stall.recordReport(at: time) }
             warnOfStall(nanoseconds, context)
         case .drain: drain(then: .normal)
         case .endOfMail:
@@ -175,7 +175,7 @@ struct PoolBehavior: Behavior, QueueingBehavior {
     private mutating func send(_ job: PooledJob, to worker: Int, at now: UInt64, _ context: borrowing Context<Message>)
     {
         let assignment = board.withLock { state in
-            state.stall.noteProgress(at: now)
+            state.stall.recordProgress(at: now)
             return state.queue.assignment(of: worker)
         }
         guard let assignment else { preconditionFailure("worker \(worker) has no job") }
@@ -212,7 +212,7 @@ struct PoolBehavior: Behavior, QueueingBehavior {
         let interruption = board.attempts.map(\.interruptedAt).max()
         let length: UInt64? = board.withLock { state in
             guard state.stall.isReportable(at: now), let jobs = state.queue.jobsIfAllRun else { return nil }
-            if let interruption { state.stall.noteProgress(at: interruption) }
+            if let interruption { state.stall.recordProgress(at: interruption) }
             let isAwaited = jobs.contains { $0.isAwaited }
             return state.stall.check(at: now, isAnyJobAwaited: isAwaited, expiredTimeout: expiredTimeout?.nanoseconds)
         }

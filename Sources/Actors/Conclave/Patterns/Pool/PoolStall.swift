@@ -11,9 +11,9 @@ struct PoolStall {
     private var reports = WarningLimit()
 
     /// A job has started, has returned, or was just interrupted and should return soon.
-    mutating func noteProgress(at now: UInt64) { lastProgress = max(lastProgress, now) }
+    mutating func recordProgress(at now: UInt64) { lastProgress = max(lastProgress, now) }
 
-    mutating func noteReport(at time: UInt64) {
+    mutating func recordReport(at time: UInt64) {
         if reports.allows(at: time, every: Self.pauseNanoseconds) { lastReport = time }
     }
 

@@ -82,7 +82,7 @@ struct PoolSlot: Sendable {
                 guard !state.isStopping, !state.queue.isDraining, state.queue.finish(number, done.number) != nil else {
                     return (false, nil)
                 }
-                state.stall.noteProgress(at: now)
+                state.stall.recordProgress(at: now)
                 guard let job = state.pull(number, skipping: &skipped), let next = state.queue.assignment(of: number)
                 else { return (true, nil) }
                 return (true, PoolAssignment(job: job, number: next, isLast: job.retriesLeft == 0, attempt: nil))

@@ -117,7 +117,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     /// Delivers `outcome`. Called once.
     ///
     /// - Parameter isAwaited: a task is suspended until the outcome is available.
-    func conclude(isAwaited: Bool) { noteConclusion() }
+    func conclude(isAwaited: Bool) { recordConclusion() }
 
     /// Returns the node of the value. Called once, after `conclude` has begun.
     @usableFromInline
@@ -134,7 +134,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     /// Returns false if the ask was already settled. The caller then keeps the node and its value.
     @usableFromInline
     final func succeed(_ value: NodePointer) -> Bool {
-        defer { SimulatedEffect.note(.shares) }
+        defer { SimulatedEffect.record(.shares) }
         return settle(with: .success(value))
     }
 
@@ -173,7 +173,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         defer { conclave_leave_section() }
         guard let isAwaited = settle() else { return false }
         if case .failure(let error) = outcome {
-            SimulatedEffect.note(.askFailed(error, ask: self, ActorInfo(asked)))
+            SimulatedEffect.record(.askFailed(error, ask: self, ActorInfo(asked)))
             fireFailureNotice()
         }
         self.outcome = outcome
@@ -186,7 +186,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     /// - Parameter start: when the ask began, if that was not just now.
     @discardableResult
     final func startTimer(_ timeout: Duration, since start: UInt64? = nil) -> Bool {
-        SimulatedEffect.note(.asks(ObjectIdentifier(self)))
+        SimulatedEffect.record(.asks(ObjectIdentifier(self)))
         return system._withUnsafeGuaranteedRef { system in
             let deadline = (start ?? system.timers.now).addingWithoutOverflow(timeout.nanoseconds)
             defer { if !beganFollowed, system.openAsks.areFollowed { system.openAsks.add(self) } }
@@ -225,18 +225,18 @@ class AskPromise: TimerEntry, @unchecked Sendable {
 
     /// Called before a reply that may contain a token.
     @usableFromInline
-    final func noteSend() { ThreadState.current.noteSend(in: system) }
+    final func recordSend() { ThreadState.current.recordSend(in: system) }
 
     @usableFromInline
-    final func noteLateReply() {
-        SimulatedEffect.note(.findsAskOver(ObjectIdentifier(self)))
-        system._withUnsafeGuaranteedRef { $0.noteLateReply() }
+    final func recordLateReply() {
+        SimulatedEffect.record(.findsAskOver(ObjectIdentifier(self)))
+        system._withUnsafeGuaranteedRef { $0.recordLateReply() }
     }
 
     /// Like `isPending`, for the holder of the reply.
     final var isWanted: Bool {
         if isPending { return true }
-        SimulatedEffect.note(.findsAskOver(ObjectIdentifier(self)))
+        SimulatedEffect.record(.findsAskOver(ObjectIdentifier(self)))
         return false
     }
 
@@ -273,7 +273,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     }
 
     /// Releasing: the asker sees the outcome.
-    final func noteConclusion() { phase.store(Phase.concluded, ordering: .releasing) }
+    final func recordConclusion() { phase.store(Phase.concluded, ordering: .releasing) }
 
     /// Waits for another thread that has settled the ask.
     final func awaitConclusion() {
@@ -281,7 +281,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         while !isConcluded { pause.wait() }
     }
 
-    /// Acquiring: see `noteConclusion`.
+    /// Acquiring: see `recordConclusion`.
     @usableFromInline
     final var isConcluded: Bool { phase.load(ordering: .acquiring) == Phase.concluded }
 }
@@ -300,7 +300,7 @@ extension ActorRef {
         if wait == nil, promise.keyed?.isAddressed == false {
             message = Transferred(request(Reply(promise)))
         } else if promise.watchRequest({ message = Transferred(request(Reply(promise))) }) {
-            wait?.noteTokenOut()
+            wait?.recordTokenOut()
         }
         let thread = ThreadState.current
         let outer = thread.pointee.replies.cause
@@ -319,7 +319,7 @@ extension AskPromise {
 
         init(_ ask: AskPromise) { self.ask = ask }
 
-        override func noteSend() {
+        override func recordSend() {
             hasSeenSend.store(true, ordering: .relaxed)
             if let keyed = ask.keyed { ask.asked.system.openAsks.loosen(keyed) }
             ask.finishAccess()

@@ -20,8 +20,8 @@ struct AskSpin {
         return false
     }
 
-    mutating func note(hasPaid: Bool) {
-        backoff.note(hasPaid: hasPaid)
+    mutating func record(hasPaid: Bool) {
+        backoff.record(hasPaid: hasPaid)
         if !hasPaid { seriesStart = 0 }
     }
 }
@@ -55,7 +55,7 @@ extension AwaitedAsk {
         let thread = ThreadState.current
         let hasPaid = isConcluded
         var spin = thread.pointee.askSpin
-        spin.note(hasPaid: hasPaid)
+        spin.record(hasPaid: hasPaid)
         thread.pointee.askSpin = spin
         return hasPaid
     }

@@ -44,10 +44,10 @@ class AwaitedAsk: AskPromise, @unchecked Sendable {
 
     override func conclude(isAwaited: Bool) {
         // A task that is not suspended yet withdraws its request itself.
-        guard isAwaited, let continuation else { return noteConclusion() }
+        guard isAwaited, let continuation else { return recordConclusion() }
         withdrawRequest()
         // `resume` also makes the outcome visible to the task, but the thread sanitizer cannot see that ordering.
-        noteConclusion()
+        recordConclusion()
         if let globalPriority, let queue = ThreadState.current.resumeQueue(for: globalPriority) {
             queue.add(continuation)
         } else {

@@ -46,7 +46,7 @@ final class HandlerWait: AwaitedAsk, @unchecked Sendable {
 
     /// Called before the target's handler gets the request, or if the token may not be in the request.
     @usableFromInline
-    func noteTokenOut() { mayBeAnswered.store(true, ordering: .relaxed) }
+    func recordTokenOut() { mayBeAnswered.store(true, ordering: .relaxed) }
 
     override func leaveAsker() {
         // The target is released outside of the lock.
@@ -58,7 +58,7 @@ final class HandlerWait: AwaitedAsk, @unchecked Sendable {
         }
     }
 
-    /// Notes that the request goes to `cell`. Returns true if that closes a certain cycle, and the ask has failed.
+    /// Records that the request goes to `cell`. Returns true if that closes a certain cycle, and the ask has failed.
     fileprivate func failIfInCycle(at cell: ActorCell) -> Bool {
         asker.withWaits { waits in
             // The ask is settled before `leaveAsker` takes this lock, so no entry stays behind.

@@ -76,7 +76,7 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
     /// Records a loan. A task's loans may add up to about the length of one batch.
     ///
     /// - Parameter left: the remaining loans, including this one.
-    fileprivate func noteLending(_ left: Int) {
+    fileprivate func recordLending(_ left: Int) {
         pointee.loans.left = left - 1
         let lent = ThreadState.lendings - left + 1
         // Reads the clock after 2, 4, 8, … loans, as a batch does.
@@ -123,7 +123,7 @@ extension ActorCell {
         // Not the next-slot: the task may keep this worker, and no other worker takes from there.
         if RunnableCell(header).runMessage(thread) { worker.queue(bits: UInt(bitPattern: header)) }
         thread.enterJob()
-        thread.noteLending(left)
+        thread.recordLending(left)
     }
 
     /// Stops this actor from borrowing threads, because it has declared that it blocks. Relaxed: see `canBorrowThread`.

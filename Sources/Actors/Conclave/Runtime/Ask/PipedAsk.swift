@@ -203,7 +203,7 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
         }
 
         /// For an ask that holds the mailbox. Returns false if the asker no longer wants the result.
-        func noteArrival() -> Bool {
+        func recordArrival() -> Bool {
             withAsk { ask in
                 guard ask.isListed else { return false }
                 ask.hasArrived = true

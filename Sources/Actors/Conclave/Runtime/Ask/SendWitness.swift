@@ -12,10 +12,10 @@ class SendWitness: @unchecked Sendable {
     @usableFromInline static var ofTask: SendWitness? { inherited.get() }
 
     /// The watched code may pass a token on now. Called on any thread.
-    @usableFromInline func noteSend() {}
+    @usableFromInline func recordSend() {}
 
     /// A handler in the watched code has returned or thrown.
-    func noteHandlerEnd() {}
+    func recordHandlerEnd() {}
 
     /// Watches code on the calling thread.
     ///
@@ -26,13 +26,13 @@ class SendWitness: @unchecked Sendable {
         thread.pointee.replies.witness = .passUnretained(witness)
         inherited.bind(witness, body)
         thread.pointee.replies.witness = outer
-        if !isKnownUniquelyReferenced(&witness) { witness.noteSend() }
+        if !isKnownUniquelyReferenced(&witness) { witness.recordSend() }
     }
 
     /// Like `watch`, for the code of the calling task.
     static func watchTask(with witness: inout SendWitness, _ body: () async -> Void) async {
         await inherited.withValue(witness, operation: body)
-        if !isKnownUniquelyReferenced(&witness) { witness.noteSend() }
+        if !isKnownUniquelyReferenced(&witness) { witness.recordSend() }
     }
 }
 
@@ -57,9 +57,9 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
 
     /// Called before the running code hands a value to other code of `system`.
     @inlinable @inline(__always)
-    func noteSend(in system: Unmanaged<ActorSystem>) {
-        pointee.replies.witness?._withUnsafeGuaranteedRef { $0.noteSend() }
-        if isWatchedTask(in: system) { SendWitness.ofTask?.noteSend() }
+    func recordSend(in system: Unmanaged<ActorSystem>) {
+        pointee.replies.witness?._withUnsafeGuaranteedRef { $0.recordSend() }
+        if isWatchedTask(in: system) { SendWitness.ofTask?.recordSend() }
     }
 
     @inlinable @inline(__always)
@@ -69,11 +69,11 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
 
     /// Called after a handler has returned or thrown.
     @inlinable @inline(__always)
-    func noteHandlerEnd() { if pointee.replies.witness != nil || pointee.replies.cause != nil { endWatchedHandler() } }
+    func recordHandlerEnd() { if pointee.replies.witness != nil || pointee.replies.cause != nil { endWatchedHandler() } }
 
     @usableFromInline @inline(never)
     func endWatchedHandler() {
         pointee.replies.cause = nil
-        pointee.replies.witness?._withUnsafeGuaranteedRef { $0.noteHandlerEnd() }
+        pointee.replies.witness?._withUnsafeGuaranteedRef { $0.recordHandlerEnd() }
     }
 }

@@ -17,7 +17,7 @@ extension ActorCell {
         old.pointee.isAbandoned = true
         // The mailbox loop then returns without touching the actor.
         old.pointee.needsAttention = true
-        old.pointee.notesActivity = false
+        old.pointee.recordsActivity = false
         let new = memory.makeIncarnation(of: header, ThreadState.current)
         // Relaxed: see `CellHeader.incarnation`.
         header.pointee.incarnationAddress.store(new, ordering: .relaxed)

@@ -25,7 +25,7 @@ extension ActorCell {
     }
 
     /// A handler dropped the token of an ask. The asker's error depends on whether the handler fails.
-    func noteDropped(_ ask: AskPromise) {
+    func recordDropped(_ ask: AskPromise) {
         require().droppedAsks.append(ask)
         incarnation.pointee.needsAttention = true
     }

@@ -46,7 +46,7 @@ extension ActorCell {
         return thread.withAskFailure(exitReason.map { .afterEnd($0) } ?? .noProcess) {
             var left = limit
             while let waiting = lane?.take().node {
-                if isFirst, waiting.pointee.kind == .message { noteLeftBehind() }
+                if isFirst, waiting.pointee.kind == .message { recordLeftBehind() }
                 discard(waiting, nil, .ended(exitReason ?? .noProcess))
                 NodePool.free(waiting, thread)
                 left -= 1
@@ -57,7 +57,7 @@ extension ActorCell {
             var node = header.pointee.head.unsafelyUnwrapped
             while true {
                 for mail in header.takeSystemMail() { handle(mail) }
-                if isFirst, node.pointee.kind == .message { noteLeftBehind() }
+                if isFirst, node.pointee.kind == .message { recordLeftBehind() }
                 discard(node, sender, .ended(exitReason ?? .noProcess))
                 sender = nil  // the other messages may have other senders
                 let next = node.pointee.next.load(ordering: .acquiring)

@@ -5,7 +5,7 @@ internal import Synchronization
 extension ActorCell {
     /// A message found the mailbox full, and the overflow policy is `fail`.
     func failOverOverflow() {
-        bounded.noteFailure()
+        bounded.recordFailure()
         guard life.phase == .running else { return }  // it ends anyway
         beginEnding(overflowFailure)
     }
@@ -116,7 +116,7 @@ extension ActorCell {
             if life.isEndOrdered {
                 parent.header.post(.childStopped(self))
             } else {
-                if case .killed = reason { system.recorder.noteEnd(of: self, "it was killed") }
+                if case .killed = reason { system.recorder.recordEnd(of: self, "it was killed") }
                 let isCounted = relations?.starts.backoff?.isUnlimited != true
                 parent.header.post(.childEnded(self, notBefore: endOfBackoff(), isCounted: isCounted))
             }

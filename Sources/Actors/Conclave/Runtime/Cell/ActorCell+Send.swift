@@ -8,11 +8,11 @@ extension ActorCell {
         if let original { return original.send(node) }
         let thread = ThreadState.current
         if thread.isDiscarding { return refuse(node, .senderAbandoned) }
-        noteSender(thread)
-        defer { SimulatedEffect.note(.shares) }
+        recordSender(thread)
+        defer { SimulatedEffect.record(.shares) }
         if sendAheadIfStarting(node) { return }
         // Relaxed: a parent has seen its child's end before it runs `stopping`.
-        if hasEnded.load(ordering: .relaxed), proxy == nil { noteLateMailOfParent() }
+        if hasEnded.load(ordering: .relaxed), proxy == nil { recordLateMailOfParent() }
         if lane != nil { return sendBounded(node) }
         if let proxy { return proxy.send(node, to: self) }
         if mustSenderDiscard(thread) { return refuseAfterEnd(node) }
@@ -35,13 +35,13 @@ extension ActorCell {
     func send(_ signal: Signal) {
         let thread = ThreadState.current
         if thread.isDiscarding { return }
-        thread.noteSend(in: owningSystem)
+        thread.recordSend(in: owningSystem)
         let node = signal.makeNode(thread)
         if !sendAheadIfStarting(node), !addSignal(node, thread) { refuseAfterEnd(node) }
     }
 
     /// Notifies the simulation, if any, when mail comes from a thread that is not simulated.
-    func noteSender(_ thread: ThreadPointer) {
+    func recordSender(_ thread: ThreadPointer) {
         if thread.pointee.batch.yieldsAtCheck {
             thread.pointee.simulation.sendCount = thread.pointee.simulation.sendCount &+ 1
             return
@@ -51,7 +51,7 @@ extension ActorCell {
 
     /// Returns false if the actor has ended. The caller then keeps the signal.
     func addSignal(_ node: NodePointer, _ thread: ThreadPointer, isLast: Bool = false) -> Bool {
-        noteSender(thread)
+        recordSender(thread)
         if let lane { return lane.addSignal(node, for: self, isLast: isLast) }
         if mustSenderDiscard(thread) || proxy != nil { return false }
         enqueue(node, thread)

@@ -96,7 +96,7 @@ extension ActorCell {
         isStarting.store(true, ordering: .relaxed)
         isPlain.store(false, ordering: .relaxed)
         lane?.aheadCount.store(0, ordering: .relaxed)
-        if let backoff = relations?.starts.backoff { backoff.noteStart(at: system.timers.now) }
+        if let backoff = relations?.starts.backoff { backoff.recordStart(at: system.timers.now) }
         incarnation.pointee.owesBatchEnd = false
         let limit = limitStart()
         var failure: (any Error)?

@@ -21,7 +21,7 @@ extension ActorCell {
             throw SendError.ended(reason)
         }
         let waiter = CapacityWaiter(message.value)
-        defer { noteEndOfWait() }
+        defer { recordEndOfWait() }
         try await withTaskCancellationHandler {
             try await withUnsafeThrowingContinuation { continuation in
                 waiter.continuation = continuation

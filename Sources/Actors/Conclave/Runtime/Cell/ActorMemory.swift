@@ -48,6 +48,6 @@ struct ActorMemory {
     func free(_ header: CellPointer, _ thread: ThreadPointer) {
         free(header.pointee.incarnation, thread)
         NodePool.freeMemory(header.deinitialize(count: 1), headerSize, alignment: 16, thread)
-        MemoryReturn.noteEndedActor(thread)
+        MemoryReturn.recordEndedActor(thread)
     }
 }

@@ -93,7 +93,7 @@ extension AsyncBehavior {
                 }
             } catch {
                 probe.didReceiveAwaiting(header, error: error)
-                incarnation.noteFailure(error)
+                incarnation.recordFailure(error)
             }
         }
         incarnation.endHandler()
@@ -182,7 +182,7 @@ extension AsyncBehavior {
         case .hollow: return nil
         case .message:
             var messages = 1
-            header.pointee.incarnation.noteActivity(&messages)
+            header.pointee.incarnation.recordActivity(&messages)
             let mark = probe.mark(of: node, MessageLayout<Message>.markOffset)
             let message = node.payload.assumingMemoryBound(to: Message.self).move()
             node.pointee.kind = .hollow

@@ -52,7 +52,7 @@ final class MessageWork: @unchecked Sendable {
     deinit { writer.release() }
 
     fileprivate func start<Value: Sendable>(_ work: @escaping @Sendable () async throws -> Value) {
-        ThreadState.current.noteSend(in: target.owningSystem)
+        ThreadState.current.recordSend(in: target.owningSystem)
         place = target.require().activities.work.join(self)
         let baggage = target.packBaggage()
         // A simulation must run all tasks itself. In production, work must not occupy the actors' worker threads.

@@ -89,7 +89,7 @@ struct Batch {
 
     @inlinable @inline(__always)
     mutating func pause(_ incarnation: IncarnationPointer) {
-        incarnation.noteActivity(&messages)
+        incarnation.recordActivity(&messages)
         incarnation.pointee.owesBatchEnd = !isFlushed
     }
 
@@ -148,7 +148,7 @@ extension Behavior {
                 if batch.node.pointee.kind == .message {
                     try receiveMessage(&batch, header, next, behavior, context, thread, probe)
                 } else {
-                    incarnation.noteActivity(&batch.messages)
+                    incarnation.recordActivity(&batch.messages)
                     header.pointee.head = batch.node
                     var messages = 0
                     defer { batch.messages += messages }
@@ -156,7 +156,7 @@ extension Behavior {
                 }
             } catch {
                 probe.didReceive(header, thread, error: error)
-                incarnation.noteFailure(error)
+                incarnation.recordFailure(error)
             }
             // `head` is already up to date. Do not write it here: see `Incarnation`.
             if incarnation.pointee.needsAttention {
@@ -233,7 +233,7 @@ extension Behavior {
     ) {
         context.incarnation.pauseIdleTimer()
         thread.enterCode()
-        do { try behavior.pointee.batchEnded(context) } catch { context.incarnation.noteFailure(error) }
+        do { try behavior.pointee.batchEnded(context) } catch { context.incarnation.recordFailure(error) }
         thread.leaveCode()
         context.incarnation.resumeIdleTimer()
     }

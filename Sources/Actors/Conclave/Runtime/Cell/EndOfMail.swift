@@ -49,10 +49,10 @@ extension ActorCell {
     func sendBeforeEndOfMail(_ node: NodePointer) -> ExitReason? {
         if sendAheadIfStarting(node) { return nil }
         let thread = ThreadState.current
-        noteSender(thread)
+        recordSender(thread)
         // Acquiring: see `markTerminated`.
         if header.pointee.isTerminated.load(ordering: .acquiring) {
-            noteLateMailOfParent()
+            recordLateMailOfParent()
             return exitReason ?? .noProcess
         }
         guard let wasIdle = system.endOfMailLock.withLock({ isMailEnding ? nil : link(node) }) else { return .shutdown }

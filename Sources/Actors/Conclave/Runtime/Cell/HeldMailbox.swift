@@ -59,7 +59,7 @@ extension ActorCell {
         let incarnation = incarnation
         if !incarnation.pointee.isAwaiting, !incarnation.pointee.needsAttention, life.phase == .running,
             withRelations({ $0.asks.holdingCount - $0.asks.arrivedCount == 1 && $0.waitWatch?.claimYield() == false }),
-            answer.noteArrival()
+            answer.recordArrival()
         {
             withRelations { $0.heldAnswers.append(answer.makeNode(ThreadState.current)) }
             _ = returnToMailbox()  // a batch looks for system mail first
@@ -74,14 +74,14 @@ extension ActorCell {
     func endWait() {
         guard relations != nil else { return }
         withRelations { relations in
-            relations.waitWatch?.noteEndOfWait()
+            relations.waitWatch?.recordEndOfWait()
             putInFront(&relations.heldAnswers)
         }
     }
 
     /// Takes the answer to an ask that holds the mailbox. A late one is not received.
     func receive(_ answer: PipedAsk.Answer) {
-        if answer.noteArrival() { require().heldAnswers.append(answer.makeNode(ThreadState.current)) }
+        if answer.recordArrival() { require().heldAnswers.append(answer.makeNode(ThreadState.current)) }
     }
 
     /// Puts the answers of a hold that is over in front of the mailbox.

@@ -24,7 +24,7 @@ struct Incarnation: ~Copyable {
     /// A batch was interrupted after it had received messages. The next one must call `batchEnded` for them.
     @usableFromInline var owesBatchEnd = false
     /// There is an idle timer, which must be notified when messages were received.
-    @usableFromInline var notesActivity = false
+    @usableFromInline var recordsActivity = false
     /// An asynchronous handler or hook has not returned. Messages wait for it.
     @usableFromInline var isAwaiting = false
     /// An asynchronous handler or hook has begun, so `call` takes the `HandlerLock`. Never cleared.

@@ -63,11 +63,11 @@ class ReplyHolder: MailboxKeeper, @unchecked Sendable {
         let generation = beginWatch()
         var witness: SendWitness = Witness(self)
         await SendWitness.watchTask(with: &witness, body)
-        if isStart { noteHandlerEnd() }
+        if isStart { recordHandlerEnd() }
         endWatch(generation)
     }
 
-    override func startReturned(in cell: ActorCell) { noteHandlerEnd() }
+    override func startReturned(in cell: ActorCell) { recordHandlerEnd() }
 
     /// The tasks that the lost code has started stay unknown.
     override func codeWasLost() {
@@ -84,14 +84,14 @@ class ReplyHolder: MailboxKeeper, @unchecked Sendable {
 
         init(_ holder: ReplyHolder) { self.holder = holder }
 
-        override func noteSend() { holder.loosenAsks() }
+        override func recordSend() { holder.loosenAsks() }
 
-        override func noteHandlerEnd() { holder.noteHandlerEnd() }
+        override func recordHandlerEnd() { holder.recordHandlerEnd() }
     }
 
     private final func loosenAsks() { update { system._withUnsafeGuaranteedRef { asks.loosen(in: $0.openAsks) } } }
 
-    private final func noteHandlerEnd() {
+    private final func recordHandlerEnd() {
         tick.store(system._withUnsafeGuaranteedRef { $0.openAsks.tick() }, ordering: .relaxed)
         // Frees an answered ask while it is in this processor's cache.
         update { asks.trim() }

@@ -154,7 +154,7 @@ final class BoundedLane: @unchecked Sendable {
     func takeOfferTickets() -> [CapacityTicket] { lock.withLock { exchange(&offerTickets, with: []) } }
 
     /// Records that the receiver has handled an overflow, so that the next overflow is reported too.
-    func noteFailure() { lock.withLock { queue.noteFailure() } }
+    func recordFailure() { lock.withLock { queue.recordFailure() } }
 
     // MARK: For observers
 

@@ -167,7 +167,7 @@ struct BoundedQueue {
         return served
     }
 
-    mutating func noteFailure() { isFailing = false }
+    mutating func recordFailure() { isFailing = false }
 
     // MARK: The list
 

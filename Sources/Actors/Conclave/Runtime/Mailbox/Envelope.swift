@@ -34,11 +34,11 @@ extension UnsafeMutablePointer where Pointee == NodeHeader {
         (UnsafeMutableRawPointer(self) - Envelope.prefixBytes).assumingMemoryBound(to: Envelope.self)
     }
 
-    /// Notes that the running handler receives this node's message, and returns its baggage. Requires `hasEnvelope`.
+    /// Records that the running handler receives this node's message, and returns its baggage. Requires `hasEnvelope`.
     @usableFromInline @inline(never)
     func openEnvelope() -> Baggage? {
         let envelope = exchange(&envelope.pointee, with: Envelope())
-        envelope.wait?.noteTokenOut()
+        envelope.wait?.recordTokenOut()
         ThreadState.current.pointee.replies.cause = envelope.cause
         return envelope.baggage
     }

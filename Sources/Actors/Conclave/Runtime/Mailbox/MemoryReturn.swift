@@ -43,14 +43,14 @@ enum MemoryReturn {
 
     /// Counts in groups, which keeps an atomic operation out of most actors' ends.
     @inline(__always)
-    static func noteEndedActor(_ thread: ThreadPointer) {
+    static func recordEndedActor(_ thread: ThreadPointer) {
         thread.pointee.memory.endedActors = thread.pointee.memory.endedActors &+ 1
         if thread.pointee.memory.endedActors % actorsPerNote == 0 {
-            noteFreed(bytes: actorsPerNote * actorBytes, thread)
+            recordFreed(bytes: actorsPerNote * actorBytes, thread)
         }
     }
 
-    static func noteFreed(bytes: Int, _ thread: ThreadPointer) {
+    static func recordFreed(bytes: Int, _ thread: ThreadPointer) {
         freed.add(bytes, thread)
         if !isChecking.load(ordering: .relaxed), !isChecking.exchange(true, ordering: .relaxed) { checkLater() }
     }

@@ -66,7 +66,7 @@ extension ActorRef {
             let node = NodeBlock.allocate(stride: stride, thread)
             node.payload.bindMemory(to: Message.self, capacity: 1).initialize(to: message)
             if cell.link(node, tailBit: NodeBlock.tailBit) { cell.header.wake(thread) }
-            return thread.pointee.worker?.noteBacklog(of: cell.header) ?? ()
+            return thread.pointee.worker?.recordBacklog(of: cell.header) ?? ()
         }
         // The backlog is gone, or senders compete. They would also compete for the cache lines of a block.
         cell.enqueue(Self.makeNode(message, thread), thread)

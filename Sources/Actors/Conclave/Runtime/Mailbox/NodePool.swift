@@ -98,7 +98,7 @@ enum NodePool {
         }
         unpooled.add(-1, thread)
         // The node does not know its size, so it counts as much as the largest pooled node.
-        MemoryReturn.noteFreed(bytes: SizeClass.nodeSizeBytes(SizeClass.block - 1), thread)
+        MemoryReturn.recordFreed(bytes: SizeClass.nodeSizeBytes(SizeClass.block - 1), thread)
         node.deallocate()
     }
 
@@ -161,7 +161,7 @@ enum NodePool {
         let list = thread.pointee.memory.freeLists + Int(sizeClass)
         list.pointee.count = magazineSize
         depot(sizeClass).push(UnsafeBufferPointer(start: list.pointee.nodes + magazineSize, count: magazineSize))
-        MemoryReturn.noteFreed(bytes: magazineSize * SizeClass.nodeSizeBytes(sizeClass), thread)
+        MemoryReturn.recordFreed(bytes: magazineSize * SizeClass.nodeSizeBytes(sizeClass), thread)
     }
 
     /// Moves all free nodes of the calling thread to the depot.

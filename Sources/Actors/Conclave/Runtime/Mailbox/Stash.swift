@@ -109,7 +109,7 @@ private final class UnstashSignal: Signal {
         guard let relations = cell.relations, let node = relations.unstashed.popFirst() else { return false }
         if !relations.unstashed.isEmpty { cell.incarnation.pointee.needsAttention = true }
         var messages = 1
-        cell.incarnation.noteActivity(&messages)
+        cell.incarnation.recordActivity(&messages)
         if node.pointee.hasEnvelope { packed = node.openEnvelope() }
         cell.header.pointee.runtime.moveMessage(in: node, to: destination)
         NodePool.free(node, ThreadState.current)

@@ -3,7 +3,7 @@
 struct ThreadMemory {
     /// `SizeClass.count` lists. SAFETY: only the owning thread uses them, until it calls `free`.
     @usableFromInline let freeLists = UnsafeMutablePointer<FreeList>.allocate(capacity: SizeClass.count)
-    /// See `MemoryReturn.noteEndedActor`.
+    /// See `MemoryReturn.recordEndedActor`.
     var endedActors = 0
 
     init() { for sizeClass in 0..<SizeClass.count { (freeLists + sizeClass).initialize(to: FreeList()) } }

@@ -30,7 +30,7 @@ struct BatchProbe: Sendable {
     /// Called after each handler has returned or thrown.
     @inlinable @inline(__always)
     func didReceive(_ header: CellPointer, _ thread: ThreadPointer, error: (any Error)? = nil) {
-        thread.noteHandlerEnd()
+        thread.recordHandlerEnd()
         if isOn { header.pointee.cell.reportHandlerEnd(error) }
     }
 

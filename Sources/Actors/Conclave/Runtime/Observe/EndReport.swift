@@ -23,7 +23,7 @@ final class EndReport: Sendable {
     /// - Parameters:
     ///   - recipient: its path, which is computed only for the first message of a summary.
     ///   - reporter: nil for the shutdown.
-    func noteDropped(_ count: Int = 1, for recipient: @autoclosure () -> String, by reporter: ActorCell? = nil) {
+    func recordDropped(_ count: Int = 1, for recipient: @autoclosure () -> String, by reporter: ActorCell? = nil) {
         let key = reporter.map(ObjectIdentifier.init)
         if dropped.withLock({ ($0[key]?.count += count) != nil }) { return }
         let first = DroppedMail(count: 0, firstRecipient: recipient())
@@ -78,19 +78,19 @@ extension ActorCell {
     /// Counts messages that were waiting for this actor or its `child` when it ended, unless this actor chose to end.
     ///
     /// During a shutdown, `ActorSystem.publishDeadLetter` counts all dead letters instead.
-    func noteLeftBehind(_ count: Int = 1, for child: ActorCell? = nil) {
+    func recordLeftBehind(_ count: Int = 1, for child: ActorCell? = nil) {
         guard count > 0, !system.endReport.isShuttingDown, !(child ?? self).takesRoutineMessages else { return }
         if case .normal = exitReason { return }
-        system.endReport.noteDropped(count, for: (child ?? self).path, by: self)
+        system.endReport.recordDropped(count, for: (child ?? self).path, by: self)
     }
 
     /// Counts a message for this ended actor if its ending parent sends it, as in `stopping`.
-    func noteLateMailOfParent() {
+    func recordLateMailOfParent() {
         guard let parent, ActorCell.caller === parent,
             parent.isEndingChildren, !system.endReport.isShuttingDown,
             !takesRoutineMessages
         else { return }
-        system.endReport.noteDropped(for: path, by: parent)
+        system.endReport.recordDropped(for: path, by: parent)
     }
 
     /// Logs the messages that this actor and its children have dropped, or passes them to a parent that is ending.
@@ -99,7 +99,7 @@ extension ActorCell {
             let mail = system.endReport.takeDropped(by: self)
         else { return }
         if let parent, parent.isEndingChildren {
-            system.endReport.noteDropped(mail.count, for: mail.firstRecipient, by: parent.parent == nil ? nil : parent)
+            system.endReport.recordDropped(mail.count, for: mail.firstRecipient, by: parent.parent == nil ? nil : parent)
         } else {
             system.logLines.publish(mail.line(when: "when actors ended"))
             // The sender of a stop expects that actor to drop its mail, but rarely thinks of its children.

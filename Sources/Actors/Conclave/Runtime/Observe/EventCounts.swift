@@ -24,7 +24,7 @@ extension ActorSystem {
     /// The total number of replies that arrived after their ask was answered, timed out or was cancelled.
     public var lateReplyCount: Int { counts.lateReplies }
 
-    func noteLateReply() { counters.withLock { $0.lateReplies += 1 } }
+    func recordLateReply() { counters.withLock { $0.lateReplies += 1 } }
 
     /// Calls `handler` for each future event, on the thread where the event occurs. The handler must be short and must
     /// not block.
@@ -54,7 +54,7 @@ extension ActorSystem {
         isRoutine: @autoclosure () -> Bool = false
     ) {
         counters.withLock { $0.deadLetters += 1 }
-        if endReport.isShuttingDown, !isRoutine() { endReport.noteDropped(for: recipient()) }
+        if endReport.isShuttingDown, !isRoutine() { endReport.recordDropped(for: recipient()) }
         publish(.deadLetter(DeadLetter(messageType: type, recipient: recipient(), sender: sender(), reason: reason)))
     }
 
@@ -62,7 +62,7 @@ extension ActorSystem {
     func publishFailure(of cell: ActorCell, _ error: any Error, isThrown: Bool = false) {
         counters.withLock { $0.failures += 1 }
         recorder.addFailure()
-        recorder.noteEnd(of: cell, "\(error)")
+        recorder.recordEnd(of: cell, "\(error)")
         if isThrown {
             publish(.actorFailed(path: cell.path, error: error))
         } else {

@@ -76,7 +76,7 @@ struct LineLimit {
 
     init(lines: Int = 10) { self.lines = lines }
 
-    mutating func note(at now: UInt64) -> Verdict {
+    mutating func record(at now: UInt64) -> Verdict {
         if periodStart.map({ now >= $0 + Self.period }) ?? true {
             periodStart = now
             admitted = 0
@@ -90,7 +90,7 @@ struct LineLimit {
         return .count(after: unprinted == 1 ? periodStart.unsafelyUnwrapped + Self.period - now : nil)
     }
 
-    mutating func notePrinted() { waiting -= 1 }
+    mutating func recordPrinted() { waiting -= 1 }
 
     mutating func takeUnprinted() -> Int { exchange(&unprinted, with: 0) }
 }
@@ -115,18 +115,18 @@ final class FailureLog: Sendable {
     }()
 
     func print(isWarning: Bool = false, _ makeLine: @escaping @Sendable () -> String) {
-        if isWarning, case .count(let delay) = warningLimit.withLock({ $0.note(at: MonotonicClock.now) }) {
+        if isWarning, case .count(let delay) = warningLimit.withLock({ $0.record(at: MonotonicClock.now) }) {
             return printCount(ofWarnings: true, after: delay)
         }
-        switch limit.withLock({ $0.note(at: MonotonicClock.now) }) {
+        switch limit.withLock({ $0.record(at: MonotonicClock.now) }) {
         case .print:
             queue.async { [self] in
                 Self.write(makeLine())
-                limit.withLock { $0.notePrinted() }
-                if isWarning { warningLimit.withLock { $0.notePrinted() } }
+                limit.withLock { $0.recordPrinted() }
+                if isWarning { warningLimit.withLock { $0.recordPrinted() } }
             }
         case .count(let delay):
-            if isWarning { warningLimit.withLock { $0.notePrinted() } }
+            if isWarning { warningLimit.withLock { $0.recordPrinted() } }
             printCount(ofWarnings: false, after: delay)
         }
     }

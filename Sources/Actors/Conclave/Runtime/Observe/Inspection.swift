@@ -111,7 +111,7 @@ protocol Inquirer: AnyObject, Sendable {
     /// It does not wait for answers any more.
     var isOver: Bool { get }
     /// Called at most once for each index, with the actor's scheduling right.
-    func note(_ cell: ActorCell, at index: Int)
+    func record(_ cell: ActorCell, at index: Int)
 }
 
 /// Collects the answers for one snapshot or census.
@@ -128,7 +128,7 @@ final class Inspection<Answer: Sendable>: Inquirer {
     var isOver: Bool { sleeper.hasFired }
     private var isComplete: Bool { state.withLock { $0.missing == 0 } }
 
-    func note(_ cell: ActorCell, at index: Int) {
+    func record(_ cell: ActorCell, at index: Int) {
         let answer = describe(cell)
         let isLast = state.withLock { state in
             guard index < state.answers.count else { return false }
@@ -173,6 +173,6 @@ final class Inquiry: Sendable {
 
     /// Called once, with the actor's scheduling right.
     func answer() {
-        for (inspection, index) in served.withLock({ $0 }) { inspection.note(cell, at: index) }
+        for (inspection, index) in served.withLock({ $0 }) { inspection.record(cell, at: index) }
     }
 }

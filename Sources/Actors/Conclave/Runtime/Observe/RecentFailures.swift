@@ -39,7 +39,7 @@ package struct RecentFailures: Sendable {
     /// Counts a failure. Returns true if the caller must describe its error, which happens at most once a second.
     ///
     /// - Parameter first: the streak that begins if the subject has none.
-    mutating func note(_ subject: Subject, _ first: Streak, at now: UInt64) -> Bool {
+    mutating func record(_ subject: Subject, _ first: Streak, at now: UInt64) -> Bool {
         if streaks[subject] == nil, streaks.count == Self.limit { makeSpace(at: now) }
         var streak = streaks[subject].flatMap { $0.isOver(at: now) ? nil : $0 } ?? first
         defer { streaks[subject] = streak }

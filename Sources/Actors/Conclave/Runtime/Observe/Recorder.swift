@@ -42,8 +42,8 @@ package final class Recorder: Sendable {
         records.withLock { $0?.failures }?.streaks(at: timers.now) ?? [:]
     }
 
-    /// Notes a failure, or a kill that causes a restart.
-    func noteEnd(of cell: ActorCell, _ cause: @autoclosure () -> String) {
+    /// Records a failure, or a kill that causes a restart.
+    func recordEnd(of cell: ActorCell, _ cause: @autoclosure () -> String) {
         guard isOn.load(ordering: .relaxed) else { return }
         let subject = RecentFailures.Subject(cell)
         let first = RecentFailures.Streak(
@@ -53,7 +53,7 @@ package final class Recorder: Sendable {
             number: cell.number.value
         )
         let now = timers.now
-        guard records.withLock({ $0?.failures.note(subject, first, at: now) }) == true else { return }
+        guard records.withLock({ $0?.failures.record(subject, first, at: now) }) == true else { return }
         // Keeps the text, because the error may own resources.
         let text = String(cause().unicodeScalars.prefix(Self.errorLimitScalars))
         records.withLock { $0?.failures.describe(subject, error: text) }

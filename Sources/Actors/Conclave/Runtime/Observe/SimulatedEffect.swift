@@ -23,7 +23,7 @@ package enum SimulatedEffect {
     }
 
     @inline(__always)
-    static func note(_ effect: @autoclosure () -> Self) {
+    static func record(_ effect: @autoclosure () -> Self) {
         if ThreadState.current.pointee.simulation.isExplored { observer?(effect()) }
     }
 
@@ -36,10 +36,10 @@ func willSendToChannel<Value>(_ value: Value) { SimulatedEffect.observer?(.willS
 
 /// Called in a task after a wait of the library. Never inlined, because the task may have resumed on another thread.
 @usableFromInline @inline(never)
-package func noteEndOfWait() { if Task.isCancelled { SimulatedEffect.note(.waitIsCancelled) } }
+package func recordEndOfWait() { if Task.isCancelled { SimulatedEffect.record(.waitIsCancelled) } }
 
 func observedTimer<Message>(_ message: Message) -> Message {
-    SimulatedEffect.note(.receivesTimer(message))
+    SimulatedEffect.record(.receivesTimer(message))
     return message
 }
 

@@ -25,7 +25,7 @@ final class WaitWatch: TimerEntry, @unchecked Sendable {
     /// Nanoseconds since the current handler began to wait.
     var age: UInt64 { number == cell.incarnation.pointee.awaitCount ? cell.now - start : 0 }
 
-    fileprivate func noteWait() {
+    fileprivate func recordWait() {
         let current = cell.incarnation.pointee.awaitCount
         guard number != current else { return }
         number = current
@@ -48,7 +48,7 @@ final class WaitWatch: TimerEntry, @unchecked Sendable {
 
     /// In real time, the timer stays while messages wait, because their handlers will probably wait too.
     @inline(__always)
-    func noteEndOfWait() {
+    func recordEndOfWait() {
         guard timerShard != nil else { return }
         let head = cell.header.pointee.head.unsafelyUnwrapped
         // Relaxed: a hint. A timer without a wait fires once, and has no effect.
@@ -104,8 +104,8 @@ extension ActorCell {
     func watchWait() {
         withRelations { relations in
             if relations.waitWatch == nil { relations.waitWatch = WaitWatch(self) }
-            // SAFETY: `noteWait` does not change `waitWatch`.
-            Unmanaged.passUnretained(relations.waitWatch.unsafelyUnwrapped)._withUnsafeGuaranteedRef { $0.noteWait() }
+            // SAFETY: `recordWait` does not change `waitWatch`.
+            Unmanaged.passUnretained(relations.waitWatch.unsafelyUnwrapped)._withUnsafeGuaranteedRef { $0.recordWait() }
         }
     }
 }

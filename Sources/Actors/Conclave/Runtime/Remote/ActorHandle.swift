@@ -86,16 +86,16 @@ package struct ActorHandle: Hashable, Sendable {
     }
 
     /// Reports a message for this actor that its caller has destroyed.
-    package func noteDeadLetter(_ reason: DeadLetter.Reason) {
+    package func recordDeadLetter(_ reason: DeadLetter.Reason) {
         cell.publishDeadLetter(sender: ThreadState.current.sendingIncarnation, reason)
     }
 
     /// Reports a message for an actor of this system that is no longer known.
-    package func noteDeadLetter(for recipient: @autoclosure () -> String, of type: Any.Type, _ why: ExitReason) {
+    package func recordDeadLetter(for recipient: @autoclosure () -> String, of type: Any.Type, _ why: ExitReason) {
         cell.system.publishDeadLetter(for: recipient(), of: type, .ended(why))
     }
 
-    package func noteLateReply() { cell.system.noteLateReply() }
+    package func recordLateReply() { cell.system.recordLateReply() }
 }
 
 /// Calls a closure when it is released. See `ActorHandle.keepBehindMail`.

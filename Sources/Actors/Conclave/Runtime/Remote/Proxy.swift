@@ -47,7 +47,7 @@ final class Proxy: @unchecked Sendable {
     }
 
     func offer(_ node: NodePointer, to cell: ActorCell) -> Bool {
-        cell.noteSender(ThreadState.current)
+        cell.recordSender(ThreadState.current)
         guard outlet.offer(node.payload, to: ActorHandle(cell)) else { return false }
         NodePool.free(node, ThreadState.current)
         return true
@@ -60,7 +60,7 @@ final class Proxy: @unchecked Sendable {
     /// Never inlined: the task may resume on another thread, and the compiler must not reuse the old thread's state.
     @inline(never)
     fileprivate func begin(_ node: NodePointer, _ cell: ActorCell) throws -> Outlet.CapacityWait? {
-        cell.noteSender(ThreadState.current)
+        cell.recordSender(ThreadState.current)
         defer { NodePool.free(node, ThreadState.current) }
         return try outlet.sendWhenRoom(node.payload, to: ActorHandle(cell))
     }
@@ -152,7 +152,7 @@ extension ActorHandle {
     package func endProxy(_ reason: ExitReason) { cell.proxy?.end(cell, reason) }
 
     /// Counts a message that found no space behind this proxy.
-    package func noteProxyOverflow() {
+    package func recordProxyOverflow() {
         guard let count = cell.proxy?.overflows.add(1, ordering: .relaxed).newValue else { return }
         cell.system.counters.withLock { $0.overflows += 1 }
         cell.publish(.mailboxOverflowed(path: path, .rejectNewest, overflows: count))

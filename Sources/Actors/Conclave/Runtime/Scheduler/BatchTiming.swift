@@ -28,7 +28,7 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
             var breather = pointee.batch.breather
             if breather.isDue(at: now) {
                 Pause.offerProcessor()
-                breather.note(returnAt: MonotonicClock.now)
+                breather.record(returnAt: MonotonicClock.now)
             }
             pointee.batch.breather = breather
             return scheduler.hasSharedWork

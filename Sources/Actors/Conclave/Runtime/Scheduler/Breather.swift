@@ -22,7 +22,7 @@ struct Breather {
         return true
     }
 
-    mutating func note(returnAt now: UInt64) {
+    mutating func record(returnAt now: UInt64) {
         // A stopped process loses any amount of time.
         let lost = min(now - last, Self.period / Self.parts)
         if lost >= BatchLimit.nanoseconds { evenAt = max(evenAt, now) + lost * Self.parts }

@@ -41,7 +41,7 @@ extension DispatchScheduler {
     /// Nanoseconds after which a loan is reported, as for a worker. Nil if the watchdog is off.
     private var loanLimit: UInt64? { watchPeriod.map { UInt64($0) * (StallDetector.checksPerTimeout - 1) } }
 
-    /// Called on a task's thread after it has noted the loan.
+    /// Called on a task's thread after it has recorded the loan.
     package func watchLoan() {
         // Either we see that no check is scheduled, or the last check sees our loan.
         Fence.light()

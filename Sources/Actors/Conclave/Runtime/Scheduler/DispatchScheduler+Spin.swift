@@ -19,7 +19,7 @@ extension DispatchScheduler {
             if hasFound || time > Self.spinLimit {
                 // Work that is found late is a failure too: this thread has lost its processor, and a sleeping thread
                 // would have got it back sooner.
-                backoff.note(hasPaid: time <= Self.spinLimit)
+                backoff.record(hasPaid: time <= Self.spinLimit)
                 return hasFound
             }
             guard isOnlyOneAwake else { return false }

@@ -77,7 +77,7 @@ package enum DispatchThreads {
         if let pool { submit(request, to: pool) }
     }
 
-    /// Code that traps never returns: see `noteTrap`.
+    /// Code that traps never returns: see `recordTrap`.
     private static func submit(_ request: Request, to pool: ThreadShares.Pool) {
         var request = request
         if ThreadShares.areScarce {
@@ -93,7 +93,7 @@ package enum DispatchThreads {
     }
 
     /// Called for each thread that has trapped.
-    static func noteTrap() { changeShares { $0.noteTrap() } }
+    static func recordTrap() { changeShares { $0.recordTrap() } }
 
     /// Starts the code that has waited longest, if `change` frees a share.
     private static func changeShares(_ change: (inout ThreadShares) -> Void) {
@@ -155,7 +155,7 @@ package struct ThreadShares {
         return .ordinary
     }
 
-    mutating func noteTrap() { lost += 1 }
+    mutating func recordTrap() { lost += 1 }
 
     mutating func giveBack(_ pool: Pool) {
         if pool == .ordinary { ordinary -= 1 } else { overflow -= 1 }

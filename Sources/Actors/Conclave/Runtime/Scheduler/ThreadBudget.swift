@@ -50,7 +50,7 @@ package enum ThreadBudget {
     static func withdraw(_ ticket: Ticket) { _ = state.withLock { $0.waiting.leave(ticket) } }
 
     /// Counts a thread that has trapped, even beyond the limit. If it has a reservation, it keeps that one.
-    static func noteTrap(hasReservation: Bool) {
+    static func recordTrap(hasReservation: Bool) {
         change { state in
             if !hasReservation { state.taken += 1 }
             state.lost += 1

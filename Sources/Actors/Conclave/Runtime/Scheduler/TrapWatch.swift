@@ -110,7 +110,7 @@ extension DispatchScheduler {
     func handleTrap(_ thread: ThreadPointer, _ incarnation: IncarnationPointer, _ signal: TrapSignal) {
         lock.lock()
         visitors += 1
-        ThreadBudget.noteTrap(hasReservation: thread.pointee.role.isInBudget)
+        ThreadBudget.recordTrap(hasReservation: thread.pointee.role.isInBudget)
         if let slot = workerSlots.first(where: { $0.thread == thread }) {
             updateWorkerStates { $0.lose(slot.index) }
             handOnPolling()
@@ -122,7 +122,7 @@ extension DispatchScheduler {
             updateWorkerStates { $0.endOwnThread(UInt(bitPattern: thread)) }
         }
         lock.unlock()
-        DispatchThreads.noteTrap()
+        DispatchThreads.recordTrap()
         let reason = ExitReason.failed(ActorTrap.trapped(signal))
         // Fail the actors that the handler was starting, innermost first.
         var start = thread.pointee.spawns.innermost

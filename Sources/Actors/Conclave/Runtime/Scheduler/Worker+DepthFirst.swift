@@ -19,7 +19,7 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
     func queueDepthFirst(_ item: WorkItem) {
         conclave_enter_section()  // see `queue`
         defer { conclave_leave_section() }
-        noteWake()
+        recordWake()
         if pointee.depthFirstEnd.load(ordering: .relaxed) == 0 {
             pointee.depthFirstEnd.store(MonotonicClock.now + BatchLimit.nanoseconds, ordering: .relaxed)
         }

@@ -112,13 +112,13 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
         // A stack overflow here would lose the item, because no other thread knows about it yet.
         conclave_enter_section()
         defer { conclave_leave_section() }
-        noteWake()
+        recordWake()
         push(WorkItem(bits: bits))
         pointee.withScheduler { $0.notifyOfWork() }
     }
 
     /// Counts an item that the current batch has queued. Relaxed: see `wakeCount`.
-    func noteWake() {
+    func recordWake() {
         let batch = pointee.batches.load(ordering: .relaxed)
         let isFirst = batch != pointee.wakingBatch.load(ordering: .relaxed)
         if isFirst { pointee.wakingBatch.store(batch, ordering: .relaxed) }
@@ -128,7 +128,7 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
     /// Lets other workers run `header`'s actor, which has a backlog, if it waits in the next-slot. For the rest of this
     /// batch, woken actors avoid that slot. Called by the worker's own thread.
     @usableFromInline
-    func noteBacklog(of header: CellPointer) {
+    func recordBacklog(of header: CellPointer) {
         // Relaxed: only this thread fills the slot.
         guard pointee.nextSlot.load(ordering: .relaxed) == UInt(bitPattern: header) else { return }
         avoidNextSlot()

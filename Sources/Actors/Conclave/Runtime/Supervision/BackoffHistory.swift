@@ -17,9 +17,9 @@ final class BackoffHistory {
         )
     }
 
-    func noteStart(at now: UInt64) { startedAt = now }
+    func recordStart(at now: UInt64) { startedAt = now }
 
-    /// Notes a failure at `now`. Returns how long the next start must wait.
+    /// Records a failure at `now`. Returns how long the next start must wait.
     func delay(at now: UInt64, random: UInt64) -> UInt64 {
         delays.next(afterLifetime: .nanoseconds(now &- startedAt), random: random).nanoseconds
     }

@@ -14,7 +14,7 @@ public enum OnFailure: Hashable, Sendable {
 extension UnsafeMutablePointer where Pointee == Incarnation {
     /// A handler or `batchEnded` threw an error. Called while the thread still counts as running the actor's code.
     @usableFromInline @inline(never)
-    func noteFailure(_ error: any Error) {
+    func recordFailure(_ error: any Error) {
         let isRefusal = (error as? StashFull)?.isFrom(pointee.cell) == true
         let decision = isRefusal ? .resume : decide(on: error)
         ThreadState.current.leaveCode()

@@ -9,8 +9,8 @@ extension Context {
             cell.relations?.activities.idleTimer?.cancel()
             let timer = IdleTimer(target: cell, delay: delay, messageWriter { message() })
             cell.require().activities.idleTimer = timer
-            incarnation.pointee.notesActivity = true
-            timer.noteActivity()
+            incarnation.pointee.recordsActivity = true
+            timer.recordActivity()
             timer.pause()
         }
     }
@@ -41,7 +41,7 @@ final class IdleTimer: TimerEntry, @unchecked Sendable {
 
     override func fire() { target.deliver(receive) }
 
-    func noteActivity() {
+    func recordActivity() {
         let now = target.now
         idleAt = now.addingWithoutOverflow(delay)
         pausedAt = target.isInHold ? now : nil
@@ -60,7 +60,7 @@ final class IdleTimer: TimerEntry, @unchecked Sendable {
     func cancel() {
         target.system.timers.cancel(self)
         target.relations?.activities.idleTimer = nil
-        target.incarnation.pointee.notesActivity = false
+        target.incarnation.pointee.recordsActivity = false
         writer.release()
     }
 
@@ -80,22 +80,22 @@ final class IdleTimer: TimerEntry, @unchecked Sendable {
 extension IncarnationPointer {
     /// Counts the messages received since the last call, and notifies the idle timer, if any.
     @inlinable @inline(__always)
-    func noteActivity(_ messages: inout Int) {
+    func recordActivity(_ messages: inout Int) {
         pointee.messageCount &+= messages
-        if pointee.notesActivity, messages > 0 { tellIdleTimer() }
+        if pointee.recordsActivity, messages > 0 { tellIdleTimer() }
         messages = 0
     }
 
     @usableFromInline @inline(never)
-    func tellIdleTimer() { pointee.cell.relations?.activities.idleTimer?.noteActivity() }
+    func tellIdleTimer() { pointee.cell.relations?.activities.idleTimer?.recordActivity() }
 
     /// Called before code that may not restart the idle timer's wait, and whose time is not idle time.
     @inlinable @inline(__always)
-    func pauseIdleTimer() { if pointee.notesActivity { tellIdleTimer(isBusy: true) } }
+    func pauseIdleTimer() { if pointee.recordsActivity { tellIdleTimer(isBusy: true) } }
 
     /// Called after such code has returned.
     @inlinable @inline(__always)
-    func resumeIdleTimer() { if pointee.notesActivity { tellIdleTimer(isBusy: false) } }
+    func resumeIdleTimer() { if pointee.recordsActivity { tellIdleTimer(isBusy: false) } }
 
     @usableFromInline @inline(never)
     func tellIdleTimer(isBusy: Bool) {

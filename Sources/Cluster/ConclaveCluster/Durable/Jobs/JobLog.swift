@@ -27,9 +27,9 @@ struct JobLog {
         registry.counters.withLock { [counter] in $0.attempts[KindName(kind).name] = counter }
     }
 
-    mutating func note(_ event: JobEvent) {
+    mutating func record(_ event: JobEvent) {
         switch event {
-        case .reported(let result, let record): note(result, of: record)
+        case .reported(let result, let record): recordResult(result, of: record)
         case .valuesWait:
             warn("cannot store their results, because the memory or the disks are full. Delete actors, or add room")
         case .rateNeedsUpgrade:
@@ -43,7 +43,7 @@ struct JobLog {
         }
     }
 
-    private mutating func note(_ result: JobReport.Result, of record: JobRecord) {
+    private mutating func recordResult(_ result: JobReport.Result, of record: JobRecord) {
         let job = record.job
         switch result {
         case .running, .released, .returned: break

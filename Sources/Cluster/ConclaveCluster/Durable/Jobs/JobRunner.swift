@@ -186,7 +186,7 @@ struct JobRunner: Behavior {
             }
             replica.raft.propose(DurableCommand.jobs(batch).encoded, completion)
         case .wake(let time): context.after(.nanoseconds(time), send: .wake)
-        case .log(let event): log.note(event)
+        case .log(let event): log.record(event)
         }
     }
 

@@ -104,7 +104,7 @@ struct DurableOwner: Behavior {
         case .offered(let kind, let memberEpoch, let result):
             core.offered(kind, memberEpoch: memberEpoch, result, at: time.now)
         case .calls(let calls): for (call, epoch) in calls { core.add(call, epoch: epoch) }
-        case .wakes(let wakes): core.noteWakes(wakes)
+        case .wakes(let wakes): core.recordWakes(wakes)
         case .loaded(let actors): for (slot, loaded) in actors { core.loaded(slot, loaded, at: time) }
         case .rooms(let capacities): core.endWaits(capacities, at: time.now)
         case .ran(let runner, let runnerState):

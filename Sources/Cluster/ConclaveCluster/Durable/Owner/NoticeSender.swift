@@ -9,7 +9,7 @@ struct NoticeSender: AsyncBehavior {
     mutating func receive(_ message: consuming Notice, _ context: borrowing Context<Notice>) async {
         let notice = consume message
         do { try await notice.deliver(notice.releasedAt, &lookups) } catch {
-            local.noteDeadLetter(for: notice.recipient, of: notice.type, error)
+            local.recordDeadLetter(for: notice.recipient, of: notice.type, error)
         }
     }
 }

@@ -3,7 +3,7 @@ import ConclaveClusterState
 // From a gate with work to its held turns.
 extension OwnerCore {
     /// These inboxes have changed in the replica.
-    mutating func noteWakes(_ wakes: [DurableTable.Wake]) {
+    mutating func recordWakes(_ wakes: [DurableTable.Wake]) {
         for (actor, due) in wakes {
             if due == .max {
                 owned.dueQueue.remove(actor)

@@ -7,7 +7,7 @@ import ConclaveClusterState
 enum OwnerEffect {
     /// Reads these actors from this server's replica: `loaded`.
     case load([(slot: Gates.Slot, actor: ActorKey, calls: Gate.NextCalls)], at: Microseconds)
-    /// Reads when the inboxes of these shards are due: `noteWakes`.
+    /// Reads when the inboxes of these shards are due: `recordWakes`.
     case readInboxes([ShardID])
     /// Reads the capacity in these inboxes: `endWaits`.
     case readCapacities(Set<ActorKey>)

@@ -82,7 +82,7 @@ struct ReadCall {
         try await withThrowingTaskGroup(of: Value?.self) { [access = directory.access, remainingTime] group in
             defer { group.cancelAll() }
             group.addTask {
-                defer { noteEndOfWait() }
+                defer { recordEndOfWait() }
                 return try await access.replica.view.reads.wait(for: lookup)
             }
             group.addTask {

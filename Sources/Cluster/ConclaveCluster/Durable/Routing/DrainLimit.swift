@@ -23,7 +23,7 @@ struct DrainLimit {
         waitsForMajority = shutdown?.isAfterMail == true
     }
 
-    mutating func noteOutcome(at now: Nanoseconds) { lastOutcomeAt = now }
+    mutating func recordOutcome(at now: Nanoseconds) { lastOutcomeAt = now }
 
     /// Why the server should wait no longer, or nil.
     func reasonToGiveUp(at now: Nanoseconds, hasMajority: Bool, hasFailed: Bool) -> String? {

@@ -75,11 +75,11 @@ struct DurableRouter: Behavior {
         case .outcomes(let outcomes, let sender):
             let now = local.now
             for (number, outcome) in outcomes where !isLost(number, outcome, from: sender, context) {
-                core.noteOutcome(number, outcome, from: sender, at: now)
+                core.recordOutcome(number, outcome, from: sender, at: now)
             }
         case .shutdownNotice(let server):
             connect(to: server, context)
-            core.noteShutdown(of: server)
+            core.recordShutdown(of: server)
         case .lost(let server):
             connections.removeAll { $0.queue.receiver == server }
             core.disconnected(from: server)
@@ -243,7 +243,7 @@ struct DurableRouter: Behavior {
             pending.isAwaitedAsk
         else { return false }
         if surprises(Surprise(.lostAnswer, pending.call.actor)) != nil {
-            core.noteOutcome(number, .failed(.outcomeUnknown), from: sender, at: local.now)
+            core.recordOutcome(number, .failed(.outcomeUnknown), from: sender, at: local.now)
             return true
         }
         let wait = pending.replies.reduce(Duration.zero) { max($0, $1.remainingTime) } + .milliseconds(1)

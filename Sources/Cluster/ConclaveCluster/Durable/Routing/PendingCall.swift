@@ -62,7 +62,7 @@ struct PendingCall: Sendable {
         }
         for reply in replies { reply.fail(error) }
         guard replies.isEmpty else { return }
-        local.noteDeadLetter(for: call.actor.description, of: type, error)
+        local.recordDeadLetter(for: call.actor.description, of: type, error)
         if type is any AnyDurableAgentCall.Type {
             registry.logCast(to: call.actor.key.text, of: call.actor.kind, error)
         }

@@ -119,16 +119,16 @@ struct RouterCore {
         endings.append(.end(pending, .failed(error)))
     }
 
-    mutating func noteOutcome(_ number: UInt64, _ outcome: CallOutcome, from sender: ServerProcess, at now: Nanoseconds)
+    mutating func recordOutcome(_ number: UInt64, _ outcome: CallOutcome, from sender: ServerProcess, at now: Nanoseconds)
     {
-        drainLimit?.noteOutcome(at: now)
+        drainLimit?.recordOutcome(at: now)
         guard var pending = pendingCalls.removeValue(forKey: number) else { return }
         let id = pending.route
         guard pending.isInFlight, let route = routes.index(forKey: id), routes.values[route].isAimed(at: sender) else {
             return pendingCalls[number] = pending
         }
         let wasRefused = if case .moved = outcome { true } else { false }
-        if routes.values[route].noteOutcome(number, wasRefused: wasRefused) { changed.append(id) }
+        if routes.values[route].recordOutcome(number, wasRefused: wasRefused) { changed.append(id) }
         guard wasRefused else { return finish(pending, outcome) }
         pending.isInFlight = false
         pendingCalls[number] = pending
@@ -145,7 +145,7 @@ struct RouterCore {
         giveUp(busyRoutes.filter { routes[$0]?.isAimed(at: server) == true })
     }
 
-    mutating func noteShutdown(of server: ServerProcess) {
+    mutating func recordShutdown(of server: ServerProcess) {
         guard let index = link(to: server) else { return }
         links[index].isClosed = true
         links[index].owesSettled = true
@@ -292,7 +292,7 @@ struct RouterCore {
         if links[index].calls.isEmpty { links[index].calls.reserveCapacity(Packet.usualCount) }
         for number in waiting {
             guard !abandoned.contains(number) else {
-                _ = routes[id]?.noteOutcome(number, wasRefused: false)
+                _ = routes[id]?.recordOutcome(number, wasRefused: false)
                 finish(number, .timedOut)
                 continue
             }

@@ -47,7 +47,7 @@ struct ShardRoute {
     mutating func hold(_ number: UInt64) { waiting.append(number) }
 
     /// A call in flight has its outcome. Returns whether calls wait.
-    mutating func noteOutcome(_ number: UInt64, wasRefused: Bool) -> Bool {
+    mutating func recordOutcome(_ number: UInt64, wasRefused: Bool) -> Bool {
         precondition(inFlightCount > 0, "an outcome arrives on a route without calls in flight")
         inFlightCount -= 1
         if wasRefused {

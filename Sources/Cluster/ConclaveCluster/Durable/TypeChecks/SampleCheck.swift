@@ -80,7 +80,7 @@ final class SampleCheck: @unchecked Sendable {
     }
 
     /// Call this after `examine` has trapped. Returns false if that was not in the decoding of a value.
-    func noteTrap() -> Bool {
+    func recordTrap() -> Bool {
         guard let value = current.withLock({ $0 }) else { return false }
         list.withLock { $0.add(.trap, in: value) }
         return true
@@ -92,7 +92,7 @@ final class SampleCheck: @unchecked Sendable {
         current.withLock { $0 = value }
         let differences = type.differences(in: value, fieldsOfVersion: fields, audit: audit)
         current.withLock { $0 = nil }
-        shapes.noteDictionaries(of: audit)
+        shapes.recordDictionaries(of: audit)
         list.withLock { for difference in differences { $0.add(difference, in: value) } }
     }
 

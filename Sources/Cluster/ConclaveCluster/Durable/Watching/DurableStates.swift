@@ -105,7 +105,7 @@ public struct DurableStates<Actor: DurableBehavior & Sendable>: AsyncSequence, S
                 iterator = open
             case .failed: return nil
             }
-            defer { noteEndOfWait() }
+            defer { recordEndOfWait() }
             var next = try await iterator.next()
             let cluster = states.cluster
             if let first = next, let delay = cluster.registry.options.hooks?.surprises?(Surprise(.lateWatch, actor)) {

@@ -5,7 +5,7 @@ import ConclaveFaultSites
 /// The readers that follow durable actors in this server's replica. Any thread may use it.
 ///
 /// The owner of an actor knows nothing of them, so a move cannot lose one. The applier gives a reader its first state,
-/// and notes later ones. One task at a time passes these on, because a key may have 100,000 readers, and all commits
+/// and records later ones. One task at a time passes these on, because a key may have 100,000 readers, and all commits
 /// wait for the applier. So each reader gets its states in the order of the log.
 final class StateWatches: Sendable {
     typealias Stream = AsyncThrowingStream<WatchedState, any Error>
@@ -109,7 +109,7 @@ final class StateWatches: Sendable {
         if let opened { opened.continuation.yield(opened.state) }
     }
 
-    /// Notes the states of these actors, unless their readers have them already.
+    /// Records the states of these actors, unless their readers have them already.
     func publish(_ changed: [ActorKey], in table: DurableTable) {
         let (starts, executor) = state.withLock { state in
             for actor in changed where !state.actors.isEmpty {

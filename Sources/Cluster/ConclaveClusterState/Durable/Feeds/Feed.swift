@@ -73,7 +73,7 @@ package struct Feed: Sendable {
     /// When the oldest record expires.
     var expiresAt: Microseconds? { deletions.next.map { $0 + FeedLimits.deletionTime } }
 
-    mutating func note(_ change: DurableTable.Replacement, at stamp: Microseconds, _ limits: FeedLimits) {
+    mutating func record(_ change: DurableTable.Replacement, at stamp: Microseconds, _ limits: FeedLimits) {
         guard change.old != nil || change.new != nil else { return }
         let actor = change.actor
         gaps.end(before: stamp)

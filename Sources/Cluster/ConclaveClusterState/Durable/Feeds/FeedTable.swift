@@ -30,9 +30,9 @@ package struct FeedTable: Sendable {
         return true
     }
 
-    mutating func note(_ change: DurableTable.Replacement, _ limits: FeedLimits) {
+    mutating func record(_ change: DurableTable.Replacement, _ limits: FeedLimits) {
         if isInRepair { kinds[change.actor.kind]?.beginGap() }
-        kinds[change.actor.kind]?.note(change, at: stamp, limits)
+        kinds[change.actor.kind]?.record(change, at: stamp, limits)
     }
 
     /// Call this when a process joins.

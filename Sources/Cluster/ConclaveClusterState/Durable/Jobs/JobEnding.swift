@@ -71,7 +71,7 @@ package struct JobHistory: RareFields {
     package var probation: Microseconds { max(JobLimit.shortestProbation, 2 * longestLostRun) }
 
     /// - Parameter failures: the job's count before this ending.
-    mutating func note(_ ending: JobEnding, of claim: JobClaim, failures: UInt64) {
+    mutating func record(_ ending: JobEnding, of claim: JobClaim, failures: UInt64) {
         lastEnding = ending
         guard let rule = ending.rule else { return }
         if rule.place == .behindRetries { retryPlace = claim.token }

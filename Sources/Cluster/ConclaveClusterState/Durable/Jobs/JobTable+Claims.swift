@@ -138,7 +138,7 @@ extension JobRecord {
             losses = []
         }
         if report.result == .running { return }
-        if let ending = report.ending { history.note(ending, of: held, failures: failures) }
+        if let ending = report.ending { history.record(ending, of: held, failures: failures) }
         lastServer = process.server
         state = .waiting
         if preference?.server != nil { preference = nil }

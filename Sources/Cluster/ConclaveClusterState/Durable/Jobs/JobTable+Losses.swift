@@ -68,7 +68,7 @@ extension JobTable {
             let company: JobLoss.Company = id != last ? .others : running.count == 1 ? .noSuspect : .earlierSuspects
             change(id) { [version] record in
                 if version.recordsJobEndings, let claim = record.claim, claim.takesSlot {
-                    record.history.note(.lost, of: claim, failures: record.failures)
+                    record.history.record(.lost, of: claim, failures: record.failures)
                     record.history.longestLostRun = max(record.history.longestLostRun, since.since(claim.grantedAt))
                 }
                 // The claim of a job that is blamed runs none of its code.

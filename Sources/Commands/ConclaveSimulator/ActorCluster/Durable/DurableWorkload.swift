@@ -126,7 +126,7 @@ final class DurableWorkload: ActorWorkload {
             guard followsCrashes || ProfileLoad.needsNewBuild(message) else {
                 return runState.fail("inboxes", "a message for \(message.key) was set aside: \(message.reason)")
             }
-            runState.note("retry a message for \(message.key) that was set aside: \(message.reason)")
+            runState.record("retry a message for \(message.key) that was set aside: \(message.reason)")
             hasRetriedMail.withLock { $0 = true }
             try await directory.retry(message)
         }

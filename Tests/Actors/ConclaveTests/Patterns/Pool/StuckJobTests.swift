@@ -23,11 +23,11 @@ import Testing
         func isReported(atMilliseconds time: UInt64) -> Bool {
             let now = time * 1_000_000
             guard stall.check(at: now, isAnyJobAwaited: false, expiredTimeout: nil) != nil else { return false }
-            stall.noteReport(at: now)
+            stall.recordReport(at: now)
             return true
         }
         #expect([99, 100, 101].map(isReported) == [false, true, false])
-        stall.noteProgress(at: 1_000_000_000)
+        stall.recordProgress(at: 1_000_000_000)
         #expect([10_099, 10_100, 60_000].map(isReported) == [false, true, false])
     }
 }

@@ -67,7 +67,7 @@ private struct QueuePair {
         case 60..<64: withdraw(&random)
         case 64..<66: takeMessages()
         case 66..<67:
-            queue.noteFailure()
+            queue.recordFailure()
             isFailing = false
         default: take()
         }

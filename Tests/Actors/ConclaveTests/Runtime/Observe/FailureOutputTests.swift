@@ -139,7 +139,7 @@ import Testing
         let second: UInt64 = 1_000_000_000
         func verdicts(_ count: Int, at now: UInt64) -> [String] {
             (0..<count).map { _ in
-                switch limit.note(at: now) {
+                switch limit.record(at: now) {
                 case .print: "print"
                 case .count(let delay): delay.map { "count after \($0)" } ?? "count"
                 }
@@ -148,7 +148,7 @@ import Testing
         #expect(verdicts(12, at: second) == Array(repeating: "print", count: 10) + ["count after \(second)", "count"])
         // Ten lines still wait to be printed, so no more are accepted.
         #expect(verdicts(1, at: 3 * second) == ["count"])
-        for _ in 0..<10 { limit.notePrinted() }
+        for _ in 0..<10 { limit.recordPrinted() }
         #expect(limit.takeUnprinted() == 3)
         #expect(verdicts(1, at: 5 * second) == ["print"])
     }

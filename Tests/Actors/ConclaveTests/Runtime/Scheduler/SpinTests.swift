@@ -7,7 +7,7 @@ import Testing
     private func spins(in waits: Int, _ backoff: inout SpinBackoff, hasPaid: Bool) -> [Int] {
         (0..<waits).filter { _ in
             guard backoff.allowsSpin() else { return false }
-            backoff.note(hasPaid: hasPaid)
+            backoff.record(hasPaid: hasPaid)
             return true
         }
     }
@@ -37,7 +37,7 @@ import Testing
             now += 10_000
             guard breather.isDue(at: now) else { continue }
             now += lost
-            breather.note(returnAt: now)
+            breather.record(returnAt: now)
             offers += 1
         }
         return offers

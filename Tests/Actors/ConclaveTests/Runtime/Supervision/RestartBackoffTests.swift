@@ -43,11 +43,11 @@ import Testing
         let history = BackoffHistory(
             RestartBackoff(.seconds(1), upTo: .seconds(60), jitter: 0, quietTime: .seconds(30))
         )
-        history.noteStart(at: 0)
+        history.recordStart(at: 0)
         #expect(history.delay(at: 0, random: 0) == second)
-        history.noteStart(at: second)
+        history.recordStart(at: second)
         #expect(history.delay(at: 31 * second - 1, random: 0) == 2 * second)
-        history.noteStart(at: 40 * second)
+        history.recordStart(at: 40 * second)
         #expect(history.delay(at: 70 * second, random: 0) == second)
     }
 }

@@ -165,7 +165,7 @@ struct ChangeReader: Sendable {
         let lookup = lookup(after: progress.position)
         var found = view.reads.attempt(lookup)
         if found == nil {
-            defer { noteEndOfWait() }
+            defer { recordEndOfWait() }
             found = try await view.reads.wait(for: lookup)
         }
         guard var moment = found.take() else { throw access.localStatus.callError(timedOut: false) }

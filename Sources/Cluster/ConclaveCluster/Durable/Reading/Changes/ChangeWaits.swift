@@ -60,7 +60,7 @@ final class ChangeWaits: Sendable {
             return waiter.number
         }
         guard let number else { return }
-        defer { noteEndOfWait() }
+        defer { recordEndOfWait() }
         for try await _ in stream { return }
         state.withLock { $0.remove(number, of: kind) }
         throw CancellationError()

@@ -99,7 +99,7 @@ private struct TypeSearch {
         guard child != nil || keys.init(stringValue: step.text) != nil else { return missing(in: shape) }
         trail.append(step.name)
         let isRequired = child?.type.map { !($0 is any AnyOptional.Type) } ?? false
-        field.absences.append(opening.listsKeys ? .always : isRequired ? .never : .ifNoted(trail))
+        field.absences.append(opening.listsKeys ? .always : isRequired ? .never : .ifRecorded(trail))
         neighbours = Array(shape.fields.keys)
         return child.map { type(in: $0) } ?? .unseen
     }

@@ -9,8 +9,8 @@ struct StateField: Sendable {
         case never
         /// A case of an enum, or a key of a dictionary.
         case always
-        /// An optional, if the state's writer has noted this path.
-        case ifNoted([[UInt8]?])
+        /// An optional, if the state's writer has recorded this path.
+        case ifRecorded([[UInt8]?])
     }
 
     let path: StatePath
@@ -122,7 +122,7 @@ struct StateField: Sendable {
         switch depth < absences.count ? absences[depth] : .never {
         case .never: return false
         case .always: return true
-        case .ifNoted(let trail): return state.writerLeftOut(trail)
+        case .ifRecorded(let trail): return state.writerLeftOut(trail)
         }
     }
 }

@@ -55,13 +55,13 @@ extension IndexBuilder {
             }
             while sorter.addedBytes + Self.otherStateBytes * rest.count >= checkedBytes + Self.sliceBytes {
                 checkedBytes += Self.sliceBytes
-                guard step({ $0.noteSorter(bytes: checkedBytes) }) != nil else { return nil }
+                guard step({ $0.recordSorter(bytes: checkedBytes) }) != nil else { return nil }
                 await Task.yield()
             }
         }
         await Task.yield()
         return step { index in
-            index.noteSorter(bytes: sorter.addedBytes)
+            index.recordSorter(bytes: sorter.addedBytes)
             index.endLoading(states, except: rest, hasRepeatedKeys: hasRepeatedKeys)
             return rest
         }

@@ -63,7 +63,7 @@ struct StateIndex: Sendable {
         guard phase == .building || phase == .built else { return }
         let key = change.actor.key
         let shard = change.actor.shard.index
-        if change.new == nil { noteEntries(0, of: key) }
+        if change.new == nil { recordEntries(0, of: key) }
         if load?.shard == shard { load?.changedKeys.insert(key) }
         if let old = change.old, !removePending(key, in: shard), !removeRemembered(key) {
             if let new = change.new, definition.haveEqualFields(old, new) { return }
@@ -104,7 +104,7 @@ struct StateIndex: Sendable {
     }
 
     private mutating func add(_ listing: IndexDefinition.Listing, for key: ClusterName) {
-        noteEntries((try? listing.entries.get().count) ?? 0, of: key)
+        recordEntries((try? listing.entries.get().count) ?? 0, of: key)
         switch listing.entries {
         case .success(let new):
             for entry in new { insert(entry) }
@@ -118,7 +118,7 @@ struct StateIndex: Sendable {
         }
     }
 
-    private mutating func noteEntries(_ count: Int, of key: ClusterName) {
+    private mutating func recordEntries(_ count: Int, of key: ClusterName) {
         let isMany = count >= ReadLimit.entries / 2
         if isMany || !entryCounts.isEmpty { entryCounts[key] = isMany ? count : nil }
     }
@@ -173,7 +173,7 @@ extension StateIndex {
         return pending[shard] ?? [:]
     }
 
-    mutating func noteSorter(bytes: Int) { load?.sorterBytes = bytes }
+    mutating func recordSorter(bytes: Int) { load?.sorterBytes = bytes }
 
     /// The builder has the entries of the shard's `states`, except for those of `rest`, which stay pending.
     mutating func endLoading(

@@ -145,7 +145,7 @@ final class BankLoad: Sendable {
         }
         // The caller's clock may be 5 % slow.
         let deadline = runState.simulation.time + timeout * 1.05 + Self.lateness
-        state.withLock { $0.model.noteAttempt(id, deadline: deadline) }
+        state.withLock { $0.model.recordAttempt(id, deadline: deadline) }
         do {
             let account =
                 if hasRequestID {

@@ -55,7 +55,7 @@ struct BankModel {
 
     func hasTakenEffect(_ id: Int) -> Bool { seen.contains(.paid(id)) }
 
-    mutating func noteAttempt(_ id: Int, deadline: Duration) {
+    mutating func recordAttempt(_ id: Int, deadline: Duration) {
         payments[id].deadline = max(deadline, payments[id].deadline ?? .zero)
     }
 
@@ -95,10 +95,10 @@ struct BankModel {
         for case .paid(let id) in histories[key, default: History()].entries[end...] {
             try requireInTime(id, after: start.time)
         }
-        noteCall(of: key, at: start.time)
+        recordCall(of: key, at: start.time)
     }
 
-    private mutating func noteCall(of key: String, at time: Duration) {
+    private mutating func recordCall(of key: String, at time: Duration) {
         let latest = histories[key]?.latestStart ?? .zero
         histories[key, default: History()].latestStart = max(latest, time)
     }
@@ -120,7 +120,7 @@ struct BankModel {
             let payment = payments[id]
             if payment.isRefused { try refuse(id) }
             try requireInTime(id, after: histories[key]?.latestStart ?? .zero)
-            noteCall(of: key, at: payment.start.time)
+            recordCall(of: key, at: payment.start.time)
             if let sender = payment.sender, histories[key, default: History()].lastSend[sender] ?? -1 > id {
                 throw Violation(checker: "order", finding: "\(key) got send \(id) of \(sender) after a later one")
             }

@@ -72,7 +72,7 @@ struct AttemptLedger {
         return Checkpoint(attempt: place, step: step)
     }
 
-    mutating func noteCancellation(of place: Int) { attempts[place].isCancelled = true }
+    mutating func recordCancellation(of place: Int) { attempts[place].isCancelled = true }
 
     mutating func end(_ place: Int, hasValue: Bool, at time: Duration) {
         attempts[place].endedAt = time

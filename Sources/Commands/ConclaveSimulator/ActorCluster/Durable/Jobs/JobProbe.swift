@@ -34,7 +34,7 @@ enum JobProbe: String, CaseIterable {
         let simulation = runState.simulation
         await simulation.sleep(for: max(.zero, Self.end(of: deployment.history) - simulation.time) + Self.settlingTime)
         let cluster = CalmCluster(deployment, runState, jobWork)
-        runState.note("the probe '\(rawValue)' begins")
+        runState.record("the probe '\(rawValue)' begins")
         var random = simulation.makeRandom()
         do {
             try await play(cluster, &random)

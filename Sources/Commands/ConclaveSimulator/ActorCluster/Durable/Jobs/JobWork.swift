@@ -188,7 +188,7 @@ final class JobWork: Sendable {
                 try await withTaskCancellationHandler {
                     try await body(self, job, run)
                 } onCancel: {
-                    self.state.withLock { $0.ledger.noteCancellation(of: run.place) }
+                    self.state.withLock { $0.ledger.recordCancellation(of: run.place) }
                 }
             } catch is QuietEnd { return Self.partialValue }
             hasValue = true

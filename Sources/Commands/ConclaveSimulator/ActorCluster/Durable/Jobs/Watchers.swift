@@ -44,7 +44,7 @@ final class Watchers: Sendable {
         }
     }
 
-    func noteAnswer(turnCount: Int, of key: String) {
+    func recordAnswer(turnCount: Int, of key: String) {
         state.withLock { $0.known[key] = max($0.known[key] ?? 0, turnCount) }
     }
 
@@ -57,7 +57,7 @@ final class Watchers: Sendable {
                 runState.fail("watchers", text + " to turn \(customer.turnCount), although turn \(least) was committed")
             }
             least = customer.turnCount + 1
-            noteAnswer(turnCount: customer.turnCount, of: place.key)
+            recordAnswer(turnCount: customer.turnCount, of: place.key)
             state.withLock { $0.latest[place] = customer }
             if place.key == keys[0] { try await cluster.system.clock.sleep(for: .milliseconds(1_500)) }
         }
