@@ -9,7 +9,7 @@ enum FailureFiles {
 extension RaftRunFailure {
     /// The files that help to find the cause: the end of the trace, and a timeline if there is one.
     func evidence(named name: String) -> [(file: String, text: String)] {
-        [("\(name).trace", "\(complaint)\n\n\(trace)")] + (timeline.map { [("\(name).html", $0)] } ?? [])
+        [("\(name).trace", "\(violation)\n\n\(trace)")] + (timeline.map { [("\(name).html", $0)] } ?? [])
     }
 }
 

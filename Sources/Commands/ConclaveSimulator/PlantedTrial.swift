@@ -130,7 +130,7 @@ struct PlantedTrial: Sendable {
     /// A failure of the simulation itself does not count, and neither does a side effect of the bug.
     private func isCatch(_ failure: RaftRunFailure) -> Bool {
         guard failure.kind != .broken else { return false }
-        return bug.symptom.map { failure.complaint.contains($0) } ?? true
+        return bug.symptom.map { failure.violation.contains($0) } ?? true
     }
 
     private func options(_ seed: UInt64) -> RaftRunOptions {
@@ -188,7 +188,7 @@ extension PlantedBug {
         workload == other || !workload.isActorCluster && !other.isActorCluster
     }
 
-    /// A part of the complaint that shows this bug. Nil if any complaint does.
+    /// A part of the violation's text that shows this bug. Nil if any violation does.
     fileprivate var symptom: String? {
         switch self {
         case .mixesClusters: "cluster identity"

@@ -46,7 +46,7 @@ struct PlayReport {
             return "seed \(scenario.seed) held" + (scenario.verdict.map { ", but the scenario says: \($0)" } ?? "")
                 + "\n"
         }
-        var text = "seed \(scenario.seed) failed: \(failure.complaint)\n\n"
+        var text = "seed \(scenario.seed) failed: \(failure.violation)\n\n"
         if let bug = scenario.bug, let rule = bug.rule {
             text += "planted:   \(bug.rawValue), rule \(rule). \(bug.summary)\n"
         }

@@ -131,7 +131,7 @@ private func report(
     _ stop: StopFlag
 ) -> ExitCode {
     guard let failure else { return .success }
-    StandardStreams.writeOutput("\nseed \(failure.seed) failed: \(failure.complaint)\n")
+    StandardStreams.writeOutput("\nseed \(failure.seed) failed: \(failure.violation)\n")
     stop.lower()
     let replay = options.replay(failure.seed)
     let (scenario, again) = CrashNotice.during("seed \(failure.seed). To repeat it: \(replay)") {

@@ -228,7 +228,7 @@ package final class SimulatedWorld: @unchecked Sendable {
         onHomeThread {
             for _ in 0..<limit where !step(until: now) { break }
             // A condition may have been added after the last step.
-            if let complaint = properties.check() { recordViolation(complaint, after: nil) }
+            if let violation = properties.check() { recordViolation(violation, after: nil) }
         }
     }
 
@@ -245,7 +245,7 @@ package final class SimulatedWorld: @unchecked Sendable {
         case .nothing: return false
         }
         let participant = isExplored ? endExploredStep() : nil
-        if let complaint = properties.check() { recordViolation(complaint, after: participant) }
+        if let violation = properties.check() { recordViolation(violation, after: participant) }
         return true
     }
 

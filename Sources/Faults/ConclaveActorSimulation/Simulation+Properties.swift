@@ -126,7 +126,7 @@ final class Properties: Sendable {
         state.withLock { $0.allowances }.contains { $0(path, error) }
     }
 
-    /// Checks all conditions. Returns the complaint about the first invariant that does not hold.
+    /// Checks all conditions. Returns the violation of the first invariant that does not hold.
     func check() -> String? {
         guard hasConditions.load(ordering: .relaxed) else { return nil }
         let (goals, invariants) = state.withLock { ($0.goals, $0.invariants) }

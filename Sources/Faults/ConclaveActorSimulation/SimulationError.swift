@@ -26,7 +26,7 @@ public enum SimulationError: Error, Sendable, CustomStringConvertible {
                 + "Simulation.run can use task groups, async let and Simulation.sleep"
         case .notRepeatable:
             "two runs of the same seed took different steps: do they use real random numbers or a dictionary's order?"
-        case .violation(let complaint): "violation: \(complaint)"
+        case .violation(let violation): "violation: \(violation)"
         }
     }
 }

@@ -102,7 +102,7 @@ import Testing
         let failure = RaftRunFailure(
             kind: .correctness,
             seed: 17,
-            complaint: "log matching: bad\nand more",
+            violation: "log matching: bad\nand more",
             time: .seconds(3),
             trace: "the trace",
             timeline: "<html>"
@@ -143,7 +143,7 @@ import Testing
         let failure = RaftRunFailure(
             kind: .correctness,
             seed: 17,
-            complaint: "log matching: server n1 has another entry\nand more",
+            violation: "log matching: server n1 has another entry\nand more",
             time: .seconds(3),
             trace: "the trace"
         )

@@ -31,7 +31,7 @@ import Testing
         again.faultInjection = options.faultInjection
         #expect(throws: RaftRunFailure.self) { try RaftSimulation.run(seed: read.seed, again) }
         do throws(RaftRunFailure) { _ = try RaftSimulation.run(seed: read.seed, again) } catch {
-            #expect(error.complaint == read.verdict)
+            #expect(error.violation == read.verdict)
         }
         // The run passes without the bug.
         _ = try RaftSimulation.run(seed: read.seed, read.options)

@@ -38,8 +38,8 @@ import Testing
                 try cluster.restart(cluster.nodes[1])
                 await simulation.sleep(for: .seconds(1))
             }
-        } catch SimulationError.violation(let complaint) {
-            return complaint
+        } catch SimulationError.violation(let violation) {
+            return violation
         }
         return nil
     }

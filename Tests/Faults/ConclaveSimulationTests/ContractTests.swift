@@ -23,17 +23,17 @@ import Testing
 
     @Test("a planted ordering bug in a mailbox is found within 20 seeds, and found again")
     func plantedBugIsCaught() throws {
-        var caught: (seed: UInt64, complaint: String)?
+        var caught: (seed: UInt64, violation: String)?
         for seed in 0..<20 as Range<UInt64> where caught == nil {
             do { try ContractWorld.run(seed: seed, planted: .newestFirst) } catch { caught = (seed, "\(error)") }
         }
         let found = try #require(caught)
-        print("caught by seed \(found.seed): \(found.complaint)")
-        #expect(found.complaint.contains("arrived before"))
+        print("caught by seed \(found.seed): \(found.violation)")
+        #expect(found.violation.contains("arrived before"))
         let again = #expect(throws: SimulationError.self) {
             try ContractWorld.run(seed: found.seed, planted: .newestFirst)
         }
-        #expect(again.map { "\($0)" } == found.complaint)
+        #expect(again.map { "\($0)" } == found.violation)
     }
 
     @Test("a delivery checker reports early, late, duplicated and lost messages")

@@ -64,9 +64,9 @@ struct ContractWorld {
         var restarts: Int { state.value.restarts }
 
         private func check(_ body: (inout State) -> String?) {
-            var complaint: String?
-            state.change { complaint = body(&$0) }
-            if let complaint { simulation.fail(complaint) }
+            var violation: String?
+            state.change { violation = body(&$0) }
+            if let violation { simulation.fail(violation) }
         }
     }
 

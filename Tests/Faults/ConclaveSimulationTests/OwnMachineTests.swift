@@ -170,9 +170,9 @@ private struct ExportFailed: Error {}
     private static func firstComplaint(planting bug: NodeBug?, _ run: (UInt64) throws -> Void) throws -> String? {
         try FaultProbe.using(FaultProbe { bug != nil && $0 as? NodeBug == bug }) {
             for seed: UInt64 in 1...20 {
-                do { try run(seed) } catch SimulationError.violation(let complaint) {
-                    print("seed \(seed): \(complaint)")
-                    return complaint
+                do { try run(seed) } catch SimulationError.violation(let violation) {
+                    print("seed \(seed): \(violation)")
+                    return violation
                 }
             }
             return nil
@@ -189,30 +189,30 @@ private struct ExportFailed: Error {}
 
     @Test("planted queries that run again are found within 20 seeds")
     func plantedRepeats() throws {
-        let complaint = try Self.firstComplaint(planting: .repeatsQueries) { seed in
+        let violation = try Self.firstComplaint(planting: .repeatsQueries) { seed in
             try Self.run(seed: seed) { Prepared(onQuery: $0) }
         }
-        #expect(complaint?.contains("runs again") == true)
+        #expect(violation?.contains("runs again") == true)
     }
 
     @Test("planted snapshots of the live state are found within 20 seeds")
     func plantedLiveState() throws {
-        let complaint = try Self.firstComplaint(planting: .snapshotsLiveState) {
+        let violation = try Self.firstComplaint(planting: .snapshotsLiveState) {
             try Self.run(seed: $0) { _ in Lent() }
         }
-        #expect(complaint?.contains("prepareSnapshot") == true)
+        #expect(violation?.contains("prepareSnapshot") == true)
     }
 
     @Test("a struct that shares its state with its snapshot is found", .proves("machine-8"))
     func unprepared() throws {
-        let complaint = try Self.firstComplaint(planting: nil) { try Self.run(seed: $0) { _ in Unprepared() } }
-        #expect(complaint?.contains("prepareSnapshot") == true)
+        let violation = try Self.firstComplaint(planting: nil) { try Self.run(seed: $0) { _ in Unprepared() } }
+        #expect(violation?.contains("prepareSnapshot") == true)
     }
 
     @Test("a struct without a hash that shares its state with its snapshot is found", .proves("machine-8"))
     func unhashed() throws {
-        let complaint = try Self.firstComplaint(planting: nil) { try Self.run(seed: $0) { _ in Unhashed() } }
-        #expect(complaint?.contains("prepareSnapshot") == true)
+        let violation = try Self.firstComplaint(planting: nil) { try Self.run(seed: $0) { _ in Unhashed() } }
+        #expect(violation?.contains("prepareSnapshot") == true)
     }
 
     @Test("a prepared snapshot may have other bytes at each write", .proves("machine-8"))

@@ -14,16 +14,16 @@ import Testing
     private final class Complaint: Sendable {
         private let text = Mutex<String?>(nil)
         var checker: String? { text.withLock { $0.map { String($0.prefix { $0 != ":" }) } } }
-        func hear(_ complaint: String) { text.withLock { $0 = complaint } }
+        func hear(_ violation: String) { text.withLock { $0 = violation } }
     }
 
-    private let complaint = Complaint()
+    private let violation = Complaint()
     private let watch: RaftWatch
     private let one = NodeID(1)
     private let two = NodeID(2)
     private let three = NodeID(3)
 
-    init() { watch = RaftWatch(faultInjection: FaultInjection(), onViolation: complaint.hear) }
+    init() { watch = RaftWatch(faultInjection: FaultInjection(), onViolation: violation.hear) }
 
     private func entries(_ terms: [UInt64], payload: UInt8 = 0) -> [LogEntry] {
         terms.enumerated().map { place, term in
@@ -69,9 +69,9 @@ import Testing
     @Test("election safety")
     func elections() {
         look(at: start(one, term: 1, leads: true))
-        #expect(complaint.checker == nil)
+        #expect(violation.checker == nil)
         look(at: start(two, term: 1, leads: true))
-        #expect(complaint.checker == "election safety")
+        #expect(violation.checker == "election safety")
         #expect(watch.isOver)
     }
 
@@ -81,9 +81,9 @@ import Testing
         _ = start(two, term: 1)
         watch.probe(of: one).willWrite(nil, snapshot: nil, entries([1, 1]))
         watch.probe(of: two).willWrite(nil, snapshot: nil, entries([1]))
-        #expect(complaint.checker == nil)
+        #expect(violation.checker == nil)
         watch.probe(of: two).willWrite(nil, snapshot: nil, entries([1], payload: 9))
-        #expect(complaint.checker == "log matching")
+        #expect(violation.checker == "log matching")
     }
 
     @Test("committed entries never change")
@@ -94,10 +94,10 @@ import Testing
         var second = start(two, term: 2, log: [1, 2])
         second.commitIndex = LogIndex(1)
         look(at: second)
-        #expect(complaint.checker == nil)
+        #expect(violation.checker == nil)
         second.commitIndex = LogIndex(2)
         look(at: second)
-        #expect(complaint.checker == "committed entries")
+        #expect(violation.checker == "committed entries")
     }
 
     @Test("leader completeness")
@@ -106,9 +106,9 @@ import Testing
         first.commitIndex = LogIndex(2)
         look(at: first)
         look(at: start(two, term: 2, log: [1, 1], leads: true))
-        #expect(complaint.checker == nil)
+        #expect(violation.checker == nil)
         look(at: start(three, term: 3, log: [1], leads: true))
-        #expect(complaint.checker == "leader completeness")
+        #expect(violation.checker == "leader completeness")
     }
 
     @Test("a leader commits by counting only in its own term")
@@ -116,10 +116,10 @@ import Testing
         for id in [two, three] { _ = start(id, term: 1, log: [1, 1]) }
         var leader = start(one, term: 2, log: [1, 1], leads: true)
         look(at: leader)
-        #expect(complaint.checker == nil)
+        #expect(violation.checker == nil)
         leader.commitIndex = LogIndex(2)
         look(at: leader)
-        #expect(complaint.checker == "leader commits own term")
+        #expect(violation.checker == "leader commits own term")
     }
 
     @Test("committed entries are on a quorum")
@@ -128,18 +128,18 @@ import Testing
         var leader = start(one, term: 1, log: [1, 1], leads: true)
         leader.commitIndex = LogIndex(1)
         look(at: leader)
-        #expect(complaint.checker == nil)
+        #expect(violation.checker == nil)
         leader.commitIndex = LogIndex(2)
         look(at: leader)
-        #expect(complaint.checker == "committed on a quorum")
+        #expect(violation.checker == "committed on a quorum")
     }
 
     @Test("persisted entries are on the disk")
     func persisted() {
         look(at: start(one, term: 1, log: [1, 1]))
-        #expect(complaint.checker == nil)
+        #expect(violation.checker == nil)
         look(at: start(two, term: 1, log: [1, 1], durable: 1))
-        #expect(complaint.checker == "persisted index")
+        #expect(violation.checker == "persisted index")
     }
 
     @Test("servers vote once in a term and keep acknowledged entries")
@@ -151,16 +151,16 @@ import Testing
         say(.voteResponse(granted: false), to: three)
         say(.appendAccepted(match: LogIndex(2), readRound: .zero, session: .zero), to: two)
         look(at: start(one, term: 1, log: [1, 1]))
-        #expect(complaint.checker == nil)
+        #expect(violation.checker == nil)
         let other = Self()
         look(at: start(one, term: 1, log: [1]))
-        #expect(complaint.checker == "promises kept")
+        #expect(violation.checker == "promises kept")
         for receiver in [two, three] {
             other.watch.promised(
                 RaftMessage(from: one, to: receiver, term: Term(1), kind: .voteResponse(granted: true))
             )
         }
-        #expect(other.complaint.checker == "one vote a term")
+        #expect(other.violation.checker == "one vote a term")
     }
 
     @Test("an unchanged server is checked again after it acknowledges more")
@@ -168,7 +168,7 @@ import Testing
         let core = start(one, term: 1, log: [1, 1])
         for match in [2, 2, 3] as [UInt64] {
             look(at: core)
-            #expect(complaint.checker == nil)
+            #expect(violation.checker == nil)
             watch.promised(
                 RaftMessage(
                     from: one,
@@ -179,7 +179,7 @@ import Testing
             )
         }
         look(at: core)
-        #expect(complaint.checker == "promises kept")
+        #expect(violation.checker == "promises kept")
     }
 
     @Test("an unchanged server is checked again after it votes in a term it does not know")
@@ -187,9 +187,9 @@ import Testing
         let core = start(one, term: 1)
         look(at: core)
         watch.promised(RaftMessage(from: one, to: two, term: Term(2), kind: .voteResponse(granted: true)))
-        #expect(complaint.checker == nil)
+        #expect(violation.checker == nil)
         look(at: core)
-        #expect(complaint.checker == "promises kept")
+        #expect(violation.checker == "promises kept")
     }
 
     @Test("an unchanged server is checked again after its disk changes")
@@ -200,21 +200,21 @@ import Testing
             look(at: core)
             probe.willWrite(nil, snapshot: nil, entries(terms))
             look(at: core)
-            #expect(complaint.checker == nil)
+            #expect(violation.checker == nil)
             probe.didWrite()
         }
         look(at: core)
-        #expect(complaint.checker == "persisted index")
+        #expect(violation.checker == "persisted index")
     }
 
     @Test("a leader changes the membership only after a commit in its term")
     func membership() {
         var leader = start(one, term: 2, log: [1, 2], leads: true)
         look(at: leader)
-        #expect(complaint.checker == nil)
+        #expect(violation.checker == nil)
         leader.configurations = ConfigurationHistory(Configuration(voters: [one, two]), at: LogIndex(2))
         look(at: leader)
-        #expect(complaint.checker == "membership")
+        #expect(violation.checker == "membership")
     }
 
     @Test("indexes never go back and keep their order")
@@ -222,12 +222,12 @@ import Testing
         var core = start(one, term: 2, log: [1, 1])
         core.commitIndex = LogIndex(2)
         look(at: core, applied: 1)
-        #expect(complaint.checker == nil)
+        #expect(violation.checker == nil)
         look(at: core, applied: 0)
-        #expect(complaint.checker == "progress")
+        #expect(violation.checker == "progress")
         let other = Self()
         other.look(at: other.start(one, term: 1, log: [1]), applied: 1)
-        #expect(other.complaint.checker == "progress")
+        #expect(other.violation.checker == "progress")
     }
 
     @Test("all servers apply the same commands, each once")
@@ -235,13 +235,13 @@ import Testing
         apply("a", at: 0)
         apply("a", at: 0)
         apply("b", at: 1)
-        #expect(complaint.checker == nil)
+        #expect(violation.checker == nil)
         let other = Self()
         apply("c", at: 1)
-        #expect(complaint.checker == "state-machine safety")
+        #expect(violation.checker == "state-machine safety")
         other.apply("a", at: 0)
         other.apply("a", at: 1)
-        #expect(other.complaint.checker == "exactly once")
+        #expect(other.violation.checker == "exactly once")
     }
 
     @Test("clients get correct answers")
@@ -249,8 +249,8 @@ import Testing
         apply("a", at: 0)
         watch.answered(.done, to: .write("a"), of: "k", floor: -1)
         watch.answered(.value("a"), to: .read, of: "k", floor: 0)
-        #expect(complaint.checker == nil && watch.floor(of: "k") == 0)
+        #expect(violation.checker == nil && watch.floor(of: "k") == 0)
         watch.answered(.value(nil), to: .read, of: "k", floor: 0)
-        #expect(complaint.checker == "client oracle")
+        #expect(violation.checker == "client oracle")
     }
 }

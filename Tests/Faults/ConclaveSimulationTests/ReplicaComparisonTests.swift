@@ -91,8 +91,8 @@ import Testing
         #expect {
             try run(flaw)
         } throws: {
-            guard case SimulationError.violation(let complaint) = $0 else { return false }
-            return complaint.hasPrefix("replicated state: after ")
+            guard case SimulationError.violation(let violation) = $0 else { return false }
+            return violation.hasPrefix("replicated state: after ")
         }
     }
 

@@ -114,8 +114,8 @@ import Testing
             var checker = StoreChecker()
             var cursor = checker.cursor
             let ticket = checker.willSend(request)
-            let complaint = checker.answered(request, ticket: try #require(ticket), with: reply, &cursor)
-            #expect((complaint != nil) == (reply == .ok))
+            let violation = checker.answered(request, ticket: try #require(ticket), with: reply, &cursor)
+            #expect((violation != nil) == (reply == .ok))
             var store = KeyValueStore()
             let steps = [request.calls[0].step]
             _ = try store.apply(batch: WriteBatch(steps).bytes[...], wantsReplies: false)

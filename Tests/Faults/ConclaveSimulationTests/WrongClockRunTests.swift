@@ -29,7 +29,7 @@ import Testing
     func planted() throws {
         let options = try options(comparesClocks: false)
         let failure = #expect(throws: RaftRunFailure.self) { try RaftSimulation.run(seed: 1, options) }
-        #expect(failure?.complaint.contains("ms ahead") == true)
+        #expect(failure?.violation.contains("ms ahead") == true)
     }
 
     @Test("wrong clocks leave a seed's other faults as they are, and survive as text")

@@ -52,7 +52,7 @@ struct StoreSubscriber: Sendable {
         }
     }
 
-    /// A complaint if the client is connected and lacks a message of the log.
+    /// A violation if the client is connected and lacks a message of the log.
     var missingMessage: String? {
         guard connection.isOpen else { return nil }
         return watch.with { model.checkComplete(upTo: $0.keys.messages.count, of: $0.keys.messages) }

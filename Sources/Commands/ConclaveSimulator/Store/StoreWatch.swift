@@ -3,7 +3,7 @@ internal import ConclaveKeyValue
 internal import ConclaveSimulation
 internal import Synchronization
 
-/// The checker of one run, which all its servers and clients share. A complaint fails the simulation.
+/// The checker of one run, which all its servers and clients share. A violation fails the simulation.
 final class StoreWatch: Sendable {
     /// The true time of day when a run starts.
     static let epoch: UnixMilliseconds = 1_800_000_000_000
@@ -22,7 +22,7 @@ final class StoreWatch: Sendable {
 
     func with<Value: Sendable>(_ body: (inout StoreChecker) -> Value) -> Value { checker.withLock { body(&$0) } }
 
-    func check(_ body: (inout StoreChecker) -> String?) { if let complaint = with(body) { fail(complaint) } }
+    func check(_ body: (inout StoreChecker) -> String?) { if let violation = with(body) { fail(violation) } }
 
     /// A time that is ahead would make keys expire early.
     func check(time: UnixMilliseconds) {

@@ -148,16 +148,16 @@ package final class StoreWorkload: ClusterWorkload {
             var subscribers = state.withLock { $0.subscribers }
             while true {
                 await simulation.sleep(for: .milliseconds(100))
-                var complaint = watch.with { checker in
+                var violation = watch.with { checker in
                     StoreCall.Key.all.first { checker.keys[$0].deadline != nil }
                         .map { "expiry: \($0) does not expire while no client is active" }
                 }
                 for place in subscribers.indices {
                     await subscribers[place].listen(until: simulation.time)
-                    complaint = complaint ?? subscribers[place].missingMessage
+                    violation = violation ?? subscribers[place].missingMessage
                 }
-                guard let complaint else { return }
-                if simulation.time >= end { return simulation.fail(complaint) }
+                guard let violation else { return }
+                if simulation.time >= end { return simulation.fail(violation) }
             }
         }
     }

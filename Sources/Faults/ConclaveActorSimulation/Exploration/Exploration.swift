@@ -193,10 +193,10 @@ struct Exploration {
                 + "Waiting up to \(realWait.secondsText) s to see whether that is real time; allowFailures skips this"
         )
         guard simulation.world.examinedContinues(within: realWait) else { return waited += realWait }
-        let complaint =
+        let violation =
             "\(suspect.name) waits for real time or another thread, as in Task.sleep, so the rest of it is not tested. "
             + "Use Simulation.sleep or the system's clock"
-        let cause = SimulationError.violation(complaint)
+        let cause = SimulationError.violation(violation)
         throw ExplorationFailure(seed: seed, cause: cause, runs: runs, story: told, replay: nil)
     }
 
@@ -409,10 +409,10 @@ struct Exploration {
         let recorded = simulation.world.currentFailure
         var isFromLateness = recorded == nil && run.hasTimeoutFromLateness && thrown?.isAskTimeout == true
         if isFromLateness {
-            var complaint: String?
-            simulation.world.observing { complaint = simulation.complaintAboutKeptReply() }
-            if let complaint { thrown = SimulationError.violation(complaint) }
-            isFromLateness = complaint == nil
+            var violation: String?
+            simulation.world.observing { violation = simulation.keptReplyViolation() }
+            if let violation { thrown = SimulationError.violation(violation) }
+            isFromLateness = violation == nil
         }
         for server in simulation.allMachines.compactMap(\.server) { run.coverage.add(server.work) }
         run.coverage.reached = simulation.world.properties.reached.mapValues { $0 ? 1 : 0 }

@@ -109,16 +109,16 @@ extension SimulatedWorld {
         }
         // Under faults, a restart is the usual reaction to an ask that times out.
         if isInternal || hasFaults && error.isAskTimeout || properties.allows(error, at: path) { return }
-        let complaint = "the actor \(path) failed: \(error)"
+        let violation = "the actor \(path) failed: \(error)"
         locked { state in
             if state.failure == nil, let participant { state.explored?.story?.failedActors = [participant] }
             if state.failure == nil, wasLate, error.isAskTimeout { state.explored?.isFailureIgnored = true }
-            state.fail(.violation(complaint))
+            state.fail(.violation(violation))
         }
     }
 
     /// Fails the run because a condition of `always` is false after a step of `participant`.
-    func recordViolation(_ complaint: String, after participant: Int?) {
+    func recordViolation(_ violation: String, after participant: Int?) {
         locked { state in
             if state.recordsStory, let participant, state.belongsToUser(participant) {
                 state.addToStory(.event(of: participant), "has run, and the condition is now false")
@@ -127,7 +127,7 @@ extension SimulatedWorld {
             } else if state.recordsStory, let participant {
                 state.explored?.story?.blameWork(of: participant, at: state.storyTime)
             }
-            state.fail(.violation(complaint))
+            state.fail(.violation(violation))
         }
     }
 

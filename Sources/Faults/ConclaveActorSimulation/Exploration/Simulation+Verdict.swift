@@ -38,9 +38,9 @@ extension Simulation {
         }
     }
 
-    /// Runs on after the test has thrown the timeout of an ask. Returns a complaint if no wait would have brought the
+    /// Runs on after the test has thrown the timeout of an ask. Returns a violation if no wait would have brought the
     /// reply: the actor still has it, and nothing is left to happen.
-    func complaintAboutKeptReply() -> String? {
+    func keptReplyViolation() -> String? {
         let timeout = world.now
         let hasCluster = world.locked { state -> Bool? in
             guard let run = state.explored, run.unansweredAsk != nil, state.faultLanes == 0 else { return nil }

@@ -46,7 +46,7 @@ public struct ExplorationFailure: Error, CustomStringConvertible {
     }
 
     private static func text(of cause: any Error) -> String {
-        if case .violation(let complaint) = cause as? SimulationError { return complaint }
+        if case .violation(let violation) = cause as? SimulationError { return violation }
         // A library cannot import this type, and its description lists its fields.
         guard String(reflecting: type(of: cause)) == "Testing.ExpectationFailedError" else { return "\(cause)" }
         return "a #require has failed. Swift Testing reports its condition and its line"
@@ -54,24 +54,24 @@ public struct ExplorationFailure: Error, CustomStringConvertible {
 
     /// For conditions of `sometimes` that have held in no run.
     init(missing coverage: Coverage) {
-        let complaint = "no run has reached " + coverage.unreached.map { "\"\($0)\"" }.joined(separator: ", ")
+        let violation = "no run has reached " + coverage.unreached.map { "\"\($0)\"" }.joined(separator: ", ")
         seed = coverage.seeds.first
-        cause = SimulationError.violation(complaint)
+        cause = SimulationError.violation(violation)
         story = nil
         replayCode = nil
-        headline = "The exploration failed: " + complaint.printable(limitBytes: 1_000)
+        headline = "The exploration failed: " + violation.printable(limitBytes: 1_000)
         advice =
             "Run more seeds, or change the test so that it happens. It had "
             + "\(coverage)".printable(limitBytes: 2_000)
     }
 
     init(invalidCode code: String) {
-        let complaint = "\"\(code.excerpt)\" is not the code of a run"
+        let violation = "\"\(code.excerpt)\" is not the code of a run"
         seed = 0
-        cause = SimulationError.violation(complaint)
+        cause = SimulationError.violation(violation)
         story = nil
         replayCode = nil
-        headline = "The replay failed: " + complaint
+        headline = "The replay failed: " + violation
         advice = "Copy the code from the last line of a failure's report."
     }
 

@@ -59,7 +59,7 @@ struct CodableStateChecker {
         guard first.json != sample.json, first.snapshotHash != sample.snapshotHash,
             let path = difference(Machine.self, first.json, sample.json)
         else { return nil }
-        return ReplicaStateChecker.complaint(after: "\(count) entries", server, differsFrom: first.server, in: path)
+        return ReplicaStateChecker.violation(after: "\(count) entries", server, differsFrom: first.server, in: path)
     }
 
     /// Counts that are a power of two are due whatever the size.

@@ -23,11 +23,11 @@ package struct ReplicaStateChecker {
             return nil
         }
         if first.hash == hash { return nil }
-        return Self.complaint(after: "\(count) \(unit)", server, differsFrom: first.server)
+        return Self.violation(after: "\(count) \(unit)", server, differsFrom: first.server)
     }
 
     /// - Parameter place: the part of the state that differs, if it is known.
-    static func complaint(after amount: String, _ server: NodeID, differsFrom first: NodeID, in place: String = "")
+    static func violation(after amount: String, _ server: NodeID, differsFrom first: NodeID, in place: String = "")
         -> String
     {
         let other = first == server ? "it had before its restart" : "server \(first) had"

@@ -11,7 +11,7 @@ final class ReplicaComparison<Machine: StateMachine>: Sendable {
     private let values = Mutex(CodableStateChecker())
     private let responses = Mutex(ResponseChecker<Machine>())
     /// Waits for the end of its batch, because a difference of the states would say more.
-    private let responseComplaint = Mutex<String?>(nil)
+    private let responseViolation = Mutex<String?>(nil)
     private let snapshots = Mutex<[NodeID: SharedStateChecker]>([:])
     /// Whether a machine has neither a hash nor an encoding. Known after the first start.
     private let isOpaque = Mutex(false)
@@ -28,19 +28,19 @@ final class ReplicaComparison<Machine: StateMachine>: Sendable {
     }
 
     func answered(_ response: [UInt8], to index: LogIndex, on id: NodeID) {
-        guard let complaint = responses.withLock({ $0.look(at: response, to: index, of: id) }) else { return }
-        responseComplaint.withLock { $0 = $0 ?? complaint }
+        guard let violation = responses.withLock({ $0.look(at: response, to: index, of: id) }) else { return }
+        responseViolation.withLock { $0 = $0 ?? violation }
     }
 
     /// - Parameter hasLateSnapshots: whether the server applies entries between preparing and writing a snapshot.
     func observer(of id: NodeID, hasLateSnapshots: Bool) -> StateObserver {
         { [self] machine, index, occasion in
             let count = Int(index.rawValue)
-            let complaint = occasion == .prepared ? nil : look(at: machine, after: count, of: id)
-            if occasion == .applied, let complaint = complaint ?? responseComplaint.withLock({ $0 }) {
-                return fail(complaint)
+            let violation = occasion == .prepared ? nil : look(at: machine, after: count, of: id)
+            if occasion == .applied, let violation = violation ?? responseViolation.withLock({ $0 }) {
+                return fail(violation)
             }
-            guard complaint != nil || hasLateSnapshots && sharesState(machine, occasion, of: id) else { return }
+            guard violation != nil || hasLateSnapshots && sharesState(machine, occasion, of: id) else { return }
             // The same server has reported its state at this entry before, so only the snapshot differs.
             fail(
                 """

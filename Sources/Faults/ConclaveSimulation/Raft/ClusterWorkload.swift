@@ -64,7 +64,7 @@ package protocol ClusterWorkload: SeededWorkload {
 
 struct WorkloadFailure: Error {
     var kind: RaftRunFailure.Kind
-    var complaint: String
+    var violation: String
     var timeline: String?
 }
 

@@ -104,7 +104,7 @@ package struct RaftRunFailure: Error, CustomStringConvertible {
     package var kind: Kind
     package var seed: UInt64
     /// The checker's name, a colon, and what it found.
-    package var complaint: String
+    package var violation: String
     /// Virtual time since the start.
     package var time: Duration
     package var trace: String
@@ -114,26 +114,26 @@ package struct RaftRunFailure: Error, CustomStringConvertible {
     package init(
         kind: Kind,
         seed: UInt64,
-        complaint: String,
+        violation: String,
         time: Duration,
         trace: String,
         timeline: String? = nil
     ) {
         self.kind = kind
         self.seed = seed
-        self.complaint = complaint
+        self.violation = violation
         self.time = time
         self.trace = trace
         self.timeline = timeline
     }
 
-    /// The first line of the complaint, which ends a scenario.
-    package var verdict: String { String(complaint.prefix { $0 != "\n" }) }
+    /// The first line of the violation's text, which ends a scenario.
+    package var verdict: String { String(violation.prefix { $0 != "\n" }) }
 
     package var checker: String {
         if kind == .liveness { return "liveness phase" }
         return String(verdict.prefix { $0 != ":" })
     }
 
-    package var description: String { "seed \(seed): \(complaint)" }
+    package var description: String { "seed \(seed): \(violation)" }
 }

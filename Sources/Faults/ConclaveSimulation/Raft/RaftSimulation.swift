@@ -26,7 +26,7 @@ package enum RaftSimulation {
         throw RaftRunFailure(
             kind: .broken,
             seed: seed,
-            complaint: "\(SimulationError.notRepeatable)",
+            violation: "\(SimulationError.notRepeatable)",
             time: report.virtualTime,
             trace: ""
         )

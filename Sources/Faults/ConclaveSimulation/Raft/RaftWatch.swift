@@ -56,7 +56,7 @@ final class RaftWatch: Sendable {
         var oracle = ClientOracle()
         var identities = IdentityChecker()
         /// The first violation. Nothing is checked after it.
-        var complaint: String?
+        var violation: String?
         /// The roles after the previous step, to notice elections.
         var roles = NumberedTable<NodeID, RaftRole>()
         /// What was last checked of each server. Removed when a checker has new information about the server.
@@ -80,19 +80,19 @@ final class RaftWatch: Sendable {
         WatchedServer(id, self, syncsInBackground: syncsInBackground)
     }
 
-    var isOver: Bool { checkers.withLock { $0.complaint != nil } }
+    var isOver: Bool { checkers.withLock { $0.violation != nil } }
 
     var counts: (commits: Int, elections: Int) {
         checkers.withLock { ($0.applied.count, $0.elections.electionCount) }
     }
 
     private func check(_ body: (inout Checkers) -> String?) {
-        let complaint = checkers.withLock { checkers -> String? in
-            guard checkers.complaint == nil else { return nil }
-            checkers.complaint = body(&checkers)
-            return checkers.complaint
+        let violation = checkers.withLock { checkers -> String? in
+            guard checkers.violation == nil else { return nil }
+            checkers.violation = body(&checkers)
+            return checkers.violation
         }
-        if let complaint { onViolation(complaint) }
+        if let violation { onViolation(violation) }
     }
 
     // MARK: Servers
@@ -161,7 +161,7 @@ final class RaftWatch: Sendable {
     fileprivate func look(at core: borrowing RaftCore, applied: LogIndex) {
         let state = CheckedState(core, applied: applied)
         let id = core.id
-        let isUnchanged = checkers.withLock { $0.complaint != nil || $0.lastChecked[id] == state }
+        let isUnchanged = checkers.withLock { $0.violation != nil || $0.lastChecked[id] == state }
         if !isUnchanged { look(at: copy core, state) }
     }
 
@@ -169,10 +169,10 @@ final class RaftWatch: Sendable {
         check { checkers in
             checkers.lastChecked[core.id] = state
             if core.role != checkers.roles.updateValue(core.role, forKey: core.id), core.role == .leader {
-                if let complaint = checkers.elections.elected(core.id, in: core.term)
+                if let violation = checkers.elections.elected(core.id, in: core.term)
                     ?? checkers.committed.elected(core)
                 {
-                    return complaint
+                    return violation
                 }
             }
             checkers.identities.look(at: core)
@@ -197,13 +197,13 @@ final class RaftWatch: Sendable {
         check { checkers in
             if isLeadersWord { checkers.leases.heard(core.id, at: core.now) }
             if core.role == .leader, core.holdsLease,
-                let complaint = checkers.leases.holdsLease(
+                let violation = checkers.leases.holdsLease(
                     core.id,
                     in: core.term,
                     lastCommitIn: checkers.committed.lastCommitTerm
                 )
             {
-                return complaint
+                return violation
             }
             return checkers.leases.look(
                 at: core.id,
@@ -218,14 +218,14 @@ final class RaftWatch: Sendable {
 
     fileprivate func willWrite(_ snapshot: LogPosition?, _ entries: [LogEntry], by id: NodeID) {
         check { checkers in
-            var complaint: String?
+            var violation: String?
             var logs = checkers.logs
             checkers.logs = LogMatchingChecker()
             checkers.disks.willWrite(snapshot: snapshot, entries, by: id) { entry, previousTerm in
-                complaint = complaint ?? logs.written(entry, behind: previousTerm, by: id)
+                violation = violation ?? logs.written(entry, behind: previousTerm, by: id)
             }
             checkers.logs = logs
-            return complaint
+            return violation
         }
     }
 
@@ -259,8 +259,8 @@ final class RaftWatch: Sendable {
     func applied(_ applied: RegisterMachine.Applied, by id: NodeID) {
         check { checkers in
             let isFirst = applied.place == checkers.applied.count
-            let complaint = checkers.applied.applied(applied.command, at: applied.place, by: id)
-            guard complaint == nil, isFirst else { return complaint }
+            let violation = checkers.applied.applied(applied.command, at: applied.place, by: id)
+            guard violation == nil, isFirst else { return violation }
             switch applied.call {
             case .write(let value), .compareAndSet(_, let value):
                 checkers.oracle.written(value, to: applied.key, at: applied.place)

@@ -168,10 +168,10 @@ struct RegisterWorkload: ClusterWorkload {
         // The report of the run says that no call was answered. The other checkers have still passed.
         case .undecided where calls.answered == 0: break
         case .violation(let violation):
-            throw WorkloadFailure(kind: .correctness, complaint: "\(violation)", timeline: violation.timelineHTML)
+            throw WorkloadFailure(kind: .correctness, violation: "\(violation)", timeline: violation.timelineHTML)
         case .undecided(let keys):
-            let complaint = "the linearizability check of \(keys) reached its limit: the result is unknown"
-            throw WorkloadFailure(kind: .broken, complaint: complaint)
+            let text = "the linearizability check of \(keys) reached its limit: the result is unknown"
+            throw WorkloadFailure(kind: .broken, violation: text)
         }
     }
 }

@@ -184,14 +184,14 @@ struct ClusterRun<Cluster: OperatedCluster, Load: RunLoad>: Sendable {
 
 extension RaftRunFailure {
     init(_ error: any Error, in simulation: Simulation, trace: String) {
-        self.init(kind: .broken, seed: simulation.seed, complaint: "\(error)", time: simulation.time, trace: trace)
+        self.init(kind: .broken, seed: simulation.seed, violation: "\(error)", time: simulation.time, trace: trace)
         switch error {
-        case SimulationError.violation(let violation):
+        case SimulationError.violation(let text):
             kind = .correctness
-            complaint = violation
+            violation = text
         case let failure as WorkloadFailure:
             kind = failure.kind
-            complaint = failure.complaint
+            violation = failure.violation
             timeline = failure.timeline
         case is Unsettled: kind = .liveness
         default: break

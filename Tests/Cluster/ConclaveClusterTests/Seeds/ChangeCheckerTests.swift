@@ -16,7 +16,7 @@ import Testing
         options.plan = try FaultPlan(text: "0 ms pause 1 1 ms")
         for seed: UInt64 in 0..<5 {
             do { _ = try RaftSimulation.run(seed: seed, options) } catch {
-                #expect(error.complaint.contains("changes: the copy"), "\(error.complaint)")
+                #expect(error.violation.contains("changes: the copy"), "\(error.violation)")
                 return
             }
         }

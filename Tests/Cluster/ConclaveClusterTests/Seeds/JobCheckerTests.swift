@@ -74,7 +74,7 @@ import Testing
         options.faultInjection = bug?.faultInjection ?? options.faultInjection
         options.plan = try FaultPlan(text: "0 ms pause 1 1 ms\n0 ms isolate 1\n0 ms stop 3\n0 ms kill 3")
         let seed = UInt64(try #require(JobProbe.allCases.firstIndex(of: probe)))
-        do { _ = try RaftSimulation.run(seed: seed, options) } catch { return error.complaint }
+        do { _ = try RaftSimulation.run(seed: seed, options) } catch { return error.violation }
         return nil
     }
 

@@ -4,7 +4,7 @@ internal import RaftCore
 /// Follows the log with the models, and compares them with each server's store and each client's replies.
 ///
 /// The log gives only the order and the time. What an entry does follows from the calls that a client has sent. Each
-/// check returns a complaint, or nil.
+/// check returns a violation, or nil.
 struct StoreChecker {
     /// A write or a transaction. It takes effect as a whole, in one entry, and at most once.
     struct Request {
@@ -63,7 +63,7 @@ struct StoreChecker {
     {
         if store.revision == keys.revision + 1 {
             keys.beginEntry(stamp: stamp)
-            if let complaint = follow(steps, store) { return complaint }
+            if let violation = follow(steps, store) { return violation }
         }
         return compare(store, of: id)
     }
@@ -76,7 +76,7 @@ struct StoreChecker {
             else { return "transactions: entry \(keys.revision) is not a transaction that a client waits for" }
             let isCommitted = store.value(of: key.bytes)?.text == marker
             let watch = request.watch ?? WatchModel(keys: [], revisions: 0...0)
-            if let complaint = watch.check(isCommitted: isCommitted, in: keys) { return complaint }
+            if let violation = watch.check(isCommitted: isCommitted, in: keys) { return violation }
             record(ticket, isCommitted ? request.calls : nil)
             return nil
         }

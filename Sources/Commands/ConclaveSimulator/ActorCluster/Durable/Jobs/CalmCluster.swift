@@ -93,11 +93,11 @@ struct CalmCluster {
         deployment.tend()
     }
 
-    /// Throws `complaint` unless the condition holds within this time.
-    func wait(_ complaint: String, for time: Duration, until condition: () throws -> Bool) async throws {
+    /// Throws `violation` unless the condition holds within this time.
+    func wait(_ violation: String, for time: Duration, until condition: () throws -> Bool) async throws {
         let end = now + time
         while try !condition() {
-            try Unsettled.unless(now < end, complaint)
+            try Unsettled.unless(now < end, violation)
             await pass(.milliseconds(50))
         }
     }
