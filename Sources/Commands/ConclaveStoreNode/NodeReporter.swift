@@ -14,7 +14,7 @@ struct NodeReporter: Behavior {
         case network(NetworkEvent)
         case client(ClientEvent)
         case report(ServerReport)
-        case trouble(NodeTrouble)
+        case trouble(NodeProblem)
     }
 
     let id: NodeID
@@ -25,7 +25,7 @@ struct NodeReporter: Behavior {
     private var standing: MemberStanding?
     /// Messages that are logged only once.
     private var told: Set<String> = []
-    private var warnings: [ClientTrouble.Kind: WarningLimit] = [:]
+    private var warnings: [ClientProblem.Kind: WarningLimit] = [:]
     private var links: LinkLines
 
     private let write: @Sendable (NodeEvent) -> Void
@@ -50,7 +50,7 @@ struct NodeReporter: Behavior {
         case .tell(let event): write(event)
         case .report(let report): StandardStreams.writeOutput(report.jsonLine + "\n")
         case .standing(let new): standingChanged(to: new)
-        case .client(let event): if let trouble = ClientTrouble(event) { tell(trouble, now: context.now.nanoseconds) }
+        case .client(let event): if let problem = ClientProblem(event) { tell(problem, now: context.now.nanoseconds) }
         // `conclave add` tests the address of a new server with a client's request.
         case .network(.peerConnectionEnded(_, .refused(.badMagic))) where standing == .waiting: break
         case .network(let event):
@@ -66,7 +66,7 @@ struct NodeReporter: Behavior {
         case .changed(.quarantineOver): write(.repaired(id: id))
         case .changed(.warning(let text)): StandardStreams.log("server \(id.rawValue): \(text)")
         case .changed(.error(let text)): StandardStreams.log("error: server \(id.rawValue): \(text)")
-        case .trouble(let trouble): trouble.print(of: id)
+        case .trouble(let problem): problem.print(of: id)
         case .changed(.snapshotDamaged(_, let reason)):
             tellOnce(
                 "server \(id.rawValue) cannot read its snapshot for another server and takes a new one: \(reason)"
@@ -106,9 +106,9 @@ struct NodeReporter: Behavior {
     }
 
     /// Logs each kind at most once a minute, because a client can cause any number of these events.
-    private mutating func tell(_ trouble: ClientTrouble, now: UInt64) {
-        guard warnings[trouble.kind, default: WarningLimit()].allows(at: now, every: 60_000_000_000) else { return }
-        StandardStreams.log("server \(id.rawValue) \(trouble.text)")
+    private mutating func tell(_ problem: ClientProblem, now: UInt64) {
+        guard warnings[problem.kind, default: WarningLimit()].allows(at: now, every: 60_000_000_000) else { return }
+        StandardStreams.log("server \(id.rawValue) \(problem.text)")
     }
 
     private mutating func tellOnce(_ text: String) {

@@ -8,7 +8,7 @@ import RaftCore
 ///
 /// The contract with launchers and users:
 /// - It listens only on `options.access.host`, on `options.clientPort` and `options.peerPort`.
-/// - With `options.json`, standard output has one line per `NodeEvent`, `NodeTrouble` or `ReportRequest`.
+/// - With `options.json`, standard output has one line per `NodeEvent`, `NodeProblem` or `ReportRequest`.
 ///   Human-readable text goes to standard error.
 /// - It returns after SIGTERM or SIGINT, when everything is stopped and on disk. A leader first transfers its role. The
 ///   exit code is then 0. With `--until-stdin-closes`, the end of standard input has the same effect.
@@ -38,7 +38,7 @@ package func runNode(_ options: NodeOptions, probe: (any ServerProbe)?) async th
     } catch {
         await system.shutdown()
         let failure = options.failure(of: error)
-        if options.json { options.trouble(of: error, failure)?.print(of: options.id) }
+        if options.json { options.problem(of: error, failure)?.print(of: options.id) }
         throw failure
     }
     if let notice = unoptimizedBuildNotice { StandardStreams.log(notice) }

@@ -105,14 +105,14 @@ struct DataWatch {
             handled.remove(id)
         default: break
         }
-        guard let trouble = NodeTrouble(jsonLine: line) else { return [] }
+        guard let problem = NodeProblem(jsonLine: line) else { return [] }
         settled.insert(id)
-        guard trouble.kind == .dataLost else { return [.error("server \(id.rawValue): \(trouble.message)")] }
+        guard problem.kind == .dataLost else { return [.error("server \(id.rawValue): \(problem.message)")] }
         lost.insert(id)
         damaged.insert(id)
         handled.remove(id)
         for server in plan.servers where server.id == id { restartWhenEmpty(server) }
-        return [.error("server \(id.rawValue) cannot start: \(trouble.message)")]
+        return [.error("server \(id.rawValue) cannot start: \(problem.message)")]
     }
 
     private mutating func restartWhenEmpty(_ server: ServerPlan) {

@@ -45,15 +45,15 @@ extension NodeOptions {
     }
 
     /// What the launcher must know about an error at startup. Nil if a restart may help.
-    func trouble(of error: any Error, _ failure: any Error) -> NodeTrouble? {
+    func problem(of error: any Error, _ failure: any Error) -> NodeProblem? {
         let cause = (error as? RaftNodeError)?.cause ?? error
-        if let damage = Remedy.damage(in: cause) { return NodeTrouble(.dataLost, damage) }
+        if let damage = Remedy.damage(in: cause) { return NodeProblem(.dataLost, damage) }
         // A recovery leaves the other servers with data of the old cluster.
         if case LogError.wrongCluster(let location, let found, _) = cause {
-            return NodeTrouble(.dataLost, "\(location) belongs to another cluster, \(found)")
+            return NodeProblem(.dataLost, "\(location) belongs to another cluster, \(found)")
         }
         guard let failure = failure as? CommandFailure, failure.code == .dataError else { return nil }
-        return NodeTrouble(.error, failure.message)
+        return NodeProblem(.error, failure.message)
     }
 }
 

@@ -13,13 +13,13 @@ enum JobEvent {
 
 /// Counts and logs what a runner reports. Each line names the job's starter, because the job's key is a random number.
 struct JobLog {
-    /// An outage makes all jobs fail. So of each trouble, only one line in 15 leases is a warning.
-    private enum Trouble { case retry, unreadable, missingServer, hungAttempts }
+    /// An outage makes all jobs fail. So of each kind of problem, only one line in 15 leases is a warning.
+    private enum WarningKind { case retry, unreadable, missingServer, hungAttempts }
 
     private let kind: ClusterName
     private let local: LocalServer
     private let counter = WorkCounter()
-    private var warnings: [Trouble: WarningLimit] = [:]
+    private var warnings: [WarningKind: WarningLimit] = [:]
 
     init(_ kind: ClusterName, _ local: LocalServer, _ registry: KindRegistry) {
         self.kind = kind
@@ -93,9 +93,9 @@ struct JobLog {
         local.system.recorder.addFailure()
     }
 
-    private mutating func level(_ trouble: Trouble) -> LogLine.Level {
+    private mutating func level(_ warningKind: WarningKind) -> LogLine.Level {
         let interval = local.times.warningInterval
-        return warnings[trouble, default: WarningLimit()].allows(at: local.now, every: interval) ? .warning : .debug
+        return warnings[warningKind, default: WarningLimit()].allows(at: local.now, every: interval) ? .warning : .debug
     }
 }
 

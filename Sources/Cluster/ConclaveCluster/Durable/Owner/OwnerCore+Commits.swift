@@ -116,19 +116,19 @@ extension OwnerCore {
     }
 
     /// What may affect many actors at once, or one for a long time.
-    enum Trouble: Hashable {
+    enum WarningKind: Hashable {
         case fullInbox, cycle, failedServer
     }
 
-    /// Logs each kind of trouble at most once in 15 leases.
+    /// Logs each kind of problem at most once in 15 leases.
     mutating func report(
-        _ trouble: Trouble,
+        _ warningKind: WarningKind,
         about actor: ActorKey,
         at now: Nanoseconds,
         _ text: @autoclosure () -> String
     ) {
         let interval = settings.times.warningInterval
-        guard warnings[trouble, default: WarningLimit()].allows(at: now, every: interval) else { return }
+        guard warnings[warningKind, default: WarningLimit()].allows(at: now, every: interval) else { return }
         effects.append(.log(.warning, text(), about: actor))
     }
 }

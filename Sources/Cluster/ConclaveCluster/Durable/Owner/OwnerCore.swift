@@ -34,7 +34,7 @@ struct OwnerCore {
     var commits: PendingCommits
 
     var repeatedErrors = RepeatedErrors()
-    var warnings: [Trouble: WarningLimit] = [:]
+    var warnings: [WarningKind: WarningLimit] = [:]
     var alarmAt: Microseconds?
     private var ticksSinceSweep = 0
 

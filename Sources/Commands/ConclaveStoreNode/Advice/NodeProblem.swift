@@ -9,7 +9,7 @@ package import RaftCore
 
 /// A problem that a launcher must show to its operator. With `--json`, a server prints it like a `NodeEvent`:
 /// `{"event":"data-lost","id":1,"message":"…"}`
-package struct NodeTrouble: Equatable, Sendable {
+package struct NodeProblem: Equatable, Sendable {
     package enum Kind: String, Decodable, Sendable {
         /// The server exits, because its directory lacks its data. The message has no advice.
         case dataLost = "data-lost"

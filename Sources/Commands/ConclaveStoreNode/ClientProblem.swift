@@ -1,7 +1,7 @@
 import ConclaveKeyValue
 import ConclaveNet
 
-struct ClientTrouble {
+struct ClientProblem {
     enum Kind: Hashable {
         case tooMany
         case notAccepted
