@@ -138,11 +138,11 @@ extension RaftCore {
         let reached = leading.reachedIndex(ownMatch: persistedIndex)
         // Count replicas only for this term's entries. Earlier entries commit along with them (rule P1; Raft §5.4.2).
         guard reached > commitIndex, reached >= leading.termStart else { return }
-        let configurationIsNews = commitIndex < configurations.currentIndex || commitIndex < leading.termStart
+        let isConfigurationNew = commitIndex < configurations.currentIndex || commitIndex < leading.termStart
         leading.uncommittedBytes -= log.payloadBytes(behind: commitIndex, upTo: reached)
         commitIndex = reached
         for place in peers.indices { tellCommitIfAwaited(place) }
-        if configurationIsNews && reached >= configurations.currentIndex { configurationCommitted() }
+        if isConfigurationNew && reached >= configurations.currentIndex { configurationCommitted() }
     }
 
     /// Notifies `peer` as soon as `index` commits, because its clients are waiting.

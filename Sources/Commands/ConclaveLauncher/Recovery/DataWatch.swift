@@ -72,11 +72,11 @@ struct DataWatch {
             plan.servers[index].joins = contact.clientPort
         }
         // Running servers notice the loss of their files only at their next write.
-        let news = recordEmpty(plan.servers.filter { Self.hasNoLog($0.directory) })
+        let announcements = recordEmpty(plan.servers.filter { Self.hasNoLog($0.directory) })
         do throws(CommandFailure) { try makeDataDirectory(server.directory) } catch {
-            return news + [.error(error.message)]
+            return announcements + [.error(error.message)]
         }
-        return news
+        return announcements
     }
 
     private static func isEmpty(_ directory: String) -> Bool { ServerDirectory.dataFiles(in: directory).isEmpty }

@@ -202,12 +202,12 @@ package final class SimulatedNetwork: Sendable {
     /// Called when a cut link loses a frame. Closes the connection if it is still silent after `linkTimeout`.
     private func stall(_ link: Link, _ connection: Int) {
         let now = world.now
-        let isNews = state.withLock { state in
+        let isNew = state.withLock { state in
             guard state[link].stalledSince == nil else { return false }
             state[link].stalledSince = now
             return true
         }
-        guard isNews else { return }
+        guard isNew else { return }
         world.at(now + linkTimeout.nanoseconds) { [self] in
             let isSilent = state.withLock { state in
                 let known = state[link]

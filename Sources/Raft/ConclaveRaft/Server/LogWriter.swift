@@ -288,9 +288,9 @@ struct LogWriter: Behavior {
 
     /// Saves the term even if the entries do not fit, so that the server can follow its leader and serve reads.
     private func saveHardState() throws {
-        var isNews = false
-        _ = try unlessDiskIsFull { () throws(LogError) in isNews = try log.syncHardState() }
-        if isNews { consensus?.send(.hardStatePersisted(log.hardState.term)) }
+        var isNew = false
+        _ = try unlessDiskIsFull { () throws(LogError) in isNew = try log.syncHardState() }
+        if isNew { consensus?.send(.hardStatePersisted(log.hardState.term)) }
     }
 
     private func unlessDiskIsFull(_ body: () throws(LogError) -> Void) throws(LogError) -> Bool {

@@ -174,7 +174,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         case .deliverOnce(let key, let message, _):
             context.refuse(consume message, to: "\(key)", .failed(RequestIDUnsupported()))
         case .keys(let reply): reply(keys)
-        case .news(let news, let key, let entry): record(news, of: entry, key, at: now, context)
+        case .news(let event, let key, let entry): record(event, of: entry, key, at: now, context)
         case .checkIdle:
             isIdleTimerSet = false
             performSteps(at: now, context)
@@ -201,16 +201,16 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
 
     @usableFromInline
     mutating func record(
-        _ news: KeyedNews,
+        _ event: KeyedChildEvent,
         of entry: KeyedChild,
         _ key: Key,
         at now: UInt64,
         _ context: borrowing Context<Message>
     ) {
-        // The news may be for an earlier incarnation of this actor.
+        // The event may be for an earlier incarnation of this actor.
         guard table.entries[key] === entry else { return }
-        schedule.record(news, of: entry, at: now)
-        if news == .ended { replace(entry, key, at: now, context) }
+        schedule.record(event, of: entry, at: now)
+        if event == .ended { replace(entry, key, at: now, context) }
         performSteps(at: now, context)
     }
 

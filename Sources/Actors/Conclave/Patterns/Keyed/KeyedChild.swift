@@ -6,7 +6,7 @@ internal import Synchronization
 /// is received, or taken out of the mailbox by `actorEnded`, or refused by the closed mailbox.
 @usableFromInline
 class KeyedChild: ReplyHolder, @unchecked Sendable {
-    // SAFETY: the actor writes `unreceived` and `hasMissedDeadline` when it ends. The parent reads them after the news
+    // SAFETY: the actor writes `unreceived` and `hasMissedDeadline` when it ends. The parent reads them after the event
     // of that end, or after all its children are gone. The parent sets `baggage` before the actor starts.
     // Only the parent uses the other variables. No access runs other code, so none needs an exclusivity check.
 
@@ -53,7 +53,7 @@ class KeyedChild: ReplyHolder, @unchecked Sendable {
         tell(.ended, from: cell)
     }
 
-    func tell(_ news: KeyedNews, from cell: ActorCell) { fatalError("KeyedChild.tell is abstract") }
+    func tell(_ event: KeyedChildEvent, from cell: ActorCell) { fatalError("KeyedChild.tell is abstract") }
 
     // MARK: Called by the parent
 
@@ -186,8 +186,8 @@ final class KeyedEntry<Key: Hashable & Sendable, ChildMessage>: KeyedChild, @unc
     override var name: String { "\(key)" }
 
     /// Sends a signal, because the parent's mailbox may be full.
-    override func tell(_ news: KeyedNews, from cell: ActorCell) {
-        cell.parent?.deliver(MessageSignal(KeyedMessage<Key, ChildMessage>(request: .news(news, key, self))))
+    override func tell(_ event: KeyedChildEvent, from cell: ActorCell) {
+        cell.parent?.deliver(MessageSignal(KeyedMessage<Key, ChildMessage>(request: .news(event, key, self))))
     }
 }
 

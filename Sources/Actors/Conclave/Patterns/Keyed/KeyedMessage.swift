@@ -5,7 +5,7 @@ public struct KeyedMessage<Key: Hashable & Sendable, ChildMessage> {
         case deliver(Key, ChildMessage, CapacityTicket? = nil, HandlerWait? = nil)
         /// Only for durable actors.
         case deliverOnce(Key, ChildMessage, RequestID)
-        case news(KeyedNews, Key, KeyedChild)
+        case news(KeyedChildEvent, Key, KeyedChild)
         case checkIdle
         /// Actors that have declined to stop may be asked again.
         case reconsider

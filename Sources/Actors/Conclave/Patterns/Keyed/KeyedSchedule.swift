@@ -32,7 +32,7 @@ enum KeyedInquiry {
 
 /// What a keyed actor tells its parent.
 @usableFromInline
-enum KeyedNews: Sendable {
+enum KeyedChildEvent: Sendable {
     case started, caughtUp, declined, mayHoldReply, ended
 }
 
@@ -88,7 +88,7 @@ struct KeyedSchedule {
         self.stopsAtOnce = stopsAtOnce
     }
 
-    /// When the next child becomes idle. Nil if no child can be stopped before further news.
+    /// When the next child becomes idle. Nil if no child can be stopped before a further event.
     var nextIdleTime: UInt64? {
         stopping < stopsAtOnce ? byUse.nextDeadline?.addingWithoutOverflow(idleTime) : nil
     }
@@ -119,13 +119,13 @@ struct KeyedSchedule {
         if child.inquiry == .caughtUp { child.inquiry = .none }
     }
 
-    mutating func record(_ news: KeyedNews, of child: Child, at now: UInt64) {
-        // Any news ends the start, because an actor whose start traps may end without `started`.
+    mutating func record(_ event: KeyedChildEvent, of child: Child, at now: UInt64) {
+        // Any event ends the start, because an actor whose start traps may end without `started`.
         if child.stage == .starting {
             starting -= 1
             child.stage = .running
         }
-        switch news {
+        switch event {
         case .started: break
         case .caughtUp:
             child.inquiry = .caughtUp

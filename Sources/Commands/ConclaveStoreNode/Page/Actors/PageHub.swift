@@ -66,7 +66,7 @@ struct PageHub: Behavior {
         case .report(let report): take(report, context)
         case .change(let change):
             frame.apply(change, at: wallTime)
-            if viewers.isEmpty { frame.removeNews() } else { hurry(context) }
+            if viewers.isEmpty { frame.removeEvents() } else { hurry(context) }
         case .ask:
             askForReports(context)
             schedule(.publish, after: Self.reportTimeout, context)
@@ -112,7 +112,7 @@ struct PageHub: Behavior {
         viewers[number] = nil
         guard viewers.isEmpty else { return }
         if let timer = timer.take() { context.cancel(timer) }
-        frame.removeNews()
+        frame.removeEvents()
         // This request ends the servers' traces.
         askForReports(context)
         if frame.isWriting { context.myself.send(.inject(FaultRequest(faults: [.steadyWrites(false)])) { _ in }) }
@@ -121,7 +121,7 @@ struct PageHub: Behavior {
     private mutating func publish(_ context: borrowing Context<Message>) {
         frame.time = wallTime
         let bytes = Array("data: \(json(frame))\n\n".utf8)
-        frame.removeNews()
+        frame.removeEvents()
         for viewer in viewers.values { viewer.send(.frame(bytes)) }
         quietFrames += 1
         schedule(.ask, after: (isIdle ? Self.idleInterval : Self.busyInterval) - Self.reportTimeout, context)

@@ -56,7 +56,7 @@ package struct PageFrame: Encodable, Sendable {
         if reports.count < Self.bound { reports.append(report) }
     }
 
-    mutating func removeNews() {
+    mutating func removeEvents() {
         notes = []
         reports = []
     }
