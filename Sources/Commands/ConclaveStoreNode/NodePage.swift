@@ -9,7 +9,7 @@ import RaftCore
 struct NodePage: Sendable {
     let server: RaftServer<KeyValueMachine>
     let service: KeyValueService
-    let store: StoreBoard
+    let store: SharedStoreState
     let reporter: ActorRef<NodeReporter.Message>
 
     /// Call this after the server listens on its other ports.

@@ -32,10 +32,10 @@ func startNode(
         onFailure: onFailure
     )
     raft.internals.probe = probe
-    let store = StoreBoard(clock: try ClockShiftFile.clock(reading: options.clockShiftFile))
+    let store = SharedStoreState(clock: try ClockShiftFile.clock(reading: options.clockShiftFile))
     let node = try RaftNode(
         raft,
-        machine: KeyValueMachine(board: store),
+        machine: KeyValueMachine(sharedState: store),
         storage: .directory(options.dataDirectory),
         transport: .tcp(
             peerPort,

@@ -213,8 +213,8 @@ struct ClientDialogueTests {
             let other = try RawClient(address)
             try subscriber.expect("SUBSCRIBE a", "*3 $9 subscribe $1 a :1")
             try other.expect("UNSUBSCRIBE", "*3 $11 unsubscribe $-1 :0")
-            var machine = KeyValueMachine(board: board)
-            try machine.restoreSnapshot { try KeyValueMachine(board: StoreBoard()).writeSnapshot($0) }
+            var machine = KeyValueMachine(sharedState: board)
+            try machine.restoreSnapshot { try KeyValueMachine(sharedState: SharedStoreState()).writeSnapshot($0) }
             #expect(subscriber.read().isEmpty)
             try other.expect("PUBLISH a x", ":0")
         }

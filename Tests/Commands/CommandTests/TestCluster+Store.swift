@@ -37,8 +37,8 @@ extension TestCluster<KeyValueMachine> {
     }
 
     private static func store(_ limits: ClientLimits, _ password: Secret?) -> Program {
-        let store = StoreBoard()
-        return Program(KeyValueMachine(board: store)) { node, clients, system in
+        let store = SharedStoreState()
+        return Program(KeyValueMachine(sharedState: store)) { node, clients, system in
             let information = ServerInformation(
                 of: node.server,
                 store: store,

@@ -38,7 +38,7 @@ private final class Store {
         let time: AgreedClock.Reading = {
             Int64(simulation.world.now / 1000) + shift.microseconds.load(ordering: .relaxed)
         }
-        let board = StoreBoard(clock: AgreedClock(timeOfDay: time, monotonic: time))
+        let sharedState = SharedStoreState(clock: AgreedClock(timeOfDay: time, monotonic: time))
         server = try SimulatedServer(
             NodeID(1),
             incarnation: 1,
@@ -46,12 +46,12 @@ private final class Store {
             at: ClusterSite(simulation, linkTimeout: .seconds(3)),
             on: "server",
             configure: { $0.isNewCluster = true },
-            makeMachine: { KeyValueMachine(board: board) },
+            makeMachine: { KeyValueMachine(sharedState: sharedState) },
             onStart: { node, system in
                 let server = node.server
                 let information = ServerInformation(
                     of: server,
-                    store: board,
+                    store: sharedState,
                     clientPort: 0,
                     conclaveVersion: "",
                     clusterID: "",

@@ -209,7 +209,7 @@ final class ServerLog: Sendable {
 
 /// A server of any state machine whose queries and responses are numbers.
 private protocol NumberServer {
-    var status: StatusBoard { get }
+    var status: StatusCache { get }
 
     func propose(_ command: [UInt8], reply: @escaping @Sendable (CountingCluster.Answer) -> Void)
     func read(_ query: UInt8, reply: @escaping @Sendable (CountingCluster.Answer) -> Void)

@@ -106,7 +106,7 @@ struct FailureTests {
     func applierEnds() async throws {
         let system = ActorSystem("applier", workers: 2)
         let members = Configuration(voters: [NodeID(1)])
-        let status = StatusBoard(RaftStatus(id: NodeID(1), configuration: members))
+        let status = StatusCache(RaftStatus(id: NodeID(1), configuration: members))
         let files = SnapshotFiles(disk: MemoryDisk(location: "disk"), cluster: ClusterID(high: 1, low: 2))
         let snapshots = try system.spawn { SnapshotKeeper(files, current: nil) }
         let applier = try system.spawn("applier") {

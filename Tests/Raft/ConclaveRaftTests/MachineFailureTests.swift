@@ -440,7 +440,7 @@ struct MachineFailureTests {
     @Test("late reads run, until they have themselves taken a request timeout", .proves("machine-3"))
     func overdueReads() async throws {
         let members = Configuration(voters: [NodeID(1)])
-        let status = StatusBoard(RaftStatus(id: NodeID(1), configuration: members))
+        let status = StatusCache(RaftStatus(id: NodeID(1), configuration: members))
         let files = try WriteAheadLog.open(
             disk: disk,
             identity: LogIdentity(cluster: .random(), node: NodeID(1), incarnation: 1),

@@ -92,7 +92,7 @@ import Testing
         let watch = ProcessMemoryWatch(
             limit: limit.map { MemoryLimit(totalBytes: $0 << 20) },
             option: "--memory",
-            status: StatusBoard(RaftStatus(id: NodeID(1), configuration: .unknown))
+            status: StatusCache(RaftStatus(id: NodeID(1), configuration: .unknown))
         ) { text in lines.withLock { $0.append(text) } }
         for size in residentMiB {
             let memory = ProcessMemory(residentBytes: size << 20, machineBytes: 1 << 30, groups: groups) {

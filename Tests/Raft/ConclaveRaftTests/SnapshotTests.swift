@@ -98,7 +98,7 @@ struct SnapshotTests {
 
         let system = ActorSystem("applier", workers: 2)
         let files = log.snapshotFiles
-        let status = StatusBoard(RaftStatus(id: NodeID(1), configuration: members))
+        let status = StatusCache(RaftStatus(id: NodeID(1), configuration: members))
         let keeper = try system.spawn { SnapshotKeeper(files, current: nil) }
         let applier = try system.spawn {
             Applier(

@@ -78,7 +78,7 @@ struct StateCopyTests {
                 fresh: machine,
                 files: SnapshotFiles(disk: MemoryDisk(), cluster: ClusterID(name: "copies")),
                 snapshots: keeper,
-                status: StatusBoard(RaftStatus(id: NodeID(1), configuration: members)),
+                status: StatusCache(RaftStatus(id: NodeID(1), configuration: members)),
                 copies: copies
             )
         }

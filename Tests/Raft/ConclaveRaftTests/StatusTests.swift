@@ -7,7 +7,7 @@ import Testing
 @Suite("Status", .admitted(.computing)) struct StatusTests {
     @Test("the status never shows an applied entry that is not committed and in the log")
     func order() {
-        let board = StatusBoard(RaftStatus(id: NodeID(1), configuration: .unknown))
+        let board = StatusCache(RaftStatus(id: NodeID(1), configuration: .unknown))
         board.update {
             $0.lastIndex = LogIndex(4)
             $0.commitIndex = LogIndex(2)

@@ -15,7 +15,7 @@ struct LogTimeTests {
         func machine(timeOfDay: UnixMilliseconds) -> KeyValueMachine {
             let elapsed: AgreedClock.Reading = { self.microseconds.load(ordering: .relaxed) }
             let clock = AgreedClock(timeOfDay: { 1000 * timeOfDay + elapsed() }, monotonic: elapsed)
-            return KeyValueMachine(board: StoreBoard(clock: clock))
+            return KeyValueMachine(sharedState: SharedStoreState(clock: clock))
         }
     }
 
@@ -82,12 +82,12 @@ struct LogTimeTests {
 
     @Test("a store that is ahead is reported")
     func reported() throws {
-        let board = StoreBoard(clock: AgreedClock(timeOfDay: { 1_000_000 }, monotonic: { 0 }))
-        var machine = KeyValueMachine(board: board)
-        #expect(board.timeProblems.isEmpty)
+        let sharedState = SharedStoreState(clock: AgreedClock(timeOfDay: { 1_000_000 }, monotonic: { 0 }))
+        var machine = KeyValueMachine(sharedState: sharedState)
+        #expect(sharedState.timeProblems.isEmpty)
         _ = try machine.apply(WriteBatch().stamped(BatchStamp(time: 61_000)), wantsResponse: false)
         machine.batchEnded()
-        #expect(board.timeProblems.first?.hasPrefix("the store's time is 60 s ahead") == true)
+        #expect(sharedState.timeProblems.first?.hasPrefix("the store's time is 60 s ahead") == true)
     }
 
     // If this fails for a new kind of write, give it a version: release 0.1.0 knows the codes up to 0x2C.

@@ -41,7 +41,7 @@ package final class ReplicaView: Sendable {
     let watches = StateWatches()
     let reads = ReplicaReads()
     let changeWaits = ChangeWaits()
-    let sizes = SizeBoard()
+    let sizes = SizeGauges()
     let clock: AgreedClock
     let steadyClock: SteadyClock
     let hostWaits = HostWaits()

@@ -15,7 +15,7 @@ package final class StoreWorkload: ClusterWorkload {
 
     private struct State {
         /// Both are from a server's latest start.
-        var boards: [NodeID: StoreBoard] = [:]
+        var sharedStates: [NodeID: SharedStoreState] = [:]
         var services: [NodeID: KeyValueService] = [:]
         /// Those that were connected when the faults ended.
         var subscribers: [StoreSubscriber] = []
@@ -43,19 +43,19 @@ package final class StoreWorkload: ClusterWorkload {
     package static func configure(_ options: inout RaftNodeOptions) { options.configureForStore() }
 
     package func makeMachine(for id: NodeID) -> KeyValueMachine {
-        let board = StoreBoard(
+        let sharedState = SharedStoreState(
             clock: setting.clock(of: id, epoch: StoreWatch.epoch * 1000),
             probe: WatchedStore(watch, setting.replica(id))
         )
-        state.withLock { $0.boards[id] = board }
-        return KeyValueMachine(board: board)
+        state.withLock { $0.sharedStates[id] = sharedState }
+        return KeyValueMachine(sharedState: sharedState)
     }
 
     package func started(_ server: RaftServer<KeyValueMachine>, _ id: NodeID, in system: ActorSystem) throws {
-        guard let board = state.withLock({ $0.boards[id] }) else { preconditionFailure("\(id) has no state machine") }
+        guard let sharedState = state.withLock({ $0.sharedStates[id] }) else { preconditionFailure("\(id) has no state machine") }
         let information = ServerInformation(
             of: server,
-            store: board,
+            store: sharedState,
             clientPort: 0,
             conclaveVersion: "simulated",
             clusterID: "simulated",
@@ -63,7 +63,7 @@ package final class StoreWorkload: ClusterWorkload {
         )
         let service = KeyValueService(server, information: information)
         try service.start(in: system)
-        if PlantedBug.skipsMessages.fires { board.hideSkippedEvents() }
+        if PlantedBug.skipsMessages.fires { sharedState.hideSkippedEvents() }
         state.withLock { $0.services[id] = service }
     }
 

@@ -8,7 +8,7 @@ internal import RaftCore
 /// Receives for the actors of a simulated server. Refuses the peers that real links refuse, and plants bugs in frames.
 struct ActorLinks: TransportSink {
     let sink: any TransportSink
-    let status: StatusBoard
+    let status: StatusCache
     let bug = FrameBug()
 
     func refusal(of handshake: Handshake) -> Handshake.Refusal? {

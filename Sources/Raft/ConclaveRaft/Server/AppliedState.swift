@@ -31,7 +31,7 @@ extension AppliedState {
 // MARK: - Entries
 
 extension AppliedState {
-    mutating func apply(_ entry: LogEntry, _ completion: Completion?, _ status: StatusBoard) throws {
+    mutating func apply(_ entry: LogEntry, _ completion: Completion?, _ status: StatusCache) throws {
         precondition(entry.index == last.index.next, "entry \(entry.index) was to be applied after \(last.index)")
         switch entry.kind {
         case .noop: break
@@ -43,7 +43,7 @@ extension AppliedState {
         last = LogPosition(index: entry.index, term: entry.term)
     }
 
-    private mutating func applyCommand(_ entry: LogEntry, _ completion: Completion?, _ status: StatusBoard) throws {
+    private mutating func applyCommand(_ entry: LogEntry, _ completion: Completion?, _ status: StatusCache) throws {
         let (header, commandStart) = try ProposalHeader.decode(entry.payload)
         if header.version > sessions.versionInUse {
             try Machine.require(version: header.version)
@@ -58,7 +58,7 @@ extension AppliedState {
         if let completion { succeed(completion, response, status) }
     }
 
-    private func succeed(_ completion: Completion, _ response: Machine.Response, _ status: StatusBoard) {
+    private func succeed(_ completion: Completion, _ response: Machine.Response, _ status: StatusCache) {
         // If the state shrank, publish its size now, because the client may add data right after a deletion. Growth is
         // published at the end of the batch, because the batch's entries count as unapplied until then.
         status.shrinkState(toBytes: memoryBytes)
@@ -70,7 +70,7 @@ extension AppliedState {
         _ command: ArraySlice<UInt8>,
         _ index: LogIndex,
         _ completion: Completion?,
-        _ status: StatusBoard
+        _ status: StatusCache
     ) throws {
         sessions.advance(to: header.stamp)
         status.setLogTime(sessions.time)

@@ -59,7 +59,7 @@ struct Applier<Machine: StateMachine>: Behavior {
     private(set) var state: AppliedState<Machine>
     private let files: SnapshotFiles
     private let snapshots: ActorRef<SnapshotMessage>
-    private let status: StatusBoard
+    private let status: StatusCache
     private let snapshotThread: SnapshotThread?
     private let hooks: ServerHooks?
     /// Nil if no command ever waits for the memory of a copy.
@@ -91,7 +91,7 @@ struct Applier<Machine: StateMachine>: Behavior {
         fresh: Machine,
         files: SnapshotFiles,
         snapshots: ActorRef<SnapshotMessage>,
-        status: StatusBoard,
+        status: StatusCache,
         snapshotThread: SnapshotThread? = nil,
         overdueLimitTicks: UInt64 = .max,
         copies: StateCopies? = nil,

@@ -20,7 +20,7 @@ extension Consensus {
         // A committed deletion that this leader has not applied yet may make space, and a follower may already have
         // confirmed it to the client. Also, a new leader does not know at first which entries are committed.
         let hasAppliedAll = core.hasCommittedInTerm && status.appliedIndex >= core.commitIndex
-        // The size must be read between the two reads of the applied index. See `StatusBoard.setApplied`.
+        // The size must be read between the two reads of the applied index. See `StatusCache.setApplied`.
         let stateBytes = status.stateBytes
         if stateBytes + sizeBytes > limit { return hasAppliedAll ? .none(.outOfMemory) : .uncertain }
         guard stateBytes + core.bytesUnderWay + sizeBytes > limit else { return .enough }

@@ -24,7 +24,7 @@ struct Consensus: Behavior {
     let writer: ActorRef<LogWriterMessage>
     private let snapshots: ActorRef<SnapshotMessage>
     private let snapshotSender: ActorRef<SnapshotSender.Message>
-    let status: StatusBoard
+    let status: StatusCache
     let disk: DiskGauge
     let codec: RequestCodec
     private let stamper: (any CommandStamper)?
@@ -66,7 +66,7 @@ struct Consensus: Behavior {
         writer: ActorRef<LogWriterMessage>,
         snapshots: ActorRef<SnapshotMessage>,
         snapshotSender: ActorRef<SnapshotSender.Message>,
-        status: StatusBoard,
+        status: StatusCache,
         disk: DiskGauge,
         codec: RequestCodec,
         stamper: (any CommandStamper)?,

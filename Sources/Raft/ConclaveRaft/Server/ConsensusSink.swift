@@ -26,7 +26,7 @@ struct ConsensusSink: TransportSink {
     let id: NodeID
     let incarnations: KnownIncarnations
     let identity: SharedIdentity
-    let status: StatusBoard
+    let status: StatusCache
     /// The version of the state machine.
     let version: UInt32
     let canApply: @Sendable (ArraySlice<UInt8>) -> Bool

@@ -53,7 +53,7 @@ struct IndexJump {
     }
 
     private func applyLog<Machine>(to state: inout AppliedState<Machine>) throws {
-        let status = StatusBoard(RaftStatus(id: configuration.id, configuration: .unknown))
+        let status = StatusCache(RaftStatus(id: configuration.id, configuration: .unknown))
         for entry in recovered.intactEntries where entry.index > state.last.index {
             try state.apply(entry, nil, status)
         }

@@ -69,7 +69,7 @@ struct LogWriter: Behavior {
     private let background: BackgroundSync?
     private let outbox: Outbox
     private let snapshots: Snapshots
-    private let status: StatusBoard
+    private let status: StatusCache
     private let gauge: DiskGauge
     private var consensus: ActorRef<ConsensusMessage>?
     private var ticket: PersistTicket?
@@ -104,7 +104,7 @@ struct LogWriter: Behavior {
         background: BackgroundSync?,
         outbox: Outbox,
         snapshots: Snapshots,
-        status: StatusBoard,
+        status: StatusCache,
         gauge: DiskGauge
     ) {
         self.log = log

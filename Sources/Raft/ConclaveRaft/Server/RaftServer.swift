@@ -17,7 +17,7 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
     let snapshots: ActorRef<SnapshotMessage>
     private let reachesOtherHosts: Bool
     let hooks: ServerHooks?
-    package let status: StatusBoard
+    package let status: StatusCache
     package let disk: DiskGauge
     /// Nil means no limit.
     package let memoryLimit: MemoryLimit?
@@ -78,7 +78,7 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
         log.stateBytes = state.memoryBytes
         beganEmpty = core.lastIndex == .zero
         if configuration.runsAlone { try CannotRunAlone.check(core, recovered, location: disk.location) }
-        status = StatusBoard(RaftStatus(id: configuration.id, configuration: configuration.founders))
+        status = StatusCache(RaftStatus(id: configuration.id, configuration: configuration.founders))
         status.update { $0.encryption = transport.encryption }
         status.update { $0.stateLimitBytes = options.memoryLimit?.stateBytes }
         status.setLatestPlausibleTerm(core.latestPlausibleTerm)

@@ -28,7 +28,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
     let identity: SharedIdentity
     let storedIdentity: UInt64?
     let transport: any Transport
-    let status: StatusBoard
+    let status: StatusCache
     let disk: DiskGauge
     let clock: AgreedClock?
     /// A random number for this start of the server.

@@ -41,11 +41,11 @@ final class ProcessMemoryWatch: Sendable {
     private let queue = DispatchQueue(label: "conclave.memory")
     private let limit: MemoryLimit?
     private let option: String
-    private let status: StatusBoard
+    private let status: StatusCache
     private let warn: @Sendable (String) -> Void
     private let crossings = Mutex(Crossings<Int>())
 
-    init(limit: MemoryLimit?, option: String, status: StatusBoard, warn: @escaping @Sendable (String) -> Void) {
+    init(limit: MemoryLimit?, option: String, status: StatusCache, warn: @escaping @Sendable (String) -> Void) {
         self.limit = limit
         self.option = option
         self.status = status

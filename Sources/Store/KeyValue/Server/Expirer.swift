@@ -18,13 +18,13 @@ struct Expirer: Behavior {
     private static let retryInterval = Duration.milliseconds(100)
 
     private let server: RaftServer<KeyValueMachine>
-    private let board: StoreBoard
+    private let sharedState: SharedStoreState
     private var timer: ActorTimer?
     private var isProposing = false
 
-    init(_ server: RaftServer<KeyValueMachine>, board: StoreBoard) {
+    init(_ server: RaftServer<KeyValueMachine>, sharedState: SharedStoreState) {
         self.server = server
-        self.board = board
+        self.sharedState = sharedState
     }
 
     mutating func started(_ context: borrowing Context<Message>) { check(context) }
@@ -34,15 +34,15 @@ struct Expirer: Behavior {
         case .check: if !isProposing { check(context) }
         case .proposalEnded(let wasApplied):
             isProposing = false
-            // The board is updated just after the response. Reading it too early costs one needless entry.
+            // The shared state is updated just after the response. Reading it too early costs one needless entry.
             wait(wasApplied ? .milliseconds(1) : Self.retryInterval, context)
         }
     }
 
     private mutating func check(_ context: borrowing Context<Message>) {
         let myself = context.myself
-        guard let (deadline, isOverdue) = board.awaitDeadline(myself) else { return }
-        let remaining = min(deadline - board.clock.now, Self.longestWaitMilliseconds) + Self.delayMilliseconds
+        guard let (deadline, isOverdue) = sharedState.awaitDeadline(myself) else { return }
+        let remaining = min(deadline - sharedState.clock.now, Self.longestWaitMilliseconds) + Self.delayMilliseconds
         if remaining > 0, !isOverdue { return wait(.milliseconds(remaining), context) }
         guard server.status.current.role == .leader else { return wait(Self.retryInterval, context) }
         isProposing = true

@@ -20,23 +20,23 @@ private final class Garbage: Sendable {
 /// Replicates a `KeyValueStore`. A command is a `WriteBatch`, a query is a list of reads.
 package struct KeyValueMachine: StateMachine, CommandStamper {
     private var store = KeyValueStore()
-    private let board: StoreBoard
+    private let sharedState: SharedStoreState
 
-    /// - Parameter board: updated after each batch.
-    package init(board: StoreBoard = StoreBoard()) { self.board = board }
+    /// - Parameter sharedState: updated after each batch.
+    package init(sharedState: SharedStoreState = SharedStoreState()) { self.sharedState = sharedState }
 
     package mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> [RESPReply] {
-        if store.listener == nil { store.listener = board.listener }
-        if let probe = board.probe { return try probe.apply(command, to: &store, wantsReplies: wantsResponse) }
+        if store.listener == nil { store.listener = sharedState.listener }
+        if let probe = sharedState.probe { return try probe.apply(command, to: &store, wantsReplies: wantsResponse) }
         return try store.apply(batch: command, wantsReplies: wantsResponse)
     }
 
     package func stamp(_ command: UnsafeMutableRawBufferPointer, memoryLimit: MemoryLimit?) {
-        BatchStamp(time: board.clock.now, memoryLimitBytes: memoryLimit?.stateBytes).write(into: command)
-        if TimeRepair.isBatch(command) { TimeRepair.stamp(command, timeOfDay: board.clock.agreed.now / 1000) }
+        BatchStamp(time: sharedState.clock.now, memoryLimitBytes: memoryLimit?.stateBytes).write(into: command)
+        if TimeRepair.isBatch(command) { TimeRepair.stamp(command, timeOfDay: sharedState.clock.agreed.now / 1000) }
     }
 
-    package var clock: AgreedClock? { board.clock.agreed }
+    package var clock: AgreedClock? { sharedState.clock.agreed }
 
     /// Release 0.1.0 has version 0. Raise this for each new kind of write, and return it from `requiredVersion`. A new
     /// format of snapshots may be written only after such a write.
@@ -47,7 +47,7 @@ package struct KeyValueMachine: StateMachine, CommandStamper {
     }
 
     package mutating func batchEnded() {
-        board.publish(store)
+        sharedState.publish(store)
         store.expiredCount = 0
         guard store.hasDeletedTables else { return }
         let garbage = Garbage(store.takeDeletedTables())
@@ -92,9 +92,9 @@ package struct KeyValueMachine: StateMachine, CommandStamper {
         var reader = StoreSnapshotReader()
         try read { try reader.take($0) }
         store = try reader.finish()
-        board.probe?.restored(store)
-        board.listener?.eventsWereSkipped()
-        board.publish(store)
+        sharedState.probe?.restored(store)
+        sharedState.listener?.eventsWereSkipped()
+        sharedState.publish(store)
     }
 
     package static func canApply(_ command: ArraySlice<UInt8>) -> Bool {
@@ -133,7 +133,7 @@ package struct KeyValueMachine: StateMachine, CommandStamper {
         var answers: [RESPReply] = []
         answers.reserveCapacity(query.count)
         var sizeBytes = 0
-        let now = store.pairs.deadlines.count == 0 ? nil : board.clock.now
+        let now = store.pairs.deadlines.count == 0 ? nil : sharedState.clock.now
         store.prefetch(for: query)
         for read in query {
             if let now, store.dependsOnExpiry(read, now: now) { break }
@@ -144,7 +144,7 @@ package struct KeyValueMachine: StateMachine, CommandStamper {
             sizeBytes += memoryBytes + store.effortBytes(of: read)
             if sizeBytes >= Self.answerBytes { break }
         }
-        return board.probe?.willAnswer(query, with: answers) ?? answers
+        return sharedState.probe?.willAnswer(query, with: answers) ?? answers
     }
 
     private static let answerBytes = 1 << 20

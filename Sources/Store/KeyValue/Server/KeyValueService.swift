@@ -67,7 +67,7 @@ package final class KeyValueService: Sendable {
     /// Starts all actors except the listener. `listen` calls this.
     package func start(in system: ActorSystem, shardCount: Int = 1) throws {
         precondition(shardCount > 0, "clients need a shard")
-        try system.spawn("expirer", options: .permanent) { [self] in Expirer(server, board: information.store) }
+        try system.spawn("expirer", options: .permanent) { [self] in Expirer(server, sharedState: information.store) }
         try system.spawn("subscriber-watchdog", options: .permanent) { [self] in SubscriberWatchdog(self) }
         let shards = try (1...shardCount).map { number in
             try system.spawn("clients-\(number)", options: .permanent) { [self] in ClientShard(self) }

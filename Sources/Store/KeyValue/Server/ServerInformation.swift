@@ -5,7 +5,7 @@ import RaftCore
 /// What a server tells its clients about itself: the replies to INFO, CONFIG GET and the RAFT commands.
 package struct ServerInformation: Sendable {
     private let server: RaftServer<KeyValueMachine>
-    let store: StoreBoard
+    let store: SharedStoreState
     private let clientPort: Int
     private let conclaveVersion: String
     private let clusterID: String
@@ -14,7 +14,7 @@ package struct ServerInformation: Sendable {
 
     package init(
         of server: RaftServer<KeyValueMachine>,
-        store: StoreBoard,
+        store: SharedStoreState,
         clientPort: Int,
         conclaveVersion: String,
         clusterID: String,

@@ -10,7 +10,7 @@ package protocol StoreProbe: Sendable {
     func restored(_ store: KeyValueStore)
 }
 
-extension StoreBoard {
+extension SharedStoreState {
     /// Plants a bug: the listener does not learn that a snapshot has replaced the store. Only simulations call this.
     package func hideSkippedEvents() { if let listener { listen(SkipHidingListener(listener)) } }
 }

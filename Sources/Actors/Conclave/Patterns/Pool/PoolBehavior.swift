@@ -37,7 +37,7 @@ struct PoolBehavior: Behavior, QueueingBehavior {
     private static var grace: Duration { .seconds(1) }
 
     private let options: PoolOptions
-    private let board: PoolBoard
+    private let sharedQueue: SharedPoolQueue
     private let ownership: PoolOwnership
     private let startWorker: WorkerStart
     private let workerCount: Int
@@ -51,10 +51,10 @@ struct PoolBehavior: Behavior, QueueingBehavior {
 
     private var interruptsJobs: Bool { options.jobTimeLimit != nil || options.cancelsJobWhenCallerGivesUp }
 
-    init(workers: Int, options: PoolOptions, _ board: PoolBoard, startWorker: @escaping WorkerStart) {
+    init(workers: Int, options: PoolOptions, _ sharedQueue: SharedPoolQueue, startWorker: @escaping WorkerStart) {
         self.options = options
-        self.board = board
-        ownership = PoolOwnership(board)
+        self.sharedQueue = sharedQueue
+        ownership = PoolOwnership(sharedQueue)
         self.startWorker = startWorker
         workerCount = workers
     }
@@ -69,7 +69,7 @@ struct PoolBehavior: Behavior, QueueingBehavior {
             runsOn: options.runsOn
         )
         for number in 0..<workerCount {
-            let slot = PoolSlot(number: number, pool: context.myself, siblings: children, board: board)
+            let slot = PoolSlot(number: number, pool: context.myself, siblings: children, sharedQueue: sharedQueue)
             workers.append(try startWorker(slot, workerOptions, context))
         }
     }
@@ -79,7 +79,7 @@ struct PoolBehavior: Behavior, QueueingBehavior {
         case .submit(let job, let timeout): submit(job, timeout, context)
         case .started(let worker):
             // The worker's job may have been lost with the previous incarnation, or may still be in its mailbox.
-            if let assignment = board.assignment(of: worker) {
+            if let assignment = sharedQueue.assignment(of: worker) {
                 workers[worker].send(.report(assignment: assignment))
             } else {
                 giveWork(to: worker, context)
@@ -93,16 +93,16 @@ struct PoolBehavior: Behavior, QueueingBehavior {
             failed(job, .workerEnded, context)
             giveWork(to: worker, context)
         case .overdue(let worker, let assignment):
-            guard board.assignment(of: worker) == assignment else { break }
+            guard sharedQueue.assignment(of: worker) == assignment else { break }
             graceTimers[worker] = context.after(Self.grace, send: .graceOver(worker: worker, assignment: assignment))
         case .graceOver(let worker, let assignment):
             // The job may just have returned. The kill then overtakes the next job, which waits for the restart.
-            if board.assignment(of: worker) == assignment { workers[worker].kill() }
-        case .withdraw(let ticket): _ = board.withLock { $0.queue.withdraw(ticket) }
+            if sharedQueue.assignment(of: worker) == assignment { workers[worker].kill() }
+        case .withdraw(let ticket): _ = sharedQueue.withLock { $0.queue.withdraw(ticket) }
         case .callerTimedOut(let timeout): checkForStall(expiredTimeout: timeout, context)
         case .seemedStuck(let nanoseconds):
             guard let time = suspectedAt.take() else { break }
-            board.withLock { $0.stall.recordReport(at: time) }
+            sharedQueue.withLock { $0.stall.recordReport(at: time) }
             warnOfStall(nanoseconds, context)
         case .drain: drain(then: .normal)
         case .endOfMail:
@@ -116,25 +116,25 @@ struct PoolBehavior: Behavior, QueueingBehavior {
             context.call { $0.requestEnd(.shutdown) }
             for worker in workers { worker.cell.orderEnd(isFinal: true, kills: true) }
         }
-        if let endWhenDrained, board.withLock({ $0.queue.isDrained }) { context.call { $0.requestEnd(endWhenDrained) } }
+        if let endWhenDrained, sharedQueue.withLock({ $0.queue.isDrained }) { context.call { $0.requestEnd(endWhenDrained) } }
     }
 
     static func makeEndOfMail() -> Signal { MessageSignal(Message.endOfMail) }
 
     static func queueLength(in cell: ActorCell) -> Int {
         guard cell.incarnation.pointee.hasBehavior else { return 0 }
-        return cell.incarnation.behavior(Self.self).pointee.board.withLock { $0.queue.waitingCount }
+        return cell.incarnation.behavior(Self.self).pointee.sharedQueue.withLock { $0.queue.waitingCount }
     }
 
     private mutating func drain(then reason: ExitReason) {
         endWhenDrained = reason
-        board.withLock { $0.queue.drain() }
+        sharedQueue.withLock { $0.queue.drain() }
     }
 
     /// Fails the unfinished jobs. An abandoned worker may still hold their reply tokens.
     mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
         for worker in workers.indices {
-            guard let assignment = board.assignment(of: worker), let job = finish(worker, assignment, context),
+            guard let assignment = sharedQueue.assignment(of: worker), let job = finish(worker, assignment, context),
                 job.isAwaited
             else { continue }
             job.fail(AskError.stopped(by: reason))
@@ -151,7 +151,7 @@ struct PoolBehavior: Behavior, QueueingBehavior {
             job.askDeadline = context.system.timers.deadline(after: timeout).addingWithoutOverflow(1)
         }
         let now = context.cell.now
-        let (submission, mayBeStuck) = board.withLock { ($0.queue.submit(job), $0.stall.isReportable(at: now)) }
+        let (submission, mayBeStuck) = sharedQueue.withLock { ($0.queue.submit(job), $0.stall.isReportable(at: now)) }
         switch submission {
         case .run(let worker): send(job, to: worker, at: now, context)
         case .queued(let ticket):
@@ -166,7 +166,7 @@ struct PoolBehavior: Behavior, QueueingBehavior {
 
     private mutating func giveWork(to worker: Int, _ context: borrowing Context<Message>) {
         var skipped: [PooledJob] = []
-        let job = board.withLock { $0.pull(worker, skipping: &skipped) }
+        let job = sharedQueue.withLock { $0.pull(worker, skipping: &skipped) }
         if let job { send(job, to: worker, at: context.cell.now, context) }
         withExtendedLifetime(skipped) {}
     }
@@ -174,7 +174,7 @@ struct PoolBehavior: Behavior, QueueingBehavior {
     /// The queue has just assigned the job to this worker.
     private mutating func send(_ job: PooledJob, to worker: Int, at now: UInt64, _ context: borrowing Context<Message>)
     {
-        let assignment = board.withLock { state in
+        let assignment = sharedQueue.withLock { state in
             state.stall.recordProgress(at: now)
             return state.queue.assignment(of: worker)
         }
@@ -184,7 +184,7 @@ struct PoolBehavior: Behavior, QueueingBehavior {
             let made = JobAttempt(job, options, context.system.timers) { [pool = context.myself] in
                 pool.send(.overdue(worker: worker, assignment: assignment))
             }
-            board.start(made, on: worker)
+            sharedQueue.start(made, on: worker)
             attempt = made
         }
         let message = PoolAssignment(job: job, number: assignment, isLast: job.retriesLeft == 0, attempt: attempt)
@@ -197,10 +197,10 @@ struct PoolBehavior: Behavior, QueueingBehavior {
         _ assignment: UInt64,
         _ context: borrowing Context<Message>
     ) -> PooledJob? {
-        guard let job = board.withLock({ $0.queue.finish(worker, assignment) }) else { return nil }
+        guard let job = sharedQueue.withLock({ $0.queue.finish(worker, assignment) }) else { return nil }
         suspectedAt = nil
         if interruptsJobs {
-            board.endAttempt(of: worker)
+            sharedQueue.endAttempt(of: worker)
             if let timer = graceTimers.removeValue(forKey: worker) { context.cancel(timer) }
         }
         return job
@@ -209,16 +209,16 @@ struct PoolBehavior: Behavior, QueueingBehavior {
     private mutating func checkForStall(expiredTimeout: Duration? = nil, _ context: borrowing Context<Message>) {
         guard suspectedAt == nil else { return }
         let now = context.cell.now
-        let interruption = board.attempts.map(\.interruptedAt).max()
-        let length: UInt64? = board.withLock { state in
+        let interruption = sharedQueue.attempts.map(\.interruptedAt).max()
+        let length: UInt64? = sharedQueue.withLock { state in
             guard state.stall.isReportable(at: now), let jobs = state.queue.jobsIfAllRun else { return nil }
             if let interruption { state.stall.recordProgress(at: interruption) }
             let isAwaited = jobs.contains { $0.isAwaited }
             return state.stall.check(at: now, isAnyJobAwaited: isAwaited, expiredTimeout: expiredTimeout?.nanoseconds)
         }
         guard let length else { return }
-        // An answered ask looks like one whose caller has given up. If its job is still on the board, its worker has
-        // sent `done`, which arrives first.
+        // An answered ask looks like one whose caller has given up. If its job is still in the shared queue, its worker
+        // has sent `done`, which arrives first.
         suspectedAt = now
         context.cell.deliver(MessageSignal(Message.seemedStuck(nanoseconds: length)))
     }
@@ -241,7 +241,7 @@ struct PoolBehavior: Behavior, QueueingBehavior {
     ) {
         guard job.retriesLeft > 0, job.isAwaited else { return job.fail(error) }
         job.retriesLeft -= 1
-        if let worker = board.withLock({ $0.queue.retry(job) }) { send(job, to: worker, at: context.cell.now, context) }
+        if let worker = sharedQueue.withLock({ $0.queue.retry(job) }) { send(job, to: worker, at: context.cell.now, context) }
     }
 }
 

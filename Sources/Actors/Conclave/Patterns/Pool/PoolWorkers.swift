@@ -22,7 +22,7 @@ struct PoolSlot: Sendable {
     let number: Int
     let pool: ActorRef<PoolMessage>
     let siblings: ChildTable
-    let board: PoolBoard
+    let sharedQueue: SharedPoolQueue
     /// The last assignment that this incarnation has taken itself.
     var lastPulled: UInt64 = 0
     /// The last assignment that this incarnation has reported as lost. It must not run: the previous incarnation may
@@ -78,7 +78,7 @@ struct PoolSlot: Sendable {
         let hasPulled = context.call { cell in
             guard !siblings.isClosing else { return false }
             let now = cell.now
-            let (isOpen, next): (Bool, PoolAssignment?) = board.withLock { state in
+            let (isOpen, next): (Bool, PoolAssignment?) = sharedQueue.withLock { state in
                 guard !state.isStopping, !state.queue.isDraining, state.queue.finish(number, done.number) != nil else {
                     return (false, nil)
                 }

@@ -30,7 +30,7 @@ public protocol AsyncPoolWorker: SendableMetatype {
 /// workers and callers give up, `ActorSystem.onLog` receives a warning.
 public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
     @usableFromInline let ref: ActorRef<PoolMessage>
-    private let board: PoolBoard
+    private let sharedQueue: SharedPoolQueue
 
     /// Starts a pool whose workers are made by `make`.
     /// - Throws: `SpawnError`, or the error of `make`. Then no actor is left behind.
@@ -73,10 +73,10 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
     ) throws {
         precondition(workers > 0, "a pool needs at least one worker")
         precondition(options.jobTimeLimit.map { $0 > .zero } ?? true, "the time limit of a job must be above zero")
-        let board = PoolBoard(workers: workers, limit: options.queueLimit)
-        self.board = board
+        let sharedQueue = SharedPoolQueue(workers: workers, limit: options.queueLimit)
+        self.sharedQueue = sharedQueue
         ref = try system.spawn(name, options: SpawnOptions(shutdown: .infinite, intensity: options.intensity)) {
-            PoolBehavior(workers: workers, options: options, board, startWorker: startWorker)
+            PoolBehavior(workers: workers, options: options, sharedQueue, startWorker: startWorker)
         }
     }
 
@@ -128,7 +128,7 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
     func askFailed(_ error: any Error, timeout: Duration) {
         let hasTimedOut = if case AskError.timeout = error { true } else { false }
         guard hasTimedOut || error is CancellationError else { return }
-        for attempt in board.attempts { attempt.cancelIfUnwanted() }
+        for attempt in sharedQueue.attempts { attempt.cancelIfUnwanted() }
         if hasTimedOut { ref.cell.deliver(MessageSignal(PoolMessage.callerTimedOut(after: timeout))) }
     }
 
@@ -142,7 +142,7 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
 
     /// Ends the pool after the current jobs: see `PoolOptions.shutdown`. Waiting jobs fail with `AskError.stopped`.
     public func stop() {
-        board.withLock { $0.isStopping = true }
+        sharedQueue.withLock { $0.isStopping = true }
         ref.stop()
     }
 

@@ -34,7 +34,7 @@ struct OwnerView {
     /// See `SteadyClock.isSettled`.
     var isClockSettled = false
     var stateBytes = 0
-    /// See `SizeBoard.deletionBytes`.
+    /// See `SizeGauges.deletionBytes`.
     var deletionBytes = 0
     var stateLimitBytes: Int?
 }

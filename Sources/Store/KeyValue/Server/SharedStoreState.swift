@@ -3,7 +3,7 @@ package import ConclaveRaft
 import Synchronization
 
 /// What a `KeyValueMachine` shares with the rest of its server. Any thread may use it.
-package final class StoreBoard: Sendable {
+package final class SharedStoreState: Sendable {
     private struct State {
         var keyCount = 0
         var expiringCount = 0

@@ -3,7 +3,7 @@ import ConclaveClusterState
 import Synchronization
 
 /// The sizes of this server's replica. The applier reports their changes, and any thread may read them.
-final class SizeBoard: Sendable {
+final class SizeGauges: Sendable {
     private let ledger = Mutex(SizeLedger())
     /// Relaxed: `revision` orders them.
     private let state = Atomic(0)

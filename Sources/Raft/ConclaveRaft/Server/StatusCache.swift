@@ -107,7 +107,7 @@ public struct RaftStatus: Hashable, Sendable {
 }
 
 /// The last published status. Consensus, the applier and the log writer update it. Any thread may read it.
-package final class StatusBoard: Sendable {
+package final class StatusCache: Sendable {
     private let status: Mutex<RaftStatus>
     private let applied = Atomic<UInt64>(0)
     private let time = Atomic<UInt64>(0)

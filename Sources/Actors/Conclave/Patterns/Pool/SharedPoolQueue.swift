@@ -2,7 +2,7 @@
 @usableFromInline
 class PooledJob: @unchecked Sendable {
     // SAFETY: only the pool's actor changes the variables, while the job is neither queued nor assigned. Workers read
-    // them under the board's lock. So they need no exclusivity checks.
+    // them under the shared queue's lock. So they need no exclusivity checks.
     final let ask: AskPromise
     @exclusivity(unchecked) final var retriesLeft = 0
     /// A time at which the ask has timed out, if its caller may not be there to cancel the job then.
@@ -37,7 +37,7 @@ final class TypedJob<Job: Sendable, Output: Sendable>: PooledJob, @unchecked Sen
 ///
 /// The actor adds jobs and gives them to idle workers. A worker whose job has succeeded takes the next one itself, so a
 /// busy pool needs no message between the two. See `PoolSlot.pullNext`.
-final class PoolBoard: Sendable, Unreflected {
+final class SharedPoolQueue: Sendable, Unreflected {
     struct State {
         var queue: PoolQueue<PooledJob>
         var stall = PoolStall()
@@ -81,14 +81,14 @@ final class PoolBoard: Sendable, Unreflected {
 ///
 /// That fails their asks. It also ends reference cycles, because an ask's closure may own the pool.
 final class PoolOwnership {
-    private let board: PoolBoard
+    private let sharedQueue: SharedPoolQueue
 
-    init(_ board: PoolBoard) { self.board = board }
+    init(_ sharedQueue: SharedPoolQueue) { self.sharedQueue = sharedQueue }
 
     deinit {
-        board.endAttempts()
+        sharedQueue.endAttempts()
         // Returns the jobs, so that they are released outside the lock.
-        _ = board.withLock { state in
+        _ = sharedQueue.withLock { state in
             defer {
                 state.queue = PoolQueue(workers: 0, limit: 0)
                 state.isStopping = true
