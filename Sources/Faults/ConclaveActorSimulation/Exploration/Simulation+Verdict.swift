@@ -50,7 +50,7 @@ extension Simulation {
             return run.schedule.participants.hasCluster
         }
         guard let hasCluster, hasCluster ? clusterComesToRest() : comesToRest(), world.currentFailure == nil,
-            let path = world.locked({ $0.explored?.keeperOfReply(timeout: timeout) })
+            let path = world.locked({ $0.explored?.holderOfReply(timeout: timeout) })
         else { return nil }
         return "an ask has timed out, because the actor \(path) keeps its reply and never answers"
     }
@@ -88,7 +88,7 @@ extension SimulatedMachine {
 
 extension ExploredRun {
     /// The user's actor that has the unused reply of the test's ask, which has timed out at `timeout`.
-    fileprivate func keeperOfReply(timeout: UInt64) -> String? {
+    fileprivate func holderOfReply(timeout: UInt64) -> String? {
         guard let ask = unansweredAsk else { return nil }
         let all = schedule.participants.all
         if isUser(ask.asked) { return ask.promise == nil ? nil : all[ask.asked].name }
@@ -97,7 +97,7 @@ extension ExploredRun {
         let relayed = asks.values.filter {
             all[$0.asker].role == .cluster && isUser($0.asked) && (ask.start...timeout).contains($0.start)
         }
-        guard relayed.count == 1, let keeper = relayed[0].asked else { return nil }
-        return "\(all[keeper].title ?? all[keeper].name) on \(all[keeper].machine)"
+        guard relayed.count == 1, let holder = relayed[0].asked else { return nil }
+        return "\(all[holder].title ?? all[holder].name) on \(all[holder].machine)"
     }
 }

@@ -231,7 +231,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     @usableFromInline
     mutating func add(_ key: Key, _ baggage: Baggage?, _ context: borrowing Context<Message>) throws -> KeyedChild {
         let entry = Entry(key, baggage, in: context.system, isUnderLimit: schedule.hasLimit)
-        entry.cell = try context.call { try $0.spawnUnstarted(options, factory, keeper: entry) }
+        entry.cell = try context.call { try $0.spawnUnstarted(options, factory, delegate: entry) }
         if entry.cell === nil { throw SpawnError.parentStopping }
         table.entries[key] = entry
         schedule.add(entry)
@@ -305,7 +305,7 @@ extension KeyedActors: KeepingBehavior {
         parent.table.succeeded = entries
         cell.children.admitSuccessors {
             for entry in entries {
-                entry.startSuccessor { try cell.spawnUnstarted(parent.options, parent.factory, keeper: entry) }
+                entry.startSuccessor { try cell.spawnUnstarted(parent.options, parent.factory, delegate: entry) }
             }
         }
     }
@@ -316,7 +316,7 @@ private struct KeyedRecipe<Key: Hashable & Sendable, Child: ActorBehavior>: Send
     let make: @Sendable (Key) throws -> Child
 
     @Sendable func behavior() throws -> Child {
-        guard let entry = MailboxKeeper.current as? KeyedEntry<Key, Child.Message> else {
+        guard let entry = MailboxDelegate.current as? KeyedEntry<Key, Child.Message> else {
             preconditionFailure("a keyed actor has no key")
         }
         return try make(entry.key)

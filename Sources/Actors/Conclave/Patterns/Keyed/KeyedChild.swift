@@ -116,10 +116,10 @@ class KeyedChild: ReplyHolder, @unchecked Sendable {
     /// False if it has missed that order's deadline. The order to stop as idle is an earlier one, and does not count.
     var hasEndedEarly: Bool { hasLeftovers && !hasFinishedMail && (!hasMissedDeadline || inquiry == .stopping) }
 
-    /// Passes the leftovers to the actor that `spawn` makes with this keeper. It starts with the order to stop.
+    /// Passes the leftovers to the actor that `spawn` makes with this delegate. It starts with the order to stop.
     func startSuccessor(_ spawn: () throws -> ActorCell) {
         chargeFailedStart()
-        mayStart.store(false, ordering: .relaxed)  // relaxed: no actor has this keeper now
+        mayStart.store(false, ordering: .relaxed)  // relaxed: no actor has this delegate now
         guard hasLeftovers, let next = try? spawn() else { return }
         successorsLeft = min(successorsLeft, UInt32(clamping: unreceived.count + refused.count)) - 1
         baggage = leftoverBaggage

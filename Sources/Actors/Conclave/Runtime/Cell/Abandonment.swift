@@ -27,7 +27,7 @@ extension ActorCell {
 
     /// The actor was killed while its handler awaits. Releases the scheduling right.
     func abandonTask() {
-        lane?.keeper?.codeWasLost()
+        lane?.delegate?.codeWasLost()
         let task = abandonCode(isSuspended: true)
         handlerLock.release(ThreadState.current)
         task?.cancel()
@@ -75,7 +75,7 @@ extension ActorCell {
         incarnation.pointee.isAwaiting = false
         incarnation.pointee.needsAttention = true  // the code may have dropped reply tokens
         relations?.handler = nil
-        lane?.keeper?.codeWasLost()
+        lane?.delegate?.codeWasLost()
         if header.pointee.runsOnOwnThread { makeOwnQueue() }  // the lost thread blocks the old one
         switch life.phase {
         case .starting:

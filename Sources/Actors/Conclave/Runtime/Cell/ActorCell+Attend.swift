@@ -143,11 +143,11 @@ extension ActorCell {
         }
         if isAsynchronous { relations?.ending.isCancellationUnread = mail.contains { $0.mayCancelHandler } }
         while let next = mail.popFirst() {
-            let keeper = next.runsCode && !mail.isEmpty ? require() : nil
-            if let keeper { swap(&mail, &keeper.unreadMail) }
+            let holder = next.runsCode && !mail.isEmpty ? require() : nil
+            if let holder { swap(&mail, &holder.unreadMail) }
             handle(next)
             if incarnation.pointee.isAbandoned { return }
-            if let keeper { swap(&mail, &keeper.unreadMail) }
+            if let holder { swap(&mail, &holder.unreadMail) }
         }
     }
 

@@ -150,7 +150,7 @@ extension ActorCell {
             relations.endLinks(of: self, reason)
             relations.clearTimers(system.timers)
         }
-        lane?.keeper?.actorEnded(self)
+        lane?.delegate?.actorEnded(self)
         // Releasing: a thread that sees the flag also sees the reason.
         hasEnded.store(true, ordering: .releasing)
         // Relaxed: only a hint. A sender that reads the old value uses the mailbox, which is drained.

@@ -170,7 +170,7 @@ extension ActorCell {
         defer { thread.leave() }
         do {
             try start()
-            lane?.keeper?.startReturned(in: self)  // the first start may have trapped
+            lane?.delegate?.startReturned(in: self)  // the first start may have trapped
             let relations = require()
             relations.starts.restartCount += 1
             system.counters.withLock { $0.restarts += 1 }

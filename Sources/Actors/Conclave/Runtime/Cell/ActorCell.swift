@@ -172,7 +172,7 @@ final class ActorCell: @unchecked Sendable {
     @usableFromInline var now: UInt64 { owningSystem._withUnsafeGuaranteedRef { $0.timers.now } }
 
     /// Unique among the parent's children. Nil if not given.
-    var name: String? { particulars?.name ?? lane?.keeper?.name }
+    var name: String? { particulars?.name ?? lane?.delegate?.name }
 
     /// Relaxed: a proxy's flag is set before another thread knows its cell.
     var proxy: Proxy? { hasEnded.load(ordering: .relaxed) ? particulars?.proxy : nil }

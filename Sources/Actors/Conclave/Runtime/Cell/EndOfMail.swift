@@ -14,14 +14,14 @@ extension ActorCell {
     /// - Parameter isFinal: the parent has ordered the stop, so not even a permanent actor restarts.
     func sendEndOfMail(isFinal: Bool) {
         if let kind = header.pointee.runtime as? any QueueingBehavior.Type { return deliver(kind.makeEndOfMail()) }
-        let keeper = lane?.keeper
+        let delegate = lane?.delegate
         let keepsMail = !isFinal && restart == .permanent && onRestart != .discardMailbox
         // Whether messages behind the signal are lost, because no other actor or incarnation receives them.
-        let isLast = !keepsMail && keeper == nil && countEndOfMail()
+        let isLast = !keepsMail && delegate == nil && countEndOfMail()
         // A parent that is ending has forwarded all its messages.
-        let isParentEnding = keeper != nil && parent?.isEndingChildren == true
+        let isParentEnding = delegate != nil && parent?.isEndingChildren == true
         let signal = MessageSignal(baggage: nil) { [self] _ in
-            if isParentEnding { keeper?.hasFinishedMail = true }
+            if isParentEnding { delegate?.hasFinishedMail = true }
             if isLast { require().ending.hasReachedEndOfMail = true }
             require().ending.owesLastBatchEnd = true
             requestEnd(.shutdown)

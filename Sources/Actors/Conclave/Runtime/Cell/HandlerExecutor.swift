@@ -130,13 +130,13 @@ extension ActorCell {
         let number = incarnation.pointee.awaitCount
         withRelations { if $0.handlerExecutor !== executor { $0.handlerExecutor = executor } }
         executor.taskNumber.store(number, ordering: .relaxed)
-        let keeper = lane?.keeper
+        let delegate = lane?.delegate
         // The task retains the actor, because the parent may release the actor first. The task is detached, so that it
         // inherits nothing from a task that has lent this thread.
         let task = Task.detached(executorPreference: executor) {
             let mark = HandlerTask.Mark(executor, number: number)
-            if let keeper {
-                await HandlerTask.mark.withValue(mark) { await keeper.runTask(of: self, body) }
+            if let delegate {
+                await HandlerTask.mark.withValue(mark) { await delegate.runTask(of: self, body) }
             } else {
                 await HandlerTask.mark.withValue(mark, operation: body)
             }

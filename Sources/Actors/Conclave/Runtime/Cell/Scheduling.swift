@@ -193,13 +193,13 @@ extension Context {
 extension RunnableCell {
     /// Runs one batch. Returns true if the caller keeps the scheduling right and must reschedule the actor.
     @inline(__always)
-    package func runBatch() -> Bool { header.pointee.keyedRole == .key ? runThroughKeeper() : runDirectly() }
+    package func runBatch() -> Bool { header.pointee.keyedRole == .key ? runThroughDelegate() : runDirectly() }
 
     @inline(never)
-    private func runThroughKeeper() -> Bool {
-        guard let keeper = header.pointee.cell.lane?.keeper else { return runDirectly() }
+    private func runThroughDelegate() -> Bool {
+        guard let delegate = header.pointee.cell.lane?.delegate else { return runDirectly() }
         var goesOn = false
-        keeper.runBatch { goesOn = runDirectly() }
+        delegate.runBatch { goesOn = runDirectly() }
         return goesOn
     }
 

@@ -90,7 +90,7 @@ extension ActorCell {
         var cell: ActorCell? = self
         // A keyed actor also waits for its descendants to stop.
         while cell?.header.pointee.keyedRole == KeyedRole.none { cell = cell?.parent }
-        guard cell?.lane?.keeper?.isUnderLimit == true, let parent = cell?.parent else { return nil }
+        guard cell?.lane?.delegate?.isUnderLimit == true, let parent = cell?.parent else { return nil }
         return KeyedAsk.Origin(parent: ObjectIdentifier(parent), isStopping: isStopping)
     }
 }

@@ -5,7 +5,7 @@ internal import Synchronization
 /// An ask to a key is *addressed*: it counts for that key alone, until the key's code may have passed the token on.
 /// Every other ask is *loose*: it counts for each key that has finished a handler since the ask began.
 @usableFromInline
-class ReplyHolder: MailboxKeeper, @unchecked Sendable {
+class ReplyHolder: MailboxDelegate, @unchecked Sendable {
     // SAFETY: `lock` guards the variables.
 
     /// Changes when the actor's code is lost, whose watches then no longer count.

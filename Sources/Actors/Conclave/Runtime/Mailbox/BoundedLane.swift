@@ -19,11 +19,11 @@ final class BoundedLane: @unchecked Sendable {
     /// How many messages `started` has sent ahead of this queue. Relaxed: it guards no other data.
     let aheadCount = Atomic(0)
     let capacity: Int
-    private var storedKeeper: MailboxKeeper?
+    private var storedDelegate: MailboxDelegate?
 
-    var keeper: MailboxKeeper? {
-        get { lock.withLock { storedKeeper } }
-        set { lock.withLock { storedKeeper = newValue } }
+    var delegate: MailboxDelegate? {
+        get { lock.withLock { storedDelegate } }
+        set { lock.withLock { storedDelegate = newValue } }
     }
 
     /// Nil for an unbounded mailbox.

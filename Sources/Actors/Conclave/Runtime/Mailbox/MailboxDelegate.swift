@@ -4,10 +4,10 @@ internal import Synchronization
 
 /// Lets a parent decide when a child starts, run code around the child's, and learn of its start and its end.
 ///
-/// The child's bounded mailbox retains its keeper. A name and a monitor would cost several times as much memory. The
-/// keeper is a `TimerEntry`, so that the parent can sort its children in a `TimerHeap`.
+/// The child's bounded mailbox retains its delegate. A name and a monitor would cost several times as much memory. The
+/// delegate is a `TimerEntry`, so that the parent can sort its children in a `TimerHeap`.
 @usableFromInline
-class MailboxKeeper: TimerEntry, @unchecked Sendable {
+class MailboxDelegate: TimerEntry, @unchecked Sendable {
     // SAFETY: the actor writes `hasFinishedMail`, and its parent reads it after the actor's end.
 
     /// Relaxed: the system mail that follows the store makes it visible.
@@ -20,8 +20,8 @@ class MailboxKeeper: TimerEntry, @unchecked Sendable {
 
     init(isUnderLimit: Bool) { self.isUnderLimit = isUnderLimit }
 
-    /// The keeper of the actor whose code runs on this thread.
-    static var current: MailboxKeeper? { ThreadState.current.pointee.current?.pointee.cell.lane?.keeper }
+    /// The delegate of the actor whose code runs on this thread.
+    static var current: MailboxDelegate? { ThreadState.current.pointee.current?.pointee.cell.lane?.delegate }
 
     // MARK: The actor's code
 
@@ -55,7 +55,7 @@ enum KeyedRole: UInt8 {
     case none, parent, key
 }
 
-/// A behaviour whose children have keepers.
+/// A behaviour whose children have delegates.
 protocol KeepingBehavior {
     /// Called while the actor ends, each time that all its children are gone. May start others for the mail they left.
     static func startSuccessors(in cell: ActorCell)
@@ -66,12 +66,12 @@ extension ActorCell {
     func spawnUnstarted<Child: ActorBehavior>(
         _ options: SpawnOptions,
         _ factory: BehaviorFactory<Child>,
-        keeper: MailboxKeeper
+        delegate: MailboxDelegate
     ) throws(SpawnError) -> ActorCell {
         precondition(MemoryLayout<Child.Message>.alignment <= 16, "the alignment of a message must be at most 16 bytes")
         if case .timeout = options.shutdown, Child.isSupervisor { throw .supervisorWithTimeout }
         let cell = try Self.register(Child.self, under: self, nil, options, factory)
-        cell.bounded.keeper = keeper
+        cell.bounded.delegate = delegate
         cell.header.pointee.keyedRole = .key
         if !cell.header.park() { cell.header.schedule(ThreadState.current) }
         return cell
@@ -79,7 +79,7 @@ extension ActorCell {
 
     /// Lets an actor from `spawnUnstarted` start.
     func allowStart() {
-        bounded.keeper?.mayStart.store(true, ordering: .relaxed)
+        bounded.delegate?.mayStart.store(true, ordering: .relaxed)
         header.post(.endBatch)  // any system mail wakes it
     }
 
@@ -87,21 +87,21 @@ extension ActorCell {
     ///
     /// An actor that has the order to finish its mail needs no permission, because its parent may be ending.
     func startIfAllowed() -> Bool {
-        guard let keeper = lane?.keeper else { preconditionFailure("\(path) was scheduled before its start was over") }
-        guard keeper.mayStart.load(ordering: .relaxed) || life.isEndOrdered else { return false }
+        guard let delegate = lane?.delegate else { preconditionFailure("\(path) was scheduled before its start was over") }
+        guard delegate.mayStart.load(ordering: .relaxed) || life.isEndOrdered else { return false }
         let thread = ThreadState.current
         incarnation.enterHook(thread)
         defer { thread.leave() }
         do {
             expectEndOfHook()
-            try keeper.takeBaggage().bind(start)
+            try delegate.takeBaggage().bind(start)
         } catch is AbandonedStart {
             return true
         } catch {
             withdrawReservedNames()
             beginEnding(.failed(error), isFinal: true)
         }
-        keeper.startReturned(in: self)
+        delegate.startReturned(in: self)
         return true
     }
 }
