@@ -29,7 +29,7 @@ struct InspectedProgram: Sendable {
         let cluster: ActorCluster
         let scans: ActorRef<SharedScan<DurableInspection>.Message>
         let readable: ActorRef<ReadableJSON.Message>
-        let repairs: RepairDesk
+        let repairs: RepairService
     }
 
     init(
@@ -62,7 +62,7 @@ struct InspectedProgram: Sendable {
         let readable = try context.spawn("values", options: .permanent) {
             ReadableJSON(cluster, isSimulated: isSimulated)
         }
-        durable = Durable(cluster: cluster, scans: scans, readable: readable, repairs: RepairDesk(cluster))
+        durable = Durable(cluster: cluster, scans: scans, readable: readable, repairs: RepairService(cluster))
     }
 
     /// Nil if the answer needs other actors.

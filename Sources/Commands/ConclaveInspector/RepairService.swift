@@ -11,7 +11,7 @@ import Synchronization
 #endif
 
 /// Answers a `RepairQuestion`. Each request does a small part of a transfer, so that it ends within its time limit.
-final class RepairDesk: Sendable {
+final class RepairService: Sendable {
     /// For each step of a repair.
     private static let requestTimeout = Duration.seconds(4)
     /// The cluster collects as many.
