@@ -61,7 +61,7 @@ extension ActorCluster {
         guard !localStatus.isStopped else { throw ClusterError.stopped }
         let code = JobCode(
             kind,
-            registry.options.witnessed(work, kind: kind.name),
+            registry.options.observed(work, kind: kind.name),
             limitBytes: registry.options.jobLimitBytes
         )
         try jobs.kinds.withLock { kinds in

@@ -14,7 +14,7 @@ extension JobRunner {
         let job = claim.record.job
         let random = (seed.mixed &+ UInt64(job.starter.key.tag) &+ claim.record.attempts).mixed
         let gap = Duration.microseconds(2000 + random % 2000)
-        return AttemptObserver(job, registry.options.hooks?.witness) {
+        return AttemptObserver(job, registry.options.hooks?.observer) {
             [myself = context.myself, token = claim.token] isFirst in
             myself.send(.surprise(token, .moment(next: isFirst ? gap : nil)))
         }

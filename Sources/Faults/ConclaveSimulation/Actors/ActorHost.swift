@@ -47,7 +47,7 @@ struct ActorWorld<Program: Sendable>: Sendable {
             if hooks.recountsTable {
                 hooks.onBrokenTable = { [weak simulation] in simulation?.fail("table: \($0)") }
             }
-            if simulation.world.isExplored { hooks.witness = StoryWitness(world: simulation.world) }
+            if simulation.world.isExplored { hooks.observer = StoryObserver(world: simulation.world) }
             hooks.tableBug = .planted
             hooks.messageBug = .planted
         }

@@ -100,9 +100,9 @@ struct ClockComparison {
     private mutating func take(_ answer: Sample, of peer: NodeID, at now: Int64) -> Bool {
         let roundTrip = answer.highest - answer.lowest
         // A question from before the first slow answer may have waited for the same pause.
-        let witness = unconfirmed[peer].flatMap { $0.at <= now - roundTrip ? $0.sample : nil }
+        let earlierSample = unconfirmed[peer].flatMap { $0.at <= now - roundTrip ? $0.sample : nil }
         var sample = answer
-        if let known = samples[peer] ?? witness, known.lowest <= answer.highest + Self.tolerance {
+        if let known = samples[peer] ?? earlierSample, known.lowest <= answer.highest + Self.tolerance {
             // A slow answer does not replace a better estimate that it confirms, or misses only by the clocks' drift.
             if known.lowest <= answer.highest || roundTrip > Self.tolerance {
                 sample.lowest = max(min(known.lowest, answer.highest), answer.lowest)
@@ -110,7 +110,7 @@ struct ClockComparison {
             if roundTrip > Self.tolerance { sample.highest = max(sample.lowest, min(known.highest, answer.highest)) }
         } else if roundTrip > Self.tolerance {
             samples[peer] = nil
-            if witness != nil || unconfirmed[peer] == nil { unconfirmed[peer] = (answer, now) }
+            if earlierSample != nil || unconfirmed[peer] == nil { unconfirmed[peer] = (answer, now) }
             return false
         }
         samples[peer] = sample

@@ -311,7 +311,7 @@ extension ActorRef {
 }
 
 extension AskPromise {
-    private final class RequestWitness: SendWitness, @unchecked Sendable {
+    private final class RequestObserver: SendObserver, @unchecked Sendable {
         // SAFETY: constant or atomic.
         private let ask: AskPromise
         /// Relaxed: it only matters on the thread that sets it.
@@ -333,9 +333,9 @@ extension AskPromise {
         let shard = timerShard
         system?._withUnsafeGuaranteedRef { $0.taskWatches.add(1, in: shard) }
         defer { system?._withUnsafeGuaranteedRef { $0.taskWatches.add(-1, in: shard) } }
-        var witness = RequestWitness(self)
-        SendWitness.watch(with: &witness, body)
-        return witness.hasSeenSend.load(ordering: .relaxed)
+        var sendObserver = RequestObserver(self)
+        SendObserver.watch(with: &sendObserver, body)
+        return sendObserver.hasSeenSend.load(ordering: .relaxed)
     }
 }
 

@@ -12,7 +12,7 @@ class ReplyHolder: MailboxDelegate, @unchecked Sendable {
     @exclusivity(unchecked) private final var generation: UInt8 = 0
     /// Where the actor counts in `TaskWatches`.
     @exclusivity(unchecked) private final var shard: UInt8 = 0
-    /// How many witnesses watch the actor's code now.
+    /// How many observers watch the actor's code now.
     @exclusivity(unchecked) private final var watches: UInt16 = 0
     /// Relaxed: the parent reads it after a message from the actor.
     private final let tick = Atomic<UInt64>(0)
@@ -52,8 +52,8 @@ class ReplyHolder: MailboxDelegate, @unchecked Sendable {
 
     override func runBatch(_ body: () -> Void) {
         let generation = beginWatch()
-        var witness = Witness(self)
-        SendWitness.watch(with: &witness, body)
+        var sendObserver = HolderObserver(self)
+        SendObserver.watch(with: &sendObserver, body)
         endWatch(generation)
     }
 
@@ -61,8 +61,8 @@ class ReplyHolder: MailboxDelegate, @unchecked Sendable {
         // Relaxed: the first job of a task has the scheduling right.
         let isStart = cell.isStarting.load(ordering: .relaxed)
         let generation = beginWatch()
-        var witness: SendWitness = Witness(self)
-        await SendWitness.watchTask(with: &witness, body)
+        var sendObserver: SendObserver = HolderObserver(self)
+        await SendObserver.watchTask(with: &sendObserver, body)
         if isStart { recordHandlerEnd() }
         endWatch(generation)
     }
@@ -78,7 +78,7 @@ class ReplyHolder: MailboxDelegate, @unchecked Sendable {
         }
     }
 
-    private final class Witness: SendWitness, @unchecked Sendable {
+    private final class HolderObserver: SendObserver, @unchecked Sendable {
         // SAFETY: constant.
         private let holder: ReplyHolder
 

@@ -1,6 +1,6 @@
 public import Synchronization
 
-/// Whether the tasks that send to a system must look for an inherited `SendWitness`, which costs more than the send.
+/// Whether the tasks that send to a system must look for an inherited `SendObserver`, which costs more than the send.
 ///
 /// When watched code ends, it notices the tasks that still exist. A task that has ended before leaves no trace, so it
 /// must report its own sends. Watched code counts here while such a report matters, in the shard of its thread.
@@ -25,7 +25,7 @@ struct TaskWatches: ~Copyable, @unchecked Sendable {
         self.memory = memory
     }
 
-    /// Acquiring, for the bits and the counts: if a watch is over, the caller sees what its witness has done.
+    /// Acquiring, for the bits and the counts: if a watch is over, the caller sees what its observer has done.
     @inlinable @inline(__always)
     var isActive: Bool {
         let bits = usedShards.pointee.load(ordering: .acquiring)

@@ -20,8 +20,8 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
     @exclusivity(unchecked) private var time: Microseconds = 0
     /// Nil before the first turn, during a turn, and after a failure or a deletion.
     @exclusivity(unchecked) private var opened: OpenedState<Actor>?
-    /// Set by the handler's run, if a `DurableWitness` wants its result.
-    @exclusivity(unchecked) private var tellWitness: ((WitnessedTurn) -> Void)?
+    /// Set by the handler's run, if a `DurableObserver` wants its result.
+    @exclusivity(unchecked) private var notifyObserver: ((ObservedTurn) -> Void)?
 
     init(_ key: ActorKey, stored: StoredState?, fieldsOfVersion: Set<UInt64>, in cluster: ActorCluster) {
         self.cluster = cluster
@@ -87,11 +87,11 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
 
     private func run(_ input: TurnInput, _ replies: TurnReplies) -> HeldTurn {
         let turn = makeTurn(input, replies)
-        if let tell = tellWitness.take() {
-            tell(WitnessedTurn(turn, of: key, from: input, state: opened?.value))
+        if let tell = notifyObserver.take() {
+            tell(ObservedTurn(turn, of: key, from: input, state: opened?.value))
         } else if case .failed(let error)? = turn.outcome, error.reason == .incompatible {
-            cluster.registry.options.hooks?.witness?.turnCannotBegin(
-                WitnessedTurn(turn, of: key, from: input, state: nil)
+            cluster.registry.options.hooks?.observer?.turnCannotBegin(
+                ObservedTurn(turn, of: key, from: input, state: nil)
             )
         }
         return turn
@@ -138,8 +138,8 @@ final class TurnLoop<Actor: DurableBehavior>: Activation, @unchecked Sendable {
         var state = try opened.take() ?? open()
         defer { replies.discard() }
         let message = try decode(bytes, replies, &isUnreadable)
-        if let witness = cluster.registry.options.hooks?.witness {
-            tellWitness = witness.turnBegins(message, state: state.value)
+        if let observer = cluster.registry.options.hooks?.observer {
+            notifyObserver = observer.turnBegins(message, state: state.value)
         }
         var turn = Turn<Actor>(key: keyText, at: time, in: cluster)
         let sends = SimulatedThread.sendCount

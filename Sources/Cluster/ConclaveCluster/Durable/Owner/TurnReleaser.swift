@@ -23,7 +23,7 @@ struct TurnReleaser {
         let counter = counters[actor.kind]
         for turn in turns {
             if let counter { count(turn, of: actor, in: counter) }
-            durable.hooks?.witness?.turnIsCommitted(input: turn.input(of: actor))
+            durable.hooks?.observer?.turnIsCommitted(input: turn.input(of: actor))
             if let call = turn.call, let outcome = turn.outcome { outboxes.add(outcome, of: call) }
             publish(turn, of: actor)
         }

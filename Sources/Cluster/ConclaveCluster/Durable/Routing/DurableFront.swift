@@ -33,7 +33,7 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
                 admission.submit(pending, to: router, from: ActorHandle(context.myself))
             } catch {
                 _ = try? encodeDurable(message, limit: ReplyRefuser.limitBytes, context: ReplyRefuser(error))
-                registry.options.hooks?.witness?.callEnds(key: key, isAsk: false, failure: error)
+                registry.options.hooks?.observer?.callEnds(key: key, isAsk: false, failure: error)
                 local.recordDeadLetter(for: kind.text, of: Actor.Message.self, error)
                 if (message as? any AnyDurableAgentCall)?.isCast == true { registry.logCast(to: key, of: kind, error) }
                 refused = (message, error)

@@ -37,9 +37,9 @@ struct PendingCall: Sendable {
     }
 
     func finish(_ outcome: CallOutcome, _ local: LocalServer, _ registry: KindRegistry) {
-        if let witness = registry.options.hooks?.witness {
+        if let observer = registry.options.hooks?.observer {
             let failure: ClusterError? = if case .failed(let failure) = outcome { failure } else { nil }
-            witness.callEnds(key: call.actor.key.text, isAsk: !replies.isEmpty, failure: failure)
+            observer.callEnds(key: call.actor.key.text, isAsk: !replies.isEmpty, failure: failure)
         }
         let error: any Error
         switch outcome {

@@ -16,7 +16,7 @@ package struct DurableHooks: Sendable {
     package var surpriseSeed: UInt64?
     /// Turns the size of the replica into the size that counts toward the memory limit.
     package var countedBytes: (@Sendable (Int) -> Int)?
-    package var witness: (any DurableWitness)?
+    package var observer: (any DurableObserver)?
     package var tableBug: TableBug?
     package var messageBug: MessageBug?
 }

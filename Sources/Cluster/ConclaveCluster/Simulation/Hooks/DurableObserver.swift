@@ -4,11 +4,11 @@ import ConclaveClusterState
 /// Sees the messages, states and results of turns and attempts, for the story of a simulated run.
 ///
 /// Unlike a `DurableInstrument`, it adds nothing to calls and commits, so a run is the same with and without it.
-package protocol DurableWitness: Sendable {
+package protocol DurableObserver: Sendable {
     /// Called before the handler. Returns what to call after it, if anything.
-    func turnBegins(_ message: Any, state: Any) -> ((WitnessedTurn) -> Void)?
+    func turnBegins(_ message: Any, state: Any) -> ((ObservedTurn) -> Void)?
 
-    /// The owner has learned that the latest turn with this `WitnessedTurn.input` is committed.
+    /// The owner has learned that the latest turn with this `ObservedTurn.input` is committed.
     func turnIsCommitted(input: String)
 
     /// Called in the attempt's task. Returns what to call there with its result.
@@ -18,7 +18,7 @@ package protocol DurableWitness: Sendable {
     func checkpointIsSaved(_ value: Any, by attempt: JobAttempt, kind: String)
 
     /// This build cannot read the message or the state, so no handler has run.
-    func turnCannotBegin(_ turn: WitnessedTurn)
+    func turnCannotBegin(_ turn: ObservedTurn)
 
     /// The server of the caller has the outcome of a call. `failure` is nil if a handler has run.
     func callEnds(key: String, isAsk: Bool, failure: (any Error)?)
@@ -27,24 +27,24 @@ package protocol DurableWitness: Sendable {
 /// Lets an exploration follow one attempt.
 final class AttemptObserver: Sendable {
     let job: StartedJob
-    private let witness: (any DurableWitness)?
+    private let observer: (any DurableObserver)?
     /// Called when the work begins, and at each checkpoint.
     let onStep: @Sendable (_ isFirst: Bool) -> Void
 
-    init(_ job: StartedJob, _ witness: (any DurableWitness)?, onStep: @escaping @Sendable (Bool) -> Void) {
+    init(_ job: StartedJob, _ observer: (any DurableObserver)?, onStep: @escaping @Sendable (Bool) -> Void) {
         self.job = job
-        self.witness = witness
+        self.observer = observer
         self.onStep = onStep
     }
 
     func saved(_ value: Any, by attempt: JobAttempt) {
-        witness?.checkpointIsSaved(value, by: attempt, kind: KindName(job.id.kind).name)
+        observer?.checkpointIsSaved(value, by: attempt, kind: KindName(job.id.kind).name)
         onStep(false)
     }
 }
 
 /// One run of a handler, before its commit.
-package struct WitnessedTurn {
+package struct ObservedTurn {
     package enum Origin { case caller, send, timer, job }
 
     package enum Effect {
@@ -70,14 +70,14 @@ package struct WitnessedTurn {
 }
 
 extension DurableOptions {
-    /// The same work, which the witness sees.
-    func witnessed<Input: Sendable, Value: Sendable>(
+    /// The same work, which the observer sees.
+    func observed<Input: Sendable, Value: Sendable>(
         _ work: @escaping @Sendable (Input, JobAttempt) async throws -> Value,
         kind: String
     ) -> @Sendable (Input, JobAttempt) async throws -> Value {
-        guard let witness = hooks?.witness else { return work }
+        guard let observer = hooks?.observer else { return work }
         return { input, attempt in
-            let end = witness.attemptBegins(
+            let end = observer.attemptBegins(
                 attempt,
                 kind: kind,
                 starter: attempt.observer?.job.starter.key.text,

@@ -1,6 +1,6 @@
 import ConclaveClusterState
 
-extension WitnessedTurn {
+extension ObservedTurn {
     init(_ turn: HeldTurn, of actor: ActorKey, from source: TurnInput, state: Any?) {
         kind = actor.kind.text
         key = actor.key.text
@@ -10,7 +10,7 @@ extension WitnessedTurn {
         } else {
             origin = .caller
         }
-        effects = turn.steps.compactMap(\.witnessed) + turn.notices.map { .notice(recipient: $0.recipient) }
+        effects = turn.steps.compactMap(\.observed) + turn.notices.map { .notice(recipient: $0.recipient) }
         newState = turn.steps.contains(where: \.changesState) ? state : nil
         switch turn.outcome {
         case .thrown(let error)?: failure = error.description
@@ -21,14 +21,14 @@ extension WitnessedTurn {
 }
 
 extension HeldTurn {
-    /// See `WitnessedTurn.input`.
+    /// See `ObservedTurn.input`.
     func input(of actor: ActorKey) -> String {
         call.map { "\($0.origin.process) \($0.number)" } ?? "\(actor) \(item?.id ?? 0)"
     }
 }
 
 extension CommitStep {
-    fileprivate var witnessed: WitnessedTurn.Effect? {
+    fileprivate var observed: ObservedTurn.Effect? {
         switch self {
         case .send(let receiver, _): .send(kind: receiver.kind.text, key: receiver.key.text)
         case .startTimer(let name, _, _, _): .startTimer(name.text)

@@ -2,10 +2,10 @@ internal import ConclaveActorSimulation
 internal import ConclaveCluster
 
 /// Tells the turns and attempts of a cluster in the story of an explored run.
-struct StoryWitness: DurableWitness {
+struct StoryObserver: DurableObserver {
     let world: SimulatedWorld
 
-    func turnBegins(_ message: Any, state: Any) -> ((WitnessedTurn) -> Void)? {
+    func turnBegins(_ message: Any, state: Any) -> ((ObservedTurn) -> Void)? {
         guard world.recordTurn() else { return nil }
         let message = messageText(message)
         let before = StateText(state)
@@ -14,7 +14,7 @@ struct StoryWitness: DurableWitness {
 
     func turnIsCommitted(input: String) { world.confirmTurn(input: input) }
 
-    func turnCannotBegin(_ turn: WitnessedTurn) {
+    func turnCannotBegin(_ turn: ObservedTurn) {
         guard world.recordTurn() else { return }
         let message = turn.origin == .caller ? "a message" : "a stored message"
         // A line has no space for the advice before the cause.
@@ -54,7 +54,7 @@ struct StoryWitness: DurableWitness {
         }
     }
 
-    private func tell(_ turn: WitnessedTurn, message: String, before: StateText) {
+    private func tell(_ turn: ObservedTurn, message: String, before: StateText) {
         var parts = turn.newState.map { [StateText($0).change(from: before)] } ?? []
         if let failure = turn.failure { parts.append("fails: " + failure) }
         parts += turn.effects.map { text(of: $0, starter: turn.key) }
@@ -63,7 +63,7 @@ struct StoryWitness: DurableWitness {
         tell(turn, message: message, parts: parts)
     }
 
-    private func tell(_ turn: WitnessedTurn, message: String, parts: [String]) {
+    private func tell(_ turn: ObservedTurn, message: String, parts: [String]) {
         var keys = [turn.key]
         for case .send(_, let key) in turn.effects { keys.append(key) }
         let origin = turn.origin == .timer ? " from its timer" : turn.origin == .job ? " from its job" : ""
@@ -78,7 +78,7 @@ struct StoryWitness: DurableWitness {
         world.tell(told)
     }
 
-    private func text(of effect: WitnessedTurn.Effect, starter: String) -> String {
+    private func text(of effect: ObservedTurn.Effect, starter: String) -> String {
         switch effect {
         case .send(let kind, let key): "sends to \(kind)/\(key)"
         case .notice(let recipient): "sends to " + messageText(recipient)
