@@ -171,7 +171,7 @@ public final class ActorSystem: @unchecked Sendable {
             options: SpawnOptions(intensity: restartIntensity),
             factory: BehaviorFactory { Supervisor { _ in } }
         )
-        root.require().system = self
+        root.ensureSideTable().system = self
         _ = root.children
         liveRoot = root
         do { try root.startFirst(nil) } catch { preconditionFailure("the root of a system failed to start: \(error)") }

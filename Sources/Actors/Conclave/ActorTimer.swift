@@ -30,12 +30,12 @@ final class MessageTimer: TimerEntry, @unchecked Sendable {
     func releaseMessage() { writer.release() }
 
     func start(after delay: Duration) {
-        let relations = target.require()
+        let sideTable = target.ensureSideTable()
         if let name {
-            relations.activities.namedTimers[name]?.cancel()
-            relations.activities.namedTimers[name] = self
+            sideTable.activities.namedTimers[name]?.cancel()
+            sideTable.activities.namedTimers[name] = self
         }
-        place = relations.activities.timers.join(self)
+        place = sideTable.activities.timers.join(self)
         let timers = target.system.timers
         timers.add(self, deadline: timers.deadline(after: delay))
     }
@@ -48,8 +48,8 @@ final class MessageTimer: TimerEntry, @unchecked Sendable {
     }
 
     private func unlist() {
-        _ = target.relations?.activities.timers.leave(place)
-        if let name { target.relations?.activities.namedTimers[name] = nil }
+        _ = target.sideTable?.activities.timers.leave(place)
+        if let name { target.sideTable?.activities.namedTimers[name] = nil }
     }
 
     override func fire() {

@@ -81,7 +81,7 @@ public struct Context<Message>: ~Copyable {
         call { cell in
             let children = cell.children
             precondition(children.last == nil, "\(cell.path) must call context.supervise before it spawns a child")
-            let intensity = intensity ?? cell.require().intensity
+            let intensity = intensity ?? cell.ensureSideTable().intensity
             let rules = SupervisionRules(strategy: strategy, intensity: intensity, autoShutdown: autoShutdown)
             children.supervision = SupervisionState(rules)
             if strategy != .oneForOne { children.becomeGroup() }
@@ -98,7 +98,7 @@ public struct Context<Message>: ~Copyable {
     }
 
     /// The paths of the live children, in start order.
-    public var children: [String] { call { $0.relations?.children?.all.map(\.path) ?? [] } ?? [] }
+    public var children: [String] { call { $0.sideTable?.children?.all.map(\.path) ?? [] } ?? [] }
 
     // MARK: Monitors
 
@@ -110,7 +110,7 @@ public struct Context<Message>: ~Copyable {
     public func monitor<Other>(_ target: ActorRef<Other>, _ message: @escaping (ExitReason) -> Message) -> Monitor {
         let watch = ActorWatch(watcher: cell, target: target.cell, messageWriter(message))
         call { cell in
-            watch.placeAtWatcher = cell.require().activities.monitoring.join(watch)
+            watch.placeAtWatcher = cell.ensureSideTable().activities.monitoring.join(watch)
             watch.begin()
         }
         return Monitor(watch: watch)
@@ -119,7 +119,7 @@ public struct Context<Message>: ~Copyable {
     /// Cancels a monitor and discards its message, even if the target has already ended.
     public func demonitor(_ monitor: Monitor) {
         call { cell in
-            if monitor.watch.watcher === cell { cell.relations?.endMonitor(monitor.watch) }
+            if monitor.watch.watcher === cell { cell.sideTable?.endMonitor(monitor.watch) }
             monitor.watch.cancel()
         }
     }
@@ -157,7 +157,7 @@ public struct Context<Message>: ~Copyable {
     }
 
     /// Cancels the timer with this name, if there is one, and discards its message even if it is in the mailbox.
-    public func cancelTimer(_ name: String) { call { $0.relations?.activities.namedTimers[name]?.cancel() } }
+    public func cancelTimer(_ name: String) { call { $0.sideTable?.activities.namedTimers[name]?.cancel() } }
 
     @discardableResult
     private func addTimer(

@@ -151,16 +151,16 @@ extension ActorCell {
     fileprivate func register(_ name: String) throws(RegistryError) {
         let isStarting = self.isStarting.load(ordering: .relaxed)  // relaxed: the caller has the scheduling right
         try system.registry.add(name, self, isVisible: !isStarting)
-        if isStarting { require().reservedNames.append(name) }
+        if isStarting { ensureSideTable().reservedNames.append(name) }
     }
 
     func showReservedNames() {
-        guard let relations, !relations.reservedNames.isEmpty else { return }
-        system.registry.show(exchange(&relations.reservedNames, with: []), of: self)
+        guard let sideTable, !sideTable.reservedNames.isEmpty else { return }
+        system.registry.show(exchange(&sideTable.reservedNames, with: []), of: self)
     }
 
     func withdrawReservedNames() {
-        guard let relations, !relations.reservedNames.isEmpty else { return }
-        system.registry.withdraw(exchange(&relations.reservedNames, with: []), of: self)
+        guard let sideTable, !sideTable.reservedNames.isEmpty else { return }
+        system.registry.withdraw(exchange(&sideTable.reservedNames, with: []), of: self)
     }
 }

@@ -84,7 +84,7 @@ public struct DynamicSupervisor<Argument: Sendable, Child: ActorBehavior>: Behav
             context.stop(child)
         case .ended(let child): for reply in stopping.removeValue(forKey: child) ?? [] { reply() }
         case .children(let reply):
-            reply((context.call { $0.relations?.children?.all ?? [] } ?? []).map { ActorRef<Child.Message>($0) })
+            reply((context.call { $0.sideTable?.children?.all ?? [] } ?? []).map { ActorRef<Child.Message>($0) })
         }
     }
 

@@ -185,7 +185,7 @@ struct AgentBehavior<State: Sendable>: Behavior {
         defer { withExtendedLifetime(earlier) {} }
         hasFailed = error != nil
         context.call { cell in
-            cell.require().agentFailure = error
+            cell.ensureSideTable().agentFailure = error
             shared.failure = error
         }
     }

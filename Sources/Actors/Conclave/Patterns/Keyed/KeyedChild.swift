@@ -95,7 +95,7 @@ class KeyedChild: ReplyHolder, @unchecked Sendable {
         cell.deliver { [self] _ in
             if !stops {
                 tell(.caughtUp, from: cell)
-            } else if cell.relations?.isBusy == true || !cell.bounded.isQuiet || isAsked {
+            } else if cell.sideTable?.isBusy == true || !cell.bounded.isQuiet || isAsked {
                 tell(.declined, from: cell)
             } else if mayHoldLooseReply {
                 tell(.mayHoldReply, from: cell)

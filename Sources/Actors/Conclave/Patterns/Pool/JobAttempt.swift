@@ -130,7 +130,7 @@ final class JobAttempt: Sendable {
 extension Context {
     /// The task of the running asynchronous handler.
     @inline(never)
-    func handlerTask() -> Task<Void, Never>? { call { $0.relations?.handler } ?? nil }
+    func handlerTask() -> Task<Void, Never>? { call { $0.sideTable?.handler } ?? nil }
 
     /// Ends that task when the handler returns. The next message gets a new task, which is not cancelled.
     @inline(never)

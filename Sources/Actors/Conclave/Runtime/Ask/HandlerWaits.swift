@@ -35,14 +35,14 @@ struct HandlerWaits {
 }
 
 extension ActorCell {
-    /// Safe on any thread that knows of a task of this actor. `relations` is set before that task, and never changes.
+    /// Safe on any thread that knows of a task of this actor. `sideTable` is set before that task, and never changes.
     @inline(__always)
     func withWaits<Result>(_ body: (inout HandlerWaits) -> Result) -> Result {
-        precondition(relations != nil, "an actor without a task awaits an ask")
-        return withRelations { relations in
-            relations.waitsLock.lock()
-            defer { relations.waitsLock.unlock() }
-            return body(&relations.waits)
+        precondition(sideTable != nil, "an actor without a task awaits an ask")
+        return withRelations { sideTable in
+            sideTable.waitsLock.lock()
+            defer { sideTable.waitsLock.unlock() }
+            return body(&sideTable.waits)
         }
     }
 

@@ -118,11 +118,11 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
     @discardableResult
     private func unlist() -> Bool {
         guard isListed else { return false }
-        asker.withRelations { relations in
-            relations.asks.remove(self)
-            relations.resourceOwner?.resultArrived()
-            guard holdsMailbox, let left = relations.answersBeforeStop else { return }
-            relations.answersBeforeStop = left - 1
+        asker.withRelations { sideTable in
+            sideTable.asks.remove(self)
+            sideTable.resourceOwner?.resultArrived()
+            guard holdsMailbox, let left = sideTable.answersBeforeStop else { return }
+            sideTable.answersBeforeStop = left - 1
             asker.incarnation.pointee.needsAttention = true
         }
         return true

@@ -21,8 +21,8 @@ extension ActorCell {
         let new = memory.makeIncarnation(of: header, ThreadState.current)
         // Relaxed: see `CellHeader.incarnation`.
         header.pointee.incarnationAddress.store(new, ordering: .relaxed)
-        relations?.handlerExecutor.take()?.abandon(to: code)
-        return relations?.handler.take()
+        sideTable?.handlerExecutor.take()?.abandon(to: code)
+        return sideTable?.handler.take()
     }
 
     /// The actor was killed while its handler awaits. Releases the scheduling right.
@@ -39,7 +39,7 @@ extension ActorCell {
     ///
     /// The job of a Swift actor may also trap after the handler that has called it has returned.
     func endIfTaskHasTrapped() -> Bool {
-        guard let executor = relations?.handlerExecutor, executor.trapSignal.load(ordering: .relaxed) != 0 else {
+        guard let executor = sideTable?.handlerExecutor, executor.trapSignal.load(ordering: .relaxed) != 0 else {
             return false
         }
         let signal = executor.trapSignal.exchange(0, ordering: .relaxed)
@@ -74,7 +74,7 @@ extension ActorCell {
         incarnation.pointee.hasBehavior = false  // a trapped frame may have left it half changed
         incarnation.pointee.isAwaiting = false
         incarnation.pointee.needsAttention = true  // the code may have dropped reply tokens
-        relations?.handler = nil
+        sideTable?.handler = nil
         lane?.delegate?.codeWasLost()
         if header.pointee.runsOnOwnThread { makeOwnQueue() }  // the lost thread blocks the old one
         switch life.phase {
@@ -141,7 +141,7 @@ final class AbandonedCode: @unchecked Sendable {
     fileprivate init(_ incarnation: IncarnationPointer, of cell: ActorCell, isRunning: Bool) {
         self.incarnation = incarnation
         self.cell = cell
-        hasTask = cell.relations?.handler != nil
+        hasTask = cell.sideTable?.handler != nil
         if hasTask { HandlerTask.abandonedCount.add(1, ordering: .relaxed) }
         turn = Guarded(Turn(isTaken: isRunning))
     }

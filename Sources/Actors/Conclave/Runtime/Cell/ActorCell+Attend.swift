@@ -26,7 +26,7 @@ extension ActorCell {
 
     /// A handler dropped the token of an ask. The asker's error depends on whether the handler fails.
     func recordDropped(_ ask: AskPromise) {
-        require().droppedAsks.append(ask)
+        ensureSideTable().droppedAsks.append(ask)
         incarnation.pointee.needsAttention = true
     }
 
@@ -34,7 +34,7 @@ extension ActorCell {
     ///
     /// - Parameter usual: their error if the incarnation continues.
     func failDroppedAsks(with usual: AskError = .unanswered) {
-        guard relations?.droppedAsks.isEmpty == false, let relations else { return }
+        guard sideTable?.droppedAsks.isEmpty == false, let sideTable else { return }
         let failure: AskError =
             if let exitReason = exitReason {
                 .stopped(by: exitReason)
@@ -43,7 +43,7 @@ extension ActorCell {
             } else {
                 usual
             }
-        for ask in exchange(&relations.droppedAsks, with: []) { ask.fail(failure) }
+        for ask in exchange(&sideTable.droppedAsks, with: []) { ask.fail(failure) }
     }
 
     fileprivate enum Attended {
@@ -67,7 +67,7 @@ extension ActorCell {
                 if ThreadState.current.pointee.spawns.innermost?.pointee.incarnation == incarnation { return .goesOn }
             }
             if isHandlerOver { attendToHandler() }
-            if header.hasSystemMail || relations?.unreadMail.isEmpty == false { handleMail(in: incarnation) }
+            if header.hasSystemMail || sideTable?.unreadMail.isEmpty == false { handleMail(in: incarnation) }
             if incarnation.pointee.isAbandoned { return .isAbandoned }
             if incarnation.pointee.isAwaiting, lock == nil { lock = handlerLock }
             if endIfTaskHasTrapped() { return .isDone }
@@ -100,7 +100,7 @@ extension ActorCell {
                 if isAlone { endIncarnation() } else if parkForSystemMail() { return .isDone }
                 if incarnation.pointee.isAbandoned { return .isAbandoned }
                 if life.phase == .ending, isDrainingResource { return parkForSystemMail() ? .isDone : .goesOn }
-            case .suspended where relations?.starts.isDiscarding == true:
+            case .suspended where sideTable?.starts.isDiscarding == true:
                 if returnToMailbox() { return discardDuringBackoff() ? .isDone : .goesOn }
             case .suspended:
                 if parkForSystemMail() { return .isDone }
@@ -133,17 +133,17 @@ extension ActorCell {
 
     /// Handles system mail. While one item runs actor code, which may be abandoned, the rest waits in `unreadMail`.
     private func handleMail(in incarnation: IncarnationPointer) {
-        if relations?.unreadMail.isEmpty == true, let mail = header.takeSingleMail() { return handle(mail) }
+        if sideTable?.unreadMail.isEmpty == true, let mail = header.takeSingleMail() { return handle(mail) }
         var mail = header.takeSystemMail()[...]
         codeDeadline.receive(mail)
-        if let relations, !relations.unreadMail.isEmpty {
-            swap(&mail, &relations.unreadMail)
-            mail.append(contentsOf: relations.unreadMail)
-            relations.unreadMail = []
+        if let sideTable, !sideTable.unreadMail.isEmpty {
+            swap(&mail, &sideTable.unreadMail)
+            mail.append(contentsOf: sideTable.unreadMail)
+            sideTable.unreadMail = []
         }
-        if isAsynchronous { relations?.ending.isCancellationUnread = mail.contains { $0.mayCancelHandler } }
+        if isAsynchronous { sideTable?.ending.isCancellationUnread = mail.contains { $0.mayCancelHandler } }
         while let next = mail.popFirst() {
-            let holder = next.runsCode && !mail.isEmpty ? require() : nil
+            let holder = next.runsCode && !mail.isEmpty ? ensureSideTable() : nil
             if let holder { swap(&mail, &holder.unreadMail) }
             handle(next)
             if incarnation.pointee.isAbandoned { return }
@@ -156,11 +156,11 @@ extension ActorCell {
 
     private func attendToHandler() {
         incarnation.pointee.needsAttention = false
-        if let relations, relations.needsAttention {
+        if let sideTable, sideTable.needsAttention {
             failDroppedAsks()
             restoreUnstashed()
             restoreSentAhead()
-            if let left = relations.answersBeforeStop, left <= 0 { life.requestEnd(.shutdown) }
+            if let left = sideTable.answersBeforeStop, left <= 0 { life.requestEnd(.shutdown) }
         }
         if life.mustEnd { beginEnding() }
     }
@@ -171,17 +171,17 @@ extension ActorCell {
         case .kill: take(life.receiveExit(.killed))
         case .end(var order):
             if awaitsRestart { order.finishesMail = false }
-            if let children = relations?.children {
+            if let children = sideTable?.children {
                 if children.areAwaitedWithoutTimeout { order.deadline = nil }
                 if let deadline = order.deadline { children.limitDraining(from: order.time, to: deadline) }
             }
             take(life.receiveOrder(order, finishesHold: finishesHold), deadline: order.deadline)
-        case .endTimeOver(let entry): if relations?.ending.timer === entry { take(life.receiveTimeout()) }
+        case .endTimeOver(let entry): if sideTable?.ending.timer === entry { take(life.receiveTimeout()) }
         case .watch(let watch):
-            if exitReason != nil { watch.deliverDown(.noProcess) } else { require().add(watch) }
-        case .unwatch(let watch): relations?.remove(watch)
+            if exitReason != nil { watch.deliverDown(.noProcess) } else { ensureSideTable().add(watch) }
+        case .unwatch(let watch): sideTable?.remove(watch)
         case .link(let link): accept(link)
-        case .unlink(let link): relations?.removeLinks(to: link.other(than: self)) { $0 === link }
+        case .unlink(let link): sideTable?.removeLinks(to: link.other(than: self)) { $0 === link }
         case .linkFailed(let link, let reason): endWithFailedPartner(of: link, reason)
         case .childEnded(let child, let notBefore, let isCounted):
             supervise(child) {
@@ -191,12 +191,12 @@ extension ActorCell {
         case .childStarted(let child): supervise(child) { $0.childStarted(child.number, now: $1, children: $2) }
         case .childGone(let child, let byItself):
             // A group restart may have replaced the child before this report arrived.
-            if let successor = relations?.children?.member(child.number), successor !== child { break }
+            if let successor = sideTable?.children?.member(child.number), successor !== child { break }
             supervise(nil) { $0.childGone(child.asEnded(byItself), byItself: byItself, now: $1, children: $2) }
         case .restart(let notBefore, let isAnswered): restart(notBefore: notBefore, isAnswered: isAnswered)
-        case .backoffOver(let entry): if relations?.starts.restartTimer === entry { restartIncarnation() }
+        case .backoffOver(let entry): if sideTable?.starts.restartTimer === entry { restartIncarnation() }
         case .groupDelayed: beginDiscarding()
-        case .checkWait: relations?.waitWatch?.check()
+        case .checkWait: sideTable?.waitWatch?.check()
         case .mailboxOverflowed: failOverOverflow()
         case .inspect(let inquiry): answer(inquiry)
         case .locate(let report): report((lane == nil ? header.pointee.head : lane?.oldest)?.address ?? 0)
@@ -217,29 +217,29 @@ extension ActorCell {
             sendEndOfMail(isFinal: true)
             if let deadline { setEndTimer(deadline) }
         case .finishHold:
-            let relations = require()
-            relations.answersBeforeStop = relations.answersBeforeStop ?? relations.asks.holdingCount
+            let sideTable = ensureSideTable()
+            sideTable.answersBeforeStop = sideTable.answersBeforeStop ?? sideTable.asks.holdingCount
             if let deadline { setEndTimer(deadline) }
         case .killChildren: killChildren()
         case .limitTime: startEndTimer(deadline)
         case .terminate(let reason): terminate(reason)
         case .confirm:
-            relations?.clearTimers(system.timers)
+            sideTable?.clearTimers(system.timers)
             parent?.header.post(.childStopped(self))
         }
     }
 
     /// Limits how long an ending actor waits for its children or for a handler that awaits.
     func startEndTimer(_ deadline: UInt64?) {
-        guard let deadline, let relations, relations.children?.last != nil || incarnation.pointee.isAwaiting else {
+        guard let deadline, let sideTable, sideTable.children?.last != nil || incarnation.pointee.isAwaiting else {
             return
         }
         setEndTimer(deadline)
     }
 
     private func setEndTimer(_ deadline: UInt64) {
-        let relations = require()
-        if let earlier = relations.ending.timer, earlier.deadline <= deadline { return }
+        let sideTable = ensureSideTable()
+        if let earlier = sideTable.ending.timer, earlier.deadline <= deadline { return }
         // The entry captures `self` strongly and is dropped when the incarnation ends. A weak capture would permanently
         // move the reference count to a side table, which is several times slower.
         let entry = TimerCallback { entry in
@@ -247,13 +247,13 @@ extension ActorCell {
             // An actor that finishes its mail may have begun a handler since the last check.
             self.checkCode(after: deadline)
         }
-        if let earlier = relations.ending.timer { system.timers.cancel(earlier) }
-        relations.ending.timer = entry
+        if let earlier = sideTable.ending.timer { system.timers.cancel(earlier) }
+        sideTable.ending.timer = entry
         system.timers.add(entry, deadline: deadline)
     }
 
     private func killChildren() {
-        guard let children = relations?.children else { return }
+        guard let children = sideTable?.children else { return }
         for child in children.stopTogether ? children.all : [children.stoppingChild].compactMap({ $0 }) {
             child.orderEnd(isFinal: true, kills: true)
         }

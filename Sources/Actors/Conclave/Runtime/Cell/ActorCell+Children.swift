@@ -2,11 +2,11 @@ internal import Synchronization
 
 extension ActorCell {
     var children: ChildTable {
-        let relations = require()
-        if let children = relations.children { return children }
-        let made = ChildTable(relations.intensity)
+        let sideTable = ensureSideTable()
+        if let children = sideTable.children { return children }
+        let made = ChildTable(sideTable.intensity)
         if life.phase != .starting && life.phase != .running { made.close() }
-        relations.children = made
+        sideTable.children = made
         // Releasing: a thread that sees the reference sees the whole table.
         sharedChildren.store(.passUnretained(made), ordering: .releasing)
         return made
@@ -56,10 +56,10 @@ extension ActorCell {
         options.runsOn = header.pointee.runsOnOwnThread ? .ownThread : .workers
         options.standby = header.pointee.standby
         options.borrowsTaskThreads = borrowsTaskThreads.load(ordering: .relaxed)  // relaxed: see `canBorrowThread`
-        if let relations {
-            options.intensity = relations.intensity
-            options.backoff = relations.starts.backoff?.backoff
-            options.restartsWithoutLimit = relations.starts.backoff?.isUnlimited == true
+        if let sideTable {
+            options.intensity = sideTable.intensity
+            options.backoff = sideTable.starts.backoff?.backoff
+            options.restartsWithoutLimit = sideTable.starts.backoff?.isUnlimited == true
         }
         if let lane { options.mailbox = .bounded(lane.capacity, overflow: lane.overflow) }
         return EndedChild(
@@ -101,7 +101,7 @@ extension ActorCell {
 
     func releasePlace() {
         guard holdsPlace else { return }  // only ever set before the start
-        parent?.relations?.children?.releasePlace(of: self)
+        parent?.sideTable?.children?.releasePlace(of: self)
     }
 
     func publish(_ event: @autoclosure () -> SystemEvent) {
@@ -115,7 +115,7 @@ extension ActorCell {
         _ child: ActorCell?,
         _ event: (inout SupervisionState, UInt64, () -> [SupervisionState.Child]) -> SupervisionState.Action?
     ) {
-        guard life.phase == .running, let children = relations?.children else { return }
+        guard life.phase == .running, let children = sideTable?.children else { return }
         var action = event(&children.supervision, system.timers.now) { children.supervised }
         while let current = action { action = perform(current, child) }
         if let warning = children.supervision.warning.take(), let endangered = find(warning.child, child) {
@@ -167,12 +167,12 @@ extension ActorCell {
     /// The live child with that number. With `oneForOne`, it is always the child that caused the event.
     private func find(_ number: ChildNumber, _ child: ActorCell?) -> ActorCell? {
         if let child, child.number == number { return child }
-        return relations?.children?.member(number)
+        return sideTable?.children?.member(number)
     }
 
     /// Starts a child that ended normally, because its group is being restarted.
     private func startAgain(_ number: ChildNumber) -> SupervisionState.Action? {
-        guard let children = relations?.children else { return nil }
+        guard let children = sideTable?.children else { return nil }
         let now = system.timers.now
         // Nil if a new child has taken the name meanwhile, or if the child has ended for good after its stop.
         guard let ended = children.takeEnded(number),

@@ -21,14 +21,14 @@ extension ActorCell {
     func stopChildren() {
         if parentReference == nil { system.endReport.beginShutdown() }
         // First, so that a handler that sees its cancellation can no longer spawn.
-        relations?.children?.close()
+        sideTable?.children?.close()
         if onStop == .cancelHandler { cancelHandler() }
         stopNextChildren()
     }
 
     /// Stops the children one by one, youngest first, or all at once if `stopTogether` is set.
     private func stopNextChildren() {
-        guard let children = relations?.children, let last = children.last else { return }
+        guard let children = sideTable?.children, let last = children.last else { return }
         let isKilled = if case .killed = life.endReason { true } else { false }
         // A handler that is allowed to finish may still need the children. `isLastChildGone` stops them later.
         if onStop == .finishHandler, incarnation.pointee.isAwaiting, !isKilled { return }
@@ -39,7 +39,7 @@ extension ActorCell {
 
     /// Whether all children are gone. Stops the next child once the previous one has ended.
     var isLastChildGone: Bool {
-        guard let children = relations?.children else { return true }
+        guard let children = sideTable?.children else { return true }
         var last = children.last
         if last == nil, children.pace != nil {
             (header.pointee.runtime as? any KeepingBehavior.Type)?.startSuccessors(in: self)
@@ -85,39 +85,39 @@ extension ActorCell {
                 if lockOutHandler(of: incarnation) { return }
             }
             // After the `stopping` hook, which may have started timers and monitors.
-            guard let relations else { return }
-            trapsExits = relations.exitTrap != nil
-            relations.endActivities()
+            guard let sideTable else { return }
+            trapsExits = sideTable.exitTrap != nil
+            sideTable.endActivities()
             restoreStash()
             restoreSentAhead()
             restoreAnswers()
-            relations.clearTimers(system.timers)
+            sideTable.clearTimers(system.timers)
         }
         if incarnation.pointee.isAbandoned { return }
         if incarnation.pointee.isAwaiting { return watchStoppingHook(after: reason, isThrown: isThrown) }
         // Relaxed: see `start`.
         if isStarting.load(ordering: .relaxed) { startIsOver() }
-        relations?.ending.hasBegunStopping = false
+        sideTable?.ending.hasBegunStopping = false
         incarnation.pointee.needsAttention = false
-        if let owner = relations?.resourceOwner, !closeResource(of: owner) { return }
+        if let owner = sideTable?.resourceOwner, !closeResource(of: owner) { return }
         // `stopping` or the resource may have thrown.
         if case .failed(let error) = life.endReason {
             reason = .failed(error)
             isSuspended = life.willRestart(after: reason)
         }
-        if case .failed(let error) = reason, relations?.ending.hasReportedFailure != true {
+        if case .failed(let error) = reason, sideTable?.ending.hasReportedFailure != true {
             system.publishFailure(of: self, error, isThrown: isThrown)
         }
-        relations?.ending.hasReportedFailure = false
+        sideTable?.ending.hasReportedFailure = false
         if isSuspended, let parent {
             life.suspend()
             reportDroppedMail()
-            relations?.endLinks(of: self, reason, keepsRenewed: !trapsExits)
+            sideTable?.endLinks(of: self, reason, keepsRenewed: !trapsExits)
             if life.isEndOrdered {
                 parent.header.post(.childStopped(self))
             } else {
                 if case .killed = reason { system.recorder.recordEnd(of: self, "it was killed") }
-                let isCounted = relations?.starts.backoff?.isUnlimited != true
+                let isCounted = sideTable?.starts.backoff?.isUnlimited != true
                 parent.header.post(.childEnded(self, notBefore: endOfBackoff(), isCounted: isCounted))
             }
         } else {
@@ -126,7 +126,7 @@ extension ActorCell {
     }
 
     private func endOfBackoff() -> UInt64 {
-        guard let backoff = relations?.starts.backoff else { return 0 }
+        guard let backoff = sideTable?.starts.backoff else { return 0 }
         let now = system.timers.now
         return now + backoff.delay(at: now, random: system.random())
     }
@@ -145,10 +145,10 @@ extension ActorCell {
         }
         publish(.actorStopped(path: path, reason: reason))
         if header.pointee.isInstrumented { instrument?.pointee.actorEnded(ActorInfo(self), reason: reason) }
-        if let relations {
-            relations.deliverDowns(reason)
-            relations.endLinks(of: self, reason)
-            relations.clearTimers(system.timers)
+        if let sideTable {
+            sideTable.deliverDowns(reason)
+            sideTable.endLinks(of: self, reason)
+            sideTable.clearTimers(system.timers)
         }
         lane?.delegate?.actorEnded(self)
         // Releasing: a thread that sees the flag also sees the reason.
@@ -170,6 +170,6 @@ struct CellEnding {
     var owesLastBatchEnd = false
     /// This incarnation has reached a signal that `ActorCell.endsOfMail` counts.
     var hasReachedEndOfMail = false
-    /// Some of `CellRelations.unreadMail` may cancel the running handler. Stale while that is empty.
+    /// Some of `CellSideTable.unreadMail` may cancel the running handler. Stale while that is empty.
     var isCancellationUnread = false
 }

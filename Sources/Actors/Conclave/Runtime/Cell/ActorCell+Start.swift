@@ -24,7 +24,7 @@ extension ActorCell {
                 defer { thread.pointee.spawns.innermost = frame.pointee.outer }
                 thread.pointee.spawns.firstStart = make
                 try start()
-                if let timeout = relations?.starts.limit?.missed, !incarnation.pointee.isAwaiting { throw timeout }
+                if let timeout = sideTable?.starts.limit?.missed, !incarnation.pointee.isAwaiting { throw timeout }
             }
         } catch let abandoned as AbandonedStart {
             _ = incarnation.finishIfAbandoned()
@@ -96,7 +96,7 @@ extension ActorCell {
         isStarting.store(true, ordering: .relaxed)
         isPlain.store(false, ordering: .relaxed)
         lane?.aheadCount.store(0, ordering: .relaxed)
-        if let backoff = relations?.starts.backoff { backoff.recordStart(at: system.timers.now) }
+        if let backoff = sideTable?.starts.backoff { backoff.recordStart(at: system.timers.now) }
         incarnation.pointee.owesBatchEnd = false
         let limit = limitStart()
         var failure: (any Error)?
@@ -131,7 +131,7 @@ extension ActorCell {
     }
 
     func startIsOver() {
-        relations?.starts.limit?.end()
+        sideTable?.starts.limit?.end()
         incarnation.resumeIdleTimer()
         isStarting.store(false, ordering: .relaxed)
         let watchesSenders = owningSystem._withUnsafeGuaranteedRef { $0.onOutsider != nil }
@@ -141,11 +141,11 @@ extension ActorCell {
 
     func restart(notBefore: UInt64, isAnswered: Bool) {
         guard life.phase == .suspended else { return }
-        require().starts.isAnswered = isAnswered
+        ensureSideTable().starts.isAnswered = isAnswered
         let now = system.timers.now
         guard notBefore > now else { return restartIncarnation() }
         let entry = TimerCallback { entry in self.header.post(.backoffOver(entry)) }
-        require().starts.restartTimer = entry
+        ensureSideTable().starts.restartTimer = entry
         beginDiscarding()
         publish(.restartDelayed(path: path, by: .nanoseconds(Int64(clamping: notBefore - now))))
         system.timers.add(entry, deadline: notBefore)
@@ -155,15 +155,15 @@ extension ActorCell {
         guard life.phase == .suspended else { return }
         if onRestart == .discardMailbox { discardMessages() }
         life.restartIncarnation()
-        codeDeadline = CodeDeadline(unread: relations?.unreadMail ?? [])
+        codeDeadline = CodeDeadline(unread: sideTable?.unreadMail ?? [])
         if codeDeadline.isSet { codeDeadline.allowGrace(from: system.timers.now) }
         expectEndOfHook()
-        if let relations {
-            if exchange(&relations.ending.hasReachedEndOfMail, with: false) {
+        if let sideTable {
+            if exchange(&sideTable.ending.hasReachedEndOfMail, with: false) {
                 endsOfMail.subtract(1, ordering: .relaxed)
             }
-            relations.starts.restartTimer = nil
-            relations.children?.reopen(relations.intensity)
+            sideTable.starts.restartTimer = nil
+            sideTable.children?.reopen(sideTable.intensity)
         }
         let thread = ThreadState.current
         incarnation.enterHook(thread)
@@ -171,11 +171,11 @@ extension ActorCell {
         do {
             try start()
             lane?.delegate?.startReturned(in: self)  // the first start may have trapped
-            let relations = require()
-            relations.starts.restartCount += 1
+            let sideTable = ensureSideTable()
+            sideTable.starts.restartCount += 1
             system.counters.withLock { $0.restarts += 1 }
-            publish(.actorRestarted(path: path, restarts: relations.starts.restartCount))
-            if relations.starts.isAnswered { parent?.header.post(.childStarted(self)) }
+            publish(.actorRestarted(path: path, restarts: sideTable.starts.restartCount))
+            if sideTable.starts.isAnswered { parent?.header.post(.childStarted(self)) }
         } catch is AbandonedStart {
             // Another thread runs this actor now.
         } catch {

@@ -43,7 +43,7 @@ final class ActorCell: @unchecked Sendable {
     @exclusivity(unchecked) var holdsPlace = false
     /// Set while the actor takes only system mail, which then needs no node in the mailbox: see `push`.
     let takesOnlySystemMail = Atomic<Bool>(false)
-    /// Whether `relations.waits` has an ask. Changed under its lock. An asker sets its own flag and then reads others,
+    /// Whether `sideTable.waits` has an ask. Changed under its lock. An asker sets its own flag and then reads others,
     /// both sequentially consistent. So at least one ask of a cycle sees all the others.
     let hasWaits = Atomic<Bool>(false)
     /// The parent has been notified that it need not wait for this actor any longer.
@@ -64,8 +64,8 @@ final class ActorCell: @unchecked Sendable {
     /// The position among the parent's children; 0 before the actor is added to them.
     @exclusivity(unchecked) var number = ChildNumber(0)
     /// Children, monitors and timers. Nil until the first one is needed.
-    @exclusivity(unchecked) var relations: CellRelations?
-    /// `relations.children`, so that snapshots and other threads can use it without retaining it.
+    @exclusivity(unchecked) var sideTable: CellSideTable?
+    /// `sideTable.children`, so that snapshots and other threads can use it without retaining it.
     let sharedChildren = Atomic<Unmanaged<ChildTable>?>(nil)
     /// The name and the rare options, if any was given.
     private let particulars: Particulars?
@@ -128,14 +128,14 @@ final class ActorCell: @unchecked Sendable {
                 standby: standby
             )
         )
-        if options.intensity != .default { require().intensity = options.intensity }
+        if options.intensity != .default { ensureSideTable().intensity = options.intensity }
         if let backoff = options.backoff {
-            require().starts.backoff = BackoffHistory(backoff, isUnlimited: options.restartsWithoutLimit)
+            ensureSideTable().starts.backoff = BackoffHistory(backoff, isUnlimited: options.restartsWithoutLimit)
         }
         if options.runsOn == .ownThread {
             makeOwnQueue()
         } else if standby != .none, let scheduler = self.system.scheduler as? DispatchScheduler {
-            require().standby = (scheduler, scheduler.makeStandbySlot())
+            ensureSideTable().standby = (scheduler, scheduler.makeStandbySlot())
         }
         system._withUnsafeGuaranteedRef { $0.cellCount.add(1, thread) }
     }
@@ -197,24 +197,24 @@ final class ActorCell: @unchecked Sendable {
 
     var hasChosenShutdown: Bool { particulars?.shutdown != nil }
 
-    func require() -> CellRelations {
-        if let relations { return relations }
-        let made = CellRelations()
-        relations = made
+    func ensureSideTable() -> CellSideTable {
+        if let sideTable { return sideTable }
+        let made = CellSideTable()
+        sideTable = made
         return made
     }
 
-    /// Like `require`, without retaining the result. SAFETY: `relations` never changes once it is set.
+    /// Like `require`, without retaining the result. SAFETY: `sideTable` never changes once it is set.
     @inline(__always)
-    func withRelations<Result>(_ body: (CellRelations) -> Result) -> Result {
-        if relations == nil { _ = require() }
-        return Unmanaged.passUnretained(relations.unsafelyUnwrapped)._withUnsafeGuaranteedRef(body)
+    func withRelations<Result>(_ body: (CellSideTable) -> Result) -> Result {
+        if sideTable == nil { _ = ensureSideTable() }
+        return Unmanaged.passUnretained(sideTable.unsafelyUnwrapped)._withUnsafeGuaranteedRef(body)
     }
 
-    func makeOwnQueue() { require().ownQueue = DispatchQueue(label: "conclave.\(name ?? "actor")") }
+    func makeOwnQueue() { ensureSideTable().ownQueue = DispatchQueue(label: "conclave.\(name ?? "actor")") }
 
     var ownQueue: DispatchQueue {
-        guard let queue = relations?.ownQueue else { preconditionFailure("\(path) has no thread of its own") }
+        guard let queue = sideTable?.ownQueue else { preconditionFailure("\(path) has no thread of its own") }
         return queue
     }
 

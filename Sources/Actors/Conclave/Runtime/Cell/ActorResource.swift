@@ -43,7 +43,7 @@ package final class ResourceOwner: @unchecked Sendable {
             let owner = ResourceOwner(cell) { WakeSignal(turn, cell.packBaggage()) }
             let resource = try make(owner)
             owner.resource = resource
-            cell.require().resourceOwner = owner
+            cell.ensureSideTable().resourceOwner = owner
             return resource
         }
         guard let resource else { throw SpawnError.parentStopping }
@@ -89,19 +89,19 @@ extension Context {
         call {
             ActorProgress(
                 isEnding: $0.life.endReason != nil,
-                awaitsReply: $0.relations?.asks.isEmpty == false,
-                awaitsBackgroundWork: $0.relations?.activities.work.isEmpty == false
+                awaitsReply: $0.sideTable?.asks.isEmpty == false,
+                awaitsBackgroundWork: $0.sideTable?.activities.work.isEmpty == false
             )
         } ?? ActorProgress()
     }
 
     /// Gives the actor's resource a turn after the next result of an ask or of background work.
-    package func wakeResourceAfterResult() { call { $0.relations?.resourceOwner?.wakesAfterResult = true } }
+    package func wakeResourceAfterResult() { call { $0.sideTable?.resourceOwner?.wakesAfterResult = true } }
 }
 
 extension ActorCell {
     var isDrainingResource: Bool {
-        relations?.resourceOwner?.isDraining.load(ordering: .sequentiallyConsistent) == true
+        sideTable?.resourceOwner?.isDraining.load(ordering: .sequentiallyConsistent) == true
     }
 
     /// Returns false if the resource still drains. The caller then tries again after the next system mail.
@@ -117,7 +117,7 @@ extension ActorCell {
             }
         }
         owner.resource.take()?.close()
-        relations?.resourceOwner = nil
+        sideTable?.resourceOwner = nil
         return true
     }
 

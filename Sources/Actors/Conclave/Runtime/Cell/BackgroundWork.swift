@@ -53,7 +53,7 @@ final class MessageWork: @unchecked Sendable {
 
     fileprivate func start<Value: Sendable>(_ work: @escaping @Sendable () async throws -> Value) {
         ThreadState.current.recordSend(in: target.owningSystem)
-        place = target.require().activities.work.join(self)
+        place = target.ensureSideTable().activities.work.join(self)
         let baggage = target.packBaggage()
         // A simulation must run all tasks itself. In production, work must not occupy the actors' worker threads.
         let executor: (any TaskExecutor)? = target.system.onOutsider == nil ? nil : target.system.scheduler
@@ -76,8 +76,8 @@ final class MessageWork: @unchecked Sendable {
 
     private func leave() {
         task = nil
-        _ = target.relations?.activities.work.leave(place)
-        target.relations?.resourceOwner?.resultArrived()
+        _ = target.sideTable?.activities.work.leave(place)
+        target.sideTable?.resourceOwner?.resultArrived()
     }
 
     private func finish(_ outcome: Outcome, _ baggage: Baggage?) {

@@ -28,16 +28,16 @@ extension ActorCell {
         let thread = ThreadState.current
         guard handlerLock.tryAcquire(thread) else { return false }
         defer { handlerLock.release(thread) }
-        guard life.phase != .ending, let relations else { return true }
+        guard life.phase != .ending, let sideTable else { return true }
         var newLinks: [Link] = []
-        for mail in relations.unreadMail + header.peekSystemMail().reversed() {
+        for mail in sideTable.unreadMail + header.peekSystemMail().reversed() {
             if case .link(let link) = mail { newLinks.append(link) }
             guard mail.mayCancelHandler, let ending = lifecycle(endedBy: mail, newLinks) else { continue }
             life = ending
             // So that the actor reads its system mail before it ends. That may have a kill, a deadline or a monitor.
             incarnation.pointee.needsAttention = true
-            relations.children?.close()  // see `stopChildren`
-            relations.handler?.cancelOnOwnQueue()
+            sideTable.children?.close()  // see `stopChildren`
+            sideTable.handler?.cancelOnOwnQueue()
             break
         }
         return true
@@ -49,7 +49,7 @@ extension ActorCell {
         switch mail {
         case .stop: _ = life.receiveExit(.shutdown)
         case .end(let order): _ = life.receiveOrder(order)
-        case .linkFailed(let link, let reason) where relations?.exitTrap == nil:
+        case .linkFailed(let link, let reason) where sideTable?.exitTrap == nil:
             if has(link) || newLinks.contains(where: { $0 === link }) { life.beginEnding(reason) }
         case .mailboxOverflowed: life.beginEnding(overflowFailure)
         default: break

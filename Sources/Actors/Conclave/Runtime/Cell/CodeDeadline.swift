@@ -71,7 +71,7 @@ extension ActorCell {
     func expectEndOfHook(minimumWait: UInt64 = 0) {
         // Relaxed: an order that this load misses has just been posted, so its own check is still to come.
         let isInLane = header.pointee.systemLane.load(ordering: .relaxed) & CellHeader.needsCheck != 0
-        let isUnread = relations?.unreadMail.isEmpty == false && relations?.ending.isCancellationUnread == true
+        let isUnread = sideTable?.unreadMail.isEmpty == false && sideTable?.ending.isCancellationUnread == true
         let isOrderWaiting = isInLane || isUnread
         guard isOrderWaiting || codeDeadline.isSet else { return }
         owningSystem._withUnsafeGuaranteedRef { system in

@@ -12,11 +12,11 @@ extension ActorCell {
 
     /// The parent has decided on a restart, which waits for a backoff.
     func beginDiscarding() {
-        if onRestart == .discardMailbox, life.phase == .suspended { require().starts.isDiscarding = true }
+        if onRestart == .discardMailbox, life.phase == .suspended { ensureSideTable().starts.isDiscarding = true }
     }
 
     func endDiscarding() {
-        guard let relations, exchange(&relations.starts.isDiscarding, with: false) else { return }
+        guard let sideTable, exchange(&sideTable.starts.isDiscarding, with: false) else { return }
         restoreSentAhead()
     }
 
@@ -30,7 +30,7 @@ extension ActorCell {
             if isMessage(node) {
                 discardForRestart(node)
             } else if node.pointee.kind == .signal {
-                require().sentAhead.append(node.takeSignal().makeNode(thread))
+                ensureSideTable().sentAhead.append(node.takeSignal().makeNode(thread))
             } else if node.pointee.kind == .doorbell {
                 node.pointee.kind = .hollow
                 discardAndFree(bounded.takeMessagesDuringBackoff())

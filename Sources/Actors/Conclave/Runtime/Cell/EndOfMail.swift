@@ -22,8 +22,8 @@ extension ActorCell {
         let isParentEnding = delegate != nil && parent?.isEndingChildren == true
         let signal = MessageSignal(baggage: nil) { [self] _ in
             if isParentEnding { delegate?.hasFinishedMail = true }
-            if isLast { require().ending.hasReachedEndOfMail = true }
-            require().ending.owesLastBatchEnd = true
+            if isLast { ensureSideTable().ending.hasReachedEndOfMail = true }
+            ensureSideTable().ending.owesLastBatchEnd = true
             requestEnd(.shutdown)
             return false
         }
@@ -66,7 +66,7 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
     /// flushes what its last messages have buffered.
     @usableFromInline
     func takeLastBatchEnd() -> Bool {
-        guard let relations = pointee.cell.relations else { return false }
-        return exchange(&relations.ending.owesLastBatchEnd, with: false)
+        guard let sideTable = pointee.cell.sideTable else { return false }
+        return exchange(&sideTable.ending.owesLastBatchEnd, with: false)
     }
 }

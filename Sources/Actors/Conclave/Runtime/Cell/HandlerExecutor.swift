@@ -106,7 +106,7 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
     @usableFromInline
     func beginHandler(_ body: sending @escaping () async -> Void) {
         let cell = pointee.cell
-        cell.beginTask(on: cell.relations?.handlerExecutor ?? HandlerExecutor(self), body)
+        cell.beginTask(on: cell.sideTable?.handlerExecutor ?? HandlerExecutor(self), body)
     }
 
     /// Called by the handler's task at its end, in its turn and outside of the actor's code.

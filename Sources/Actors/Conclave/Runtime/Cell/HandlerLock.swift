@@ -7,7 +7,7 @@ internal import Synchronization
 /// run under it, and may call again or trap. So the lock knows its owner.
 struct HandlerLock {
     /// SAFETY: not retained. Each user of the lock keeps the actor alive.
-    fileprivate let relations: Unmanaged<CellRelations>
+    fileprivate let sideTable: Unmanaged<CellSideTable>
 
     /// Returns false if `thread` already has the lock.
     @discardableResult
@@ -21,7 +21,7 @@ struct HandlerLock {
     func tryAcquire(_ thread: ThreadPointer) -> Bool {
         // Acquiring: this thread sees what the last owner wrote.
         let owner = UInt(bitPattern: thread)
-        let isAcquired = relations._withUnsafeGuaranteedRef {
+        let isAcquired = sideTable._withUnsafeGuaranteedRef {
             $0.lockOwner.compareExchange(expected: 0, desired: owner, ordering: .acquiring).exchanged
         }
         guard isAcquired else { return false }
@@ -35,22 +35,22 @@ struct HandlerLock {
         guard isHeld(by: thread) else { return false }
         thread.pointee.job.lockCount = thread.pointee.job.lockCount - 1
         // Releasing: see `tryAcquire`.
-        relations._withUnsafeGuaranteedRef { $0.lockOwner.store(0, ordering: .releasing) }
+        sideTable._withUnsafeGuaranteedRef { $0.lockOwner.store(0, ordering: .releasing) }
         return true
     }
 
     /// Relaxed: only `thread` stores its own address.
     private func isHeld(by thread: ThreadPointer) -> Bool {
-        relations._withUnsafeGuaranteedRef { $0.lockOwner.load(ordering: .relaxed) } == UInt(bitPattern: thread)
+        sideTable._withUnsafeGuaranteedRef { $0.lockOwner.load(ordering: .relaxed) } == UInt(bitPattern: thread)
     }
 }
 
 extension ActorCell {
-    /// Safe on any thread that knows of a task of this actor. `relations` is set before that task, and never changes.
+    /// Safe on any thread that knows of a task of this actor. `sideTable` is set before that task, and never changes.
     @inline(__always)
     var handlerLock: HandlerLock {
-        guard let relations else { preconditionFailure("an actor without a task needs no lock") }
-        return HandlerLock(relations: .passUnretained(relations))
+        guard let sideTable else { preconditionFailure("an actor without a task needs no lock") }
+        return HandlerLock(sideTable: .passUnretained(sideTable))
     }
 
     /// Takes the lock for the holder of the scheduling right, if the incarnation has a task. Returns true in that case.
@@ -63,7 +63,7 @@ extension ActorCell {
 
     /// Cancels the task of the handler, if any, without the lock. A cancellation handler may wait for that task.
     func cancelHandler() {
-        guard let task = relations?.handler else { return }
+        guard let task = sideTable?.handler else { return }
         let thread = ThreadState.current
         let wasLocked = handlerLock.release(thread)
         task.cancel()

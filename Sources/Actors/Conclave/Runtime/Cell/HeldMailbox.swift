@@ -17,13 +17,13 @@ extension Context {
 
 extension ActorCell {
     /// Whether the actor has not yet received the result of an ask that holds the mailbox.
-    var isInHold: Bool { relations?.asks.holdingCount ?? 0 > 0 }
+    var isInHold: Bool { sideTable?.asks.holdingCount ?? 0 > 0 }
 
     /// Whether messages wait for a handler that awaits, or for an ask that holds the mailbox.
-    var isWaitingInHandler: Bool { incarnation.pointee.isAwaiting || relations?.asks.blocksMailbox == true }
+    var isWaitingInHandler: Bool { incarnation.pointee.isAwaiting || sideTable?.asks.blocksMailbox == true }
 
     /// Whether the actor is an agent that has failed. It may hold its mailbox for good, so no stop waits for it.
-    var awaitsRestart: Bool { relations?.agentFailure != nil }
+    var awaitsRestart: Bool { sideTable?.agentFailure != nil }
 
     /// Whether a stop must wait for the hold.
     var finishesHold: Bool { isInHold && life.phase == .running && onStop == .finishHandler && !awaitsRestart }
@@ -40,7 +40,7 @@ extension ActorCell {
     func parkForHold() -> Bool {
         let incarnation = incarnation
         // `isAwaiting` comes first, because a task may change the others: see `HandlerLock`.
-        guard !incarnation.pointee.isAwaiting, !incarnation.pointee.hasTasks, relations?.asks.blocksMailbox == true,
+        guard !incarnation.pointee.isAwaiting, !incarnation.pointee.hasTasks, sideTable?.asks.blocksMailbox == true,
             life.phase == .running, !life.mustEnd, !header.hasSystemMail, withRelations({ !$0.needsAttention })
         else { return false }
         incarnation.pointee.needsAttention = false
@@ -72,18 +72,18 @@ extension ActorCell {
 
     /// Called when an actor that may have waited receives messages again.
     func endWait() {
-        guard relations != nil else { return }
-        withRelations { relations in
-            relations.waitWatch?.recordEndOfWait()
-            putInFront(&relations.heldAnswers)
+        guard sideTable != nil else { return }
+        withRelations { sideTable in
+            sideTable.waitWatch?.recordEndOfWait()
+            putInFront(&sideTable.heldAnswers)
         }
     }
 
     /// Takes the answer to an ask that holds the mailbox. A late one is not received.
     func receive(_ answer: PipedAsk.Answer) {
-        if answer.recordArrival() { require().heldAnswers.append(answer.makeNode(ThreadState.current)) }
+        if answer.recordArrival() { ensureSideTable().heldAnswers.append(answer.makeNode(ThreadState.current)) }
     }
 
     /// Puts the answers of a hold that is over in front of the mailbox.
-    func restoreAnswers() { if let relations { putInFront(&relations.heldAnswers) } }
+    func restoreAnswers() { if let sideTable { putInFront(&sideTable.heldAnswers) } }
 }

@@ -114,7 +114,7 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
         // From now on, the hook is treated like a handler.
         pointee.hasBehavior = true
         call { cell in
-            cell.require().ending.hasBegunStopping = hook == .stopping
+            cell.ensureSideTable().ending.hasBegunStopping = hook == .stopping
             cell.failDroppedAsks()
         }
         return true
@@ -158,17 +158,17 @@ extension ActorCell {
 
     /// Whether the end of this incarnation must not call `stopping`, because it has run or `started` has not succeeded.
     /// Relaxed: the caller has the scheduling right.
-    var skipsStopping: Bool { isStarting.load(ordering: .relaxed) || relations?.ending.hasBegunStopping == true }
+    var skipsStopping: Bool { isStarting.load(ordering: .relaxed) || sideTable?.ending.hasBegunStopping == true }
 
     /// Called while `stopping` is suspended. The hook may never return, so a failure is reported now.
     func watchStoppingHook(after reason: ExitReason, isThrown: Bool) {
-        let relations = require()
-        if case .failed(let error) = reason, !relations.ending.hasReportedFailure {
-            relations.ending.hasReportedFailure = true
+        let sideTable = ensureSideTable()
+        if case .failed(let error) = reason, !sideTable.ending.hasReportedFailure {
+            sideTable.ending.hasReportedFailure = true
             system.publishFailure(of: self, error, isThrown: isThrown)
         }
         // The search for overdue code cannot find a suspended hook, so it needs a timer.
-        guard relations.ending.timer == nil else { return }
+        guard sideTable.ending.timer == nil else { return }
         let now = system.timers.now
         // An order that is still unread starts the timer itself.
         guard let wait = codeDeadline.wait(at: now) ?? timeForStopping else { return }

@@ -99,7 +99,7 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
         // If the stack overflowed in here, no other thread would ever schedule the actor.
         conclave_enter_section()
         defer { conclave_leave_section() }
-        if pointee.standby != .none, let (scheduler, slot) = pointee.cell.relations?.standby {
+        if pointee.standby != .none, let (scheduler, slot) = pointee.cell.sideTable?.standby {
             return scheduler.schedule(self, in: slot)
         }
         if ThreadState.current.pointee.worker == nil, !pointee.runsOnOwnThread, handToSpinner() { return }
@@ -185,7 +185,7 @@ extension Context {
         // Relaxed: see `wake`, which now takes its slow path.
         call { cell in
             cell.header.pointee.workersID.store(0, ordering: .relaxed)
-            cell.relations?.standby?.slot.runsLast.store(true, ordering: .relaxed)
+            cell.sideTable?.standby?.slot.runsLast.store(true, ordering: .relaxed)
         }
     }
 }

@@ -51,11 +51,11 @@ extension ActorCell {
     }
 
     func keepAhead(_ node: NodePointer) {
-        require().sentAhead.append(node)
+        ensureSideTable().sentAhead.append(node)
         incarnation.pointee.needsAttention = true
     }
 
-    func restoreSentAhead() { if let relations { putInFront(&relations.sentAhead) } }
+    func restoreSentAhead() { if let sideTable { putInFront(&sideTable.sentAhead) } }
 
     /// Moves nodes to the front of the mailbox. Called outside the mailbox loop, with the scheduling right.
     func putInFront(_ chain: inout NodeChain) {

@@ -19,7 +19,7 @@ extension Context {
                 cell.header.pointee.isInstrumented || !envelope.isEmpty
                 ? ActorRef<Message>.makeNode(message, thread, mark: BatchProbe.noMark, envelope)
                 : ActorRef<Message>.makeNode(message, thread)
-            cell.require().stash.append(node)
+            cell.ensureSideTable().stash.append(node)
         }
     }
 
@@ -28,8 +28,8 @@ extension Context {
     /// Messages that are stashed after the call stay in the stash.
     public func unstash() {
         call { cell in
-            guard let relations = cell.relations, !relations.stash.isEmpty else { return }
-            relations.unstashed.append(emptying: &relations.stash)
+            guard let sideTable = cell.sideTable, !sideTable.stash.isEmpty else { return }
+            sideTable.unstashed.append(emptying: &sideTable.stash)
             incarnation.pointee.needsAttention = true
         }
     }
@@ -37,8 +37,8 @@ extension Context {
     /// Like `unstash`, for the oldest stashed message, if there is one. Takes constant time.
     public func unstashFirst() {
         call { cell in
-            guard let relations = cell.relations, let node = relations.stash.popFirst() else { return }
-            relations.unstashed.append(node)
+            guard let sideTable = cell.sideTable, let node = sideTable.stash.popFirst() else { return }
+            sideTable.unstashed.append(node)
             incarnation.pointee.needsAttention = true
         }
     }
@@ -50,7 +50,7 @@ extension Context {
     public func clearStash() -> [Message] {
         var messages: [Message] = []
         call { cell in
-            while let node = cell.relations?.stash.popFirst() {
+            while let node = cell.sideTable?.stash.popFirst() {
                 messages.append(node.payload.assumingMemoryBound(to: Message.self).move())
                 NodePool.free(node, ThreadState.current)
             }
@@ -59,7 +59,7 @@ extension Context {
     }
 
     /// The number of stashed messages.
-    public var stashCount: Int { call { $0.relations?.stash.count ?? 0 } ?? 0 }
+    public var stashCount: Int { call { $0.sideTable?.stash.count ?? 0 } ?? 0 }
 }
 
 /// The stash was full.
@@ -106,8 +106,8 @@ private final class UnstashSignal: Signal {
     override var baggage: Baggage? { packed }
 
     override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool {
-        guard let relations = cell.relations, let node = relations.unstashed.popFirst() else { return false }
-        if !relations.unstashed.isEmpty { cell.incarnation.pointee.needsAttention = true }
+        guard let sideTable = cell.sideTable, let node = sideTable.unstashed.popFirst() else { return false }
+        if !sideTable.unstashed.isEmpty { cell.incarnation.pointee.needsAttention = true }
         var messages = 1
         cell.incarnation.recordActivity(&messages)
         if node.pointee.hasEnvelope { packed = node.openEnvelope() }
@@ -129,15 +129,15 @@ extension ActorCell {
     /// If other messages stay in the stash, the unstashed ones wait outside the mailbox until their turn. A restart
     /// then puts both kinds back in the order in which they were stashed.
     func restoreUnstashed() {
-        guard let relations, !relations.unstashed.isEmpty else { return }
-        if relations.stash.isEmpty { putInFront(&relations.unstashed) } else { putInFront(UnstashSignal(self)) }
+        guard let sideTable, !sideTable.unstashed.isEmpty else { return }
+        if sideTable.stash.isEmpty { putInFront(&sideTable.unstashed) } else { putInFront(UnstashSignal(self)) }
     }
 
     /// Puts all stashed messages in front of the mailbox, at the end of an incarnation.
     func restoreStash() {
-        guard let relations else { return }
-        putInFront(&relations.stash)
-        putInFront(&relations.unstashed)
+        guard let sideTable else { return }
+        putInFront(&sideTable.stash)
+        putInFront(&sideTable.unstashed)
     }
 
     /// The handler has thrown the `StashFull` of this actor.

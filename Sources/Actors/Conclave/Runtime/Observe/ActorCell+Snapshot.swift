@@ -27,20 +27,20 @@ extension ActorCell {
     }
 
     /// In nanoseconds: see `ActorSnapshot.Details.waitTime`. The caller has the scheduling right.
-    var waitTime: UInt64? { isWaitingInHandler && !awaitsRestart ? relations?.waitWatch?.age ?? 0 : nil }
+    var waitTime: UInt64? { isWaitingInHandler && !awaitsRestart ? sideTable?.waitWatch?.age ?? 0 : nil }
 
     /// Nil if the actor has ended. The caller has the scheduling right.
     var snapshotFromInside: ActorSnapshot? {
         guard let state = stateFromInside else { return nil }
         let waitTime = waitTime
         let details = ActorSnapshot.Details(
-            restartCount: relations?.starts.restartCount ?? 0,
-            stashDepth: relations?.stash.count ?? 0,
-            timerCount: relations?.activities.timers.count ?? 0,
-            watcherCount: relations.map { $0.watchers.listings.count + $0.watchers.watches.count } ?? 0,
-            monitoring: relations?.activities.monitoring.all.map(\.target.path) ?? [],
-            links: relations?.links.all.compactMap { $0.first(where: \.isActive)?.other(than: self).path } ?? [],
-            failure: relations?.agentFailure,
+            restartCount: sideTable?.starts.restartCount ?? 0,
+            stashDepth: sideTable?.stash.count ?? 0,
+            timerCount: sideTable?.activities.timers.count ?? 0,
+            watcherCount: sideTable.map { $0.watchers.listings.count + $0.watchers.watches.count } ?? 0,
+            monitoring: sideTable?.activities.monitoring.all.map(\.target.path) ?? [],
+            links: sideTable?.links.all.compactMap { $0.first(where: \.isActive)?.other(than: self).path } ?? [],
+            failure: sideTable?.agentFailure,
             waitTime: waitTime.map { .nanoseconds(Int64(clamping: $0)) }
         )
         let current = state == .handling ? currentMessage(age: waitTime ?? 0) : nil

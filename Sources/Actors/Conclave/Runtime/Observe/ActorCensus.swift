@@ -97,7 +97,7 @@ extension ActorCell {
         row.hasAnswered = true
         row.isAwaiting = waitTime != nil
         row.messageCount = incarnation.pointee.messageCount
-        row.restarts = UInt32(clamping: relations?.starts.restartCount ?? 0)
+        row.restarts = UInt32(clamping: sideTable?.starts.restartCount ?? 0)
         row.storedMailbox = Int32(clamping: countWaitingMail())
         return row
     }

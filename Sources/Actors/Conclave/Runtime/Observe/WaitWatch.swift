@@ -102,10 +102,10 @@ final class WaitWatch: TimerEntry, @unchecked Sendable {
 extension ActorCell {
     /// Called before an actor that `isWaitingInHandler` is parked.
     func watchWait() {
-        withRelations { relations in
-            if relations.waitWatch == nil { relations.waitWatch = WaitWatch(self) }
+        withRelations { sideTable in
+            if sideTable.waitWatch == nil { sideTable.waitWatch = WaitWatch(self) }
             // SAFETY: `recordWait` does not change `waitWatch`.
-            Unmanaged.passUnretained(relations.waitWatch.unsafelyUnwrapped)._withUnsafeGuaranteedRef { $0.recordWait() }
+            Unmanaged.passUnretained(sideTable.waitWatch.unsafelyUnwrapped)._withUnsafeGuaranteedRef { $0.recordWait() }
         }
     }
 }

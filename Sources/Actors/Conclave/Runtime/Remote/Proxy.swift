@@ -29,7 +29,7 @@ final class Proxy: @unchecked Sendable {
     // SAFETY: the variables are only accessed under `lock`. The rest is constant or atomic.
     let outlet: any Outlet
     private let lock = SpinLock()
-    private var watches: CellRelations?
+    private var watches: CellSideTable?
     private var endReason: ExitReason?
     private var knownMapping: RemoteMapping?
     /// Relaxed: no other data depends on the count.
@@ -86,7 +86,7 @@ final class Proxy: @unchecked Sendable {
         lock.lock()
         defer { lock.unlock() }
         if let endReason { return Self.late(endReason) }
-        if watches == nil { watches = CellRelations() }
+        if watches == nil { watches = CellSideTable() }
         watches?.add(watch)
         return nil
     }

@@ -44,15 +44,15 @@ final class Link: @unchecked Sendable {
         -> Bool
     {
         let other = other(than: receiver)
-        guard receiver.has(self), let relations = receiver.relations else { return false }
-        if hasFatalExit, relations.exitTrap == nil {
+        guard receiver.has(self), let sideTable = receiver.sideTable else { return false }
+        if hasFatalExit, sideTable.exitTrap == nil {
             // The link stays, so that `endLinks` finds it.
             receiver.requestEnd(reason)
             return false
         }
         // Keeps an active link to the other actor's next incarnation.
-        relations.removeLinks(to: other) { !$0.isActive }
-        guard let trap = relations.exitTrap else { return false }
+        sideTable.removeLinks(to: other) { !$0.isActive }
+        guard let trap = sideTable.exitTrap else { return false }
         trap(Exit(cell: other, reason: reason), destination)
         return true
     }
@@ -97,10 +97,10 @@ extension Context {
         call { cell in
             let other = other.cell.resolved
             guard other !== cell else { return }
-            let relations = cell.require()
-            guard relations.links[ObjectIdentifier(other)]?.contains(where: \.isActive) != true else { return }
+            let sideTable = cell.ensureSideTable()
+            guard sideTable.links[ObjectIdentifier(other)]?.contains(where: \.isActive) != true else { return }
             let link = Link(from: cell, to: other)
-            relations.add(link, of: cell)
+            sideTable.add(link, of: cell)
             other.header.post(.link(link))
         }
     }
@@ -108,12 +108,12 @@ extension Context {
     /// Removes a link, so that neither actor receives the other's exit, even if it is already on its way.
     public func unlink<Other>(_ other: ActorRef<Other>) {
         call { cell in
-            guard let relations = cell.relations else { return }
+            guard let sideTable = cell.sideTable else { return }
             let other = other.cell.resolved
-            for link in relations.links[ObjectIdentifier(other)] ?? [] where link.end() {
+            for link in sideTable.links[ObjectIdentifier(other)] ?? [] where link.end() {
                 other.header.post(.unlink(link))
             }
-            relations.removeLinks(to: other) { _ in true }
+            sideTable.removeLinks(to: other) { _ in true }
         }
     }
 
@@ -121,19 +121,19 @@ extension Context {
     ///
     /// A `kill` of this actor cannot be trapped. The exit of a linked actor that was killed can.
     public func trapExits(_ message: @escaping (Exit) -> Message) {
-        call { $0.require().exitTrap = messageWriter(message) }
+        call { $0.ensureSideTable().exitTrap = messageWriter(message) }
     }
 }
 
 extension ActorCell {
     /// False if this actor has unlinked, or if the link belonged to an earlier incarnation.
     func has(_ link: Link) -> Bool {
-        relations?.links[ObjectIdentifier(link.other(than: self))]?.contains { $0 === link } == true
+        sideTable?.links[ObjectIdentifier(link.other(than: self))]?.contains { $0 === link } == true
     }
 
     /// Ends this incarnation ahead of its waiting messages, unless it traps exits.
     func endWithFailedPartner(of link: Link, _ reason: ExitReason) {
-        guard life.phase == .running, relations?.exitTrap == nil, has(link) else { return }
+        guard life.phase == .running, sideTable?.exitTrap == nil, has(link) else { return }
         life.requestEnd(reason)
         beginEnding()
     }
@@ -143,7 +143,7 @@ extension ActorCell {
             if link.end() { link.deliverExit(.noProcess, to: link.other(than: self)) }
         } else {
             // Add the link even if it has ended. Its exit signal or `unlink` mail arrives later and removes it.
-            require().add(link, of: self)
+            ensureSideTable().add(link, of: self)
         }
     }
 }

@@ -27,7 +27,7 @@ extension ActorCell {
             return
         }
         // Any thread may spawn under the root, so don't read its supervision.
-        let intensity = parent == nil ? require().intensity : children.supervision.rules.intensity
+        let intensity = parent == nil ? ensureSideTable().intensity : children.supervision.rules.intensity
         if backoff.outlasts(intensity) { return }
         let subject = ShortBackoff(behavior: ObjectIdentifier(behavior), backoff: backoff, intensity: intensity)
         guard system.backoffWarnings.withLock({ $0.allows(subject, at: 0) }) else { return }

@@ -53,7 +53,7 @@ extension ActorCell {
     func limitStart() -> StartLimit? {
         guard let startTimeout else { return nil }
         let limit = StartLimit(self, startTimeout)
-        require().starts.limit = limit
+        ensureSideTable().starts.limit = limit
         system.timers.add(limit, deadline: system.timers.deadline(after: startTimeout))
         return limit
     }

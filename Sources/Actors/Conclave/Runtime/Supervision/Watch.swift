@@ -53,7 +53,7 @@ final class ActorWatch: Watch, @unchecked Sendable {
         guard isActive else { return }
         watcher.deliver { [self] destination in
             guard isActive, let write = writer.write else { return false }
-            watcher.relations?.endMonitor(self)
+            watcher.sideTable?.endMonitor(self)
             write(reason, destination)
             return true
         }

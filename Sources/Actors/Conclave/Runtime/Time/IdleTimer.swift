@@ -6,9 +6,9 @@ extension Context {
     /// first. The timeout ends with the incarnation.
     public func receiveTimeout(after delay: Duration, send message: @escaping () -> Message) {
         call { cell in
-            cell.relations?.activities.idleTimer?.cancel()
+            cell.sideTable?.activities.idleTimer?.cancel()
             let timer = IdleTimer(target: cell, delay: delay, messageWriter { message() })
-            cell.require().activities.idleTimer = timer
+            cell.ensureSideTable().activities.idleTimer = timer
             incarnation.pointee.recordsActivity = true
             timer.recordActivity()
             timer.pause()
@@ -16,7 +16,7 @@ extension Context {
     }
 
     /// Cancels `receiveTimeout` and discards its message, even if it is already in the mailbox.
-    public func cancelReceiveTimeout() { call { $0.relations?.activities.idleTimer?.cancel() } }
+    public func cancelReceiveTimeout() { call { $0.sideTable?.activities.idleTimer?.cancel() } }
 }
 
 /// A message does not move this timer. When it fires, the actor checks how long it has been idle.
@@ -59,13 +59,13 @@ final class IdleTimer: TimerEntry, @unchecked Sendable {
     /// Requires that this is the actor's current timer.
     func cancel() {
         target.system.timers.cancel(self)
-        target.relations?.activities.idleTimer = nil
+        target.sideTable?.activities.idleTimer = nil
         target.incarnation.pointee.recordsActivity = false
         writer.release()
     }
 
     private func receive(at destination: UnsafeMutableRawPointer) -> Bool {
-        guard target.relations?.activities.idleTimer === self, let write = writer.write else { return false }
+        guard target.sideTable?.activities.idleTimer === self, let write = writer.write else { return false }
         resume()
         guard target.system.timers.now >= idleAt else {
             target.system.timers.add(self, deadline: idleAt)
@@ -87,7 +87,7 @@ extension IncarnationPointer {
     }
 
     @usableFromInline @inline(never)
-    func tellIdleTimer() { pointee.cell.relations?.activities.idleTimer?.recordActivity() }
+    func tellIdleTimer() { pointee.cell.sideTable?.activities.idleTimer?.recordActivity() }
 
     /// Called before code that may not restart the idle timer's wait, and whose time is not idle time.
     @inlinable @inline(__always)
@@ -99,7 +99,7 @@ extension IncarnationPointer {
 
     @usableFromInline @inline(never)
     func tellIdleTimer(isBusy: Bool) {
-        guard let timer = pointee.cell.relations?.activities.idleTimer else { return }
+        guard let timer = pointee.cell.sideTable?.activities.idleTimer else { return }
         if isBusy { timer.pause() } else { timer.resume() }
     }
 }

@@ -184,7 +184,7 @@ import Testing
         let pool = try makePool(limit: .seconds(10))
         let gate = AsyncGate()
         try submit(.wait(gate), to: pool)
-        pool.ref.cell.relations?.children?.last?.kill()
+        pool.ref.cell.sideTable?.children?.last?.kill()
         world.settle()
         #expect(results.entries == ["\(PoolError.workerEnded)"])
         #expect(world.system.liveTimerCount == 0)

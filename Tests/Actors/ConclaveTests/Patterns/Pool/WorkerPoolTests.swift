@@ -178,7 +178,7 @@ private func text(_ result: Result<Int, any Error>) -> String {
         }
         world.scheduler.step()  // the actor submits its jobs
         world.scheduler.step()  // the pool gives the first one to its worker
-        pool.ref.cell.relations?.children?.last?.kill()
+        pool.ref.cell.sideTable?.children?.last?.kill()
         world.settle()
         #expect(world.system.counts.restarts == 1)
         #expect(journal.entries == ["1: 1", "2: 2", "3: 3"])
@@ -228,7 +228,7 @@ private func text(_ result: Result<Int, any Error>) -> String {
         let pool = try WorkerPool(workers: 1, in: system, options: options) { Hand() }
         for number in 0..<3 {
             #expect(try await pool.submit(.answer(number)) == number)
-            pool.ref.cell.relations?.children?.last?.kill()
+            pool.ref.cell.sideTable?.children?.last?.kill()
             try await waitUntil { system.counts.restarts > number || system.counts.restartLimitsExceeded > 0 }
         }
         _ = try await pool.terminated()

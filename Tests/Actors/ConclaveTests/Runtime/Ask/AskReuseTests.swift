@@ -39,7 +39,7 @@ import Testing
             world.settle()
         }
 
-        var spare: ObjectIdentifier? { asker.cell.relations?.asks.spare.map(ObjectIdentifier.init) }
+        var spare: ObjectIdentifier? { asker.cell.sideTable?.asks.spare.map(ObjectIdentifier.init) }
     }
 
     @Test("an actor reuses its ask, and keyed actors follow each use", .proves("key-3"), arguments: [false, true])

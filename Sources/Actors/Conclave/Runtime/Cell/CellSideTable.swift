@@ -6,7 +6,7 @@ internal import Synchronization
 ///
 /// The fields that each job of a handler uses have no exclusivity checks: see `ActorCell`. They share no struct,
 /// because accesses to two of them would then overlap.
-final class CellRelations {
+final class CellSideTable {
     var starts = CellStarts()
     var ending = CellEnding()
     var watchers = CellWatchers()
@@ -170,7 +170,7 @@ struct CellWatchers {
     var watches = WaitingLine<Watch>()
 }
 
-/// What an incarnation has begun, and what ends with it. See `CellRelations.endActivities`.
+/// What an incarnation has begun, and what ends with it. See `CellSideTable.endActivities`.
 struct CellActivities {
     /// This actor's watches on other actors.
     var monitoring = WaitingLine<ActorWatch>()
