@@ -68,7 +68,7 @@ final class ActorCell: @unchecked Sendable {
     /// `sideTable.children`, so that snapshots and other threads can use it without retaining it.
     let sharedChildren = Atomic<Unmanaged<ChildTable>?>(nil)
     /// The name and the rare options, if any was given.
-    private let particulars: Particulars?
+    private let extendedOptions: ExtendedOptions?
     /// The deadline that the mail taken from the system lane has set.
     @exclusivity(unchecked) var codeDeadline = CodeDeadline()
 
@@ -102,9 +102,9 @@ final class ActorCell: @unchecked Sendable {
         let isUsual = stopsAsUsual && options.startTimeout == nil && options.onFailure == nil
         let origin = thread.pointee.nextOrigin
         if origin != .parent { thread.pointee.nextOrigin = .parent }
-        particulars =
+        extendedOptions =
             name == nil && isUsual && origin == .parent
-            ? nil : Particulars(name: name, options, origin, proxy: proxy, mapping: mapping)
+            ? nil : ExtendedOptions(name: name, options, origin, proxy: proxy, mapping: mapping)
         let incarnation: IncarnationPointer
         (header, incarnation) = ActorMemory(for: runtime).makeActor(thread)
         // A hollow node keeps the mailbox from being idle: the spawner holds the scheduling right during the start.
@@ -172,30 +172,30 @@ final class ActorCell: @unchecked Sendable {
     @usableFromInline var now: UInt64 { owningSystem._withUnsafeGuaranteedRef { $0.timers.now } }
 
     /// Unique among the parent's children. Nil if not given.
-    var name: String? { particulars?.name ?? lane?.delegate?.name }
+    var name: String? { extendedOptions?.name ?? lane?.delegate?.name }
 
     /// Relaxed: a proxy's flag is set before another thread knows its cell.
-    var proxy: Proxy? { hasEnded.load(ordering: .relaxed) ? particulars?.proxy : nil }
+    var proxy: Proxy? { hasEnded.load(ordering: .relaxed) ? extendedOptions?.proxy : nil }
 
     /// Relaxed: as for `proxy`.
-    var mapping: Mapping? { hasEnded.load(ordering: .relaxed) ? particulars?.mapping : nil }
+    var mapping: Mapping? { hasEnded.load(ordering: .relaxed) ? extendedOptions?.mapping : nil }
 
-    var onStop: OnStop { particulars?.onStop ?? .cancelHandler }
+    var onStop: OnStop { extendedOptions?.onStop ?? .cancelHandler }
 
-    var stopsAfterMail: Bool { particulars?.stopsAfterMail ?? false }
+    var stopsAfterMail: Bool { extendedOptions?.stopsAfterMail ?? false }
 
-    var startTimeout: Duration? { particulars?.startTimeout }
+    var startTimeout: Duration? { extendedOptions?.startTimeout }
 
-    var onFailure: (@Sendable (any Error) -> OnFailure)? { particulars?.onFailure }
+    var onFailure: (@Sendable (any Error) -> OnFailure)? { extendedOptions?.onFailure }
 
-    var markedOrigin: ActorOrigin { particulars?.origin ?? .parent }
+    var markedOrigin: ActorOrigin { extendedOptions?.origin ?? .parent }
 
     /// How the parent stops this actor.
     var shutdown: Shutdown {
-        particulars?.shutdown ?? (header.pointee.runtime.isSupervisor ? .infinite : .default)
+        extendedOptions?.shutdown ?? (header.pointee.runtime.isSupervisor ? .infinite : .default)
     }
 
-    var hasChosenShutdown: Bool { particulars?.shutdown != nil }
+    var hasChosenShutdown: Bool { extendedOptions?.shutdown != nil }
 
     func ensureSideTable() -> CellSideTable {
         if let sideTable { return sideTable }

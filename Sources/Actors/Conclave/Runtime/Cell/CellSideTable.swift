@@ -184,7 +184,7 @@ struct CellActivities {
 }
 
 /// Options that most actors leave at their defaults. Constant, because any thread may ask for an actor's path.
-final class Particulars: Sendable {
+final class ExtendedOptions: Sendable {
     let name: String?
     let shutdown: Shutdown?
     let onStop: OnStop
