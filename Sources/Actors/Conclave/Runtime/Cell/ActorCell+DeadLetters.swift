@@ -80,12 +80,12 @@ extension ActorCell {
 
     func discard(_ node: NodePointer, _ sender: IncarnationPointer?, _ reason: DeadLetter.Reason) {
         switch node.pointee.kind {
-        case .hollow, .doorbell: return  // the message behind the doorbell has been taken
+        case .stub, .doorbell: return  // the message behind the doorbell has been taken
         case .signal:
             let signal = node.takeSignal()
             if signal.discard() { publishDeadLetter(sender: sender, reason) }
         case .message:
-            node.pointee.kind = .hollow  // first, so that it is not destroyed again if its destruction traps
+            node.pointee.kind = .stub  // first, so that it is not destroyed again if its destruction traps
             header.pointee.runtime.discardMessage(node.payload)
             publishDeadLetter(sender: sender, reason)
         }

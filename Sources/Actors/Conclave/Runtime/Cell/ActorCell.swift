@@ -107,9 +107,9 @@ final class ActorCell: @unchecked Sendable {
             ? nil : ExtendedOptions(name: name, options, origin, proxy: proxy, mapping: mapping)
         let incarnation: IncarnationPointer
         (header, incarnation) = ActorMemory(for: runtime).makeActor(thread)
-        // A hollow node keeps the mailbox from being idle: the spawner holds the scheduling right during the start.
+        // A stub node keeps the mailbox from being idle: the spawner holds the scheduling right during the start.
         let first = NodePool.allocate(0, thread)
-        first.pointee.kind = .hollow
+        first.pointee.kind = .stub
         tail = Atomic(first.address)
         header.initialize(
             to: CellHeader(

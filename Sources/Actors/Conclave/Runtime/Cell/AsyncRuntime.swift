@@ -42,7 +42,7 @@ extension AsyncBehavior {
                 header.pointee.head = node
                 return .needsAttention
             }
-            if node.pointee.kind != .hollow || incarnation.pointee.owesBatchEnd {
+            if node.pointee.kind != .stub || incarnation.pointee.owesBatchEnd {
                 header.pointee.head = node
                 incarnation.beginHandler { await serve(runnable, probe) }
                 return .needsAttention
@@ -125,10 +125,10 @@ extension AsyncBehavior {
             if header.pointee.systemLane.load(ordering: .relaxed) != 0 { return .finish }
             let node = header.pointee.head.unsafelyUnwrapped
             let next = node.pointee.next.load(ordering: .acquiring)
-            if node.pointee.kind == .hollow, next != 0 {
+            if node.pointee.kind == .stub, next != 0 {
                 NodePool.free(node, thread)
                 header.pointee.head = NodePointer.at(next)
-            } else if node.pointee.kind == .hollow || isBatchOver(received, &nextClockCheck, thread) {
+            } else if node.pointee.kind == .stub || isBatchOver(received, &nextClockCheck, thread) {
                 if !incarnation.pointee.owesBatchEnd { return .finish }
                 incarnation.pointee.owesBatchEnd = false
                 incarnation.pauseIdleTimer()
@@ -169,7 +169,7 @@ extension AsyncBehavior {
         return false
     }
 
-    /// Takes the message of a node and leaves the node hollow. Nil if there is no message to receive.
+    /// Takes the message of a node and leaves the node as a stub. Nil if there is no message to receive.
     @inlinable
     static func takeMessage(
         _ node: NodePointer,
@@ -179,13 +179,13 @@ extension AsyncBehavior {
         _ probe: BatchProbe
     ) -> Message? {
         switch node.pointee.kind {
-        case .hollow: return nil
+        case .stub: return nil
         case .message:
             var messages = 1
             header.pointee.incarnation.recordActivity(&messages)
             let mark = probe.mark(of: node, MessageLayout<Message>.markOffset)
             let message = node.payload.assumingMemoryBound(to: Message.self).move()
-            node.pointee.kind = .hollow
+            node.pointee.kind = .stub
             probe.willReceive(header, mark: mark)
             if node.pointee.hasEnvelope { baggage = node.openEnvelope() }
             return message

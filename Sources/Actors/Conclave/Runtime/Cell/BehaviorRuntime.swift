@@ -129,13 +129,13 @@ extension Behavior {
         var batch = Batch(incarnation, header, thread)
         while true {
             // Relaxed: only a hint; an acquiring exchange takes the mail. If this load misses mail, its sender also
-            // enqueues a hollow node, so the mailbox cannot become idle before the mail is handled.
+            // enqueues a stub node, so the mailbox cannot become idle before the mail is handled.
             if header.pointee.systemLane.load(ordering: .relaxed) != 0 {
                 batch.save(to: header, incarnation)
                 return .needsAttention
             }
             let next = batch.node.pointee.next.load(ordering: .acquiring)
-            if batch.node.pointee.kind == .hollow {
+            if batch.node.pointee.kind == .stub {
                 if next != 0 {
                     batch.advance(to: next, thread)
                 } else if let end = finishMailbox(&batch, header, behavior, context, thread) {
@@ -186,7 +186,7 @@ extension Behavior {
         let mark = probe.mark(of: batch.node, MessageLayout<Message>.markOffset)
         let baggage = probe.baggage(of: batch.node)
         let message = batch.node.payload.assumingMemoryBound(to: Message.self).move()
-        batch.node.pointee.kind = .hollow
+        batch.node.pointee.kind = .stub
         if next != 0 { batch.advance(to: next, thread) }
         // Save the position before user code runs, so that another thread can continue from here after a trap.
         header.pointee.head = batch.node

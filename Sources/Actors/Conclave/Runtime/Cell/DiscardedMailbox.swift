@@ -32,7 +32,7 @@ extension ActorCell {
             } else if node.pointee.kind == .signal {
                 ensureSideTable().sentAhead.append(node.takeSignal().makeNode(thread))
             } else if node.pointee.kind == .doorbell {
-                node.pointee.kind = .hollow
+                node.pointee.kind = .stub
                 discardAndFree(bounded.takeMessagesDuringBackoff())
             }
             // Acquiring: a node was written before it was linked.
@@ -60,7 +60,7 @@ extension ActorCell {
     private func isMessage(_ node: NodePointer) -> Bool {
         switch node.pointee.kind {
         case .message: true
-        case .hollow, .doorbell: false
+        case .stub, .doorbell: false
         case .signal: node.payload.assumingMemoryBound(to: Unmanaged<Signal>.self).pointee.takeUnretainedValue().isCode
         }
     }

@@ -142,7 +142,7 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
     /// Makes the actor idle if no message waits. Returns false if the caller keeps the scheduling right.
     func becomeIdleIfEmpty(_ thread: ThreadPointer) -> Bool {
         let last = pointee.head.unsafelyUnwrapped
-        guard last.pointee.kind == .hollow, pointee.systemLane.load(ordering: .relaxed) == 0, becomeIdle(after: last)
+        guard last.pointee.kind == .stub, pointee.systemLane.load(ordering: .relaxed) == 0, becomeIdle(after: last)
         else { return false }
         NodePool.free(last, thread)
         return true

@@ -140,7 +140,7 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
         // Sequentially consistent: see `returnToMailbox`.
         if pointee.cell.takesOnlySystemMail.load(ordering: .sequentiallyConsistent) { return }
         let wake = NodePool.allocate(0, thread)
-        wake.pointee.kind = .hollow
+        wake.pointee.kind = .stub
         pointee.cell.enqueue(wake, thread)
     }
 

@@ -182,7 +182,7 @@ extension CellPointer {
     func takeWaiting(behind doorbell: NodePointer) -> NodePointer? {
         guard let lane = pointee.cell.lane else { preconditionFailure("a doorbell without a bounded mailbox") }
         let (node, more) = lane.take(unlessMailFor: self)
-        if !more { doorbell.pointee.kind = .hollow }
+        if !more { doorbell.pointee.kind = .stub }
         return node
     }
 }

@@ -21,7 +21,7 @@ enum NodeKind: UInt32 {
     /// A user's message, initialised at the payload offset.
     case message
     /// No payload: its message was taken, or it was only sent to wake the actor.
-    case hollow
+    case stub
     /// No payload: it stands for the contents of the actor's `BoundedLane`.
     case doorbell
     /// A retained `Signal`, which may become a message when it is received.
@@ -33,10 +33,10 @@ enum NodeKind: UInt32 {
 extension UnsafeMutablePointer where Pointee == NodeHeader {
     @inlinable var payload: UnsafeMutableRawPointer { UnsafeMutableRawPointer(self) + NodeHeader.payloadOffset }
     @inlinable var address: UInt { UInt(bitPattern: self) }
-    /// Moves the signal out, and leaves the node hollow.
+    /// Moves the signal out, and leaves the node as a stub.
     @inlinable
     func takeSignal() -> Signal {
-        pointee.kind = .hollow
+        pointee.kind = .stub
         return payload.assumingMemoryBound(to: Unmanaged<Signal>.self).move().takeRetainedValue()
     }
 

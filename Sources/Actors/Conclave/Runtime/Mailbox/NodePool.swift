@@ -134,7 +134,7 @@ enum NodePool {
 
     static func initializeNode(_ memory: UnsafeMutableRawPointer, _ sizeClass: UInt32) -> NodePointer {
         let node = memory.bindMemory(to: NodeHeader.self, capacity: 1)
-        node.initialize(to: NodeHeader(next: Atomic(0), kind: .hollow, sizeClass: sizeClass))
+        node.initialize(to: NodeHeader(next: Atomic(0), kind: .stub, sizeClass: sizeClass))
         return node
     }
 

@@ -52,7 +52,7 @@ final class WaitWatch: TimerEntry, @unchecked Sendable {
         guard timerShard != nil else { return }
         let head = cell.header.pointee.head.unsafelyUnwrapped
         // Relaxed: a hint. A timer without a wait fires once, and has no effect.
-        let hasMail = head.pointee.kind != .hollow || head.pointee.next.load(ordering: .relaxed) != 0
+        let hasMail = head.pointee.kind != .stub || head.pointee.next.load(ordering: .relaxed) != 0
         if !hasMail || !cell.owningSystem._withUnsafeGuaranteedRef({ $0.timers.isReal }) { end() }
     }
 
