@@ -104,17 +104,17 @@ final class ChildTable: @unchecked Sendable {
         child.number = number
         guard isListed else { return }  // it has ended already
         // A group's children start in order, so the position is usually right behind the last moved child.
-        var elder = group?.moved?.takeUnretainedValue()
-        if let found = elder, found.number > number { elder = nil }
-        while let next = (elder == nil ? first : elder?.nextSibling)?.takeUnretainedValue(), next.number < number {
-            elder = next
+        var previous = group?.moved?.takeUnretainedValue()
+        if let found = previous, found.number > number { previous = nil }
+        while let next = (previous == nil ? first : previous?.nextSibling)?.takeUnretainedValue(), next.number < number {
+            previous = next
         }
         let entry = Unmanaged.passUnretained(child)
-        child.previousSibling = elder.map { .passUnretained($0) }
-        child.nextSibling = elder == nil ? first : elder?.nextSibling
-        if let elder { elder.nextSibling = entry } else { first = entry }
-        if let younger = child.nextSibling?.takeUnretainedValue() {
-            younger.previousSibling = entry
+        child.previousSibling = previous.map { .passUnretained($0) }
+        child.nextSibling = previous == nil ? first : previous?.nextSibling
+        if let previous { previous.nextSibling = entry } else { first = entry }
+        if let following = child.nextSibling?.takeUnretainedValue() {
+            following.previousSibling = entry
         } else {
             newest = entry
         }
