@@ -24,7 +24,7 @@ import Testing
         let replies = [(1, [3, 4]), (2, [4]), (3, [1])].map { (id: UInt64, unlinked: [UInt64]) in
             var status = RaftStatus(id: NodeID(id), configuration: .unknown)
             status.unlinked = unlinked.map { NodeID($0) }
-            return ClusterFacts(conclaveVersion: "", clusterID: "", incarnation: 0, status: status, problems: []).info
+            return ClusterInfo(conclaveVersion: "", clusterID: "", incarnation: 0, status: status, problems: []).info
         }
         let errors = replies.map { healthErrors(in: $0, among: replies).prefix { $0 != "," } }
         #expect(errors == ["no link to server 3", "", "no link to server 1"])

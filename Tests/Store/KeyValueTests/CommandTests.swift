@@ -52,15 +52,15 @@ struct LoneClient {
         return reply
     }
 
-    static let facts = ServerFacts(
+    static let facts = ServerInfo(
         conclaveVersion: "0.1.0",
         processID: 42,
         clientPort: 7001,
         uptime: .seconds(90_000),
         clientCount: 2,
         keyCount: 3,
-        memory: ServerFacts.Memory(usedBytes: 1_572_864, maximumBytes: 2 << 30),
-        raft: ServerFacts.Raft(
+        memory: ServerInfo.Memory(usedBytes: 1_572_864, maximumBytes: 2 << 30),
+        raft: ServerInfo.Raft(
             nodeID: 1,
             role: "follower",
             term: 5,

@@ -16,7 +16,7 @@ import Testing
     func stalledDisk(isStalled: Bool) {
         var status = RaftStatus(id: NodeID(1), configuration: Configuration(voters: [NodeID(1)]))
         status.isDiskStalled = isStalled
-        let facts = ClusterFacts(conclaveVersion: "", clusterID: "", incarnation: 1, status: status)
+        let facts = ClusterInfo(conclaveVersion: "", clusterID: "", incarnation: 1, status: status)
         #expect(KeyValueMachine.encode([facts.info])[...].text.contains("the disk does not respond") == isStalled)
     }
 }

@@ -12,7 +12,7 @@ package struct ClientFilter: Hashable, Sendable {
     var minimumAgeSeconds: Int64 = 0
     var skipsCaller = false
 
-    func matches(_ client: ClientFacts, caller: UInt64, at now: Uptime) -> Bool {
+    func matches(_ client: ClientInfo, caller: UInt64, at now: Uptime) -> Bool {
         if skipsCaller, client.id == caller { return false }
         if let ids, !ids.contains(client.id) { return false }
         if let kind, kind != (client.activity.subscriptions.total > 0 ? .pubsub : .normal) { return false }

@@ -1,14 +1,14 @@
 import Synchronization
 
-/// What a connection shares with other connections. Only the connection itself changes the facts.
+/// What a connection shares with other connections. Only the connection itself changes the info.
 final class ConnectedClient: Sendable {
     let id: UInt64
     let address: ClientAddress
-    let facts: Mutex<ClientFacts>
+    let info: Mutex<ClientInfo>
 
-    init(_ facts: ClientFacts, address: ClientAddress) {
-        id = facts.id
+    init(_ info: ClientInfo, address: ClientAddress) {
+        id = info.id
         self.address = address
-        self.facts = Mutex(facts)
+        self.info = Mutex(info)
     }
 }

@@ -12,7 +12,7 @@ package struct ConnectionState: Sendable {
     package let address: String
     package let localAddress: String
     package private(set) var version = RESPVersion.two
-    private(set) var labels = ClientFacts.Labels()
+    private(set) var labels = ClientInfo.Labels()
     /// The caller sets this after each `subscription`.
     var subscriptions = SubscriptionCounts()
     var meter = CommandMeter()
@@ -47,7 +47,7 @@ package struct ConnectionState: Sendable {
         case wait(Command.Wait)
         /// Apply this and send its confirmations before the next request is handled.
         case subscription(SubscriptionChange)
-        /// Send `ServerFacts.reply(sections:)`.
+        /// Send `ServerInfo.reply(sections:)`.
         case info(sections: [String])
         /// Send this reply, then close the connection and ignore further input.
         case close(after: RESPReply)
@@ -100,7 +100,7 @@ package struct ConnectionState: Sendable {
         case .reset:
             transaction = Transaction()
             version = .two
-            labels = ClientFacts.Labels(libraryName: labels.libraryName, libraryVersion: labels.libraryVersion)
+            labels = ClientInfo.Labels(libraryName: labels.libraryName, libraryVersion: labels.libraryVersion)
             subscriptions = SubscriptionCounts()
             isAuthenticated = password == nil
             return .local(.reset)
@@ -129,7 +129,7 @@ package struct ConnectionState: Sendable {
         // Clients see one Redis server that accepts writes, whichever server they are connected to.
         return .map([
             RESPReply.Pair(.bulk(text: "server"), .bulk(text: "redis")),
-            RESPReply.Pair(.bulk(text: "version"), .bulk(text: ServerFacts.redisVersion)),
+            RESPReply.Pair(.bulk(text: "version"), .bulk(text: ServerInfo.redisVersion)),
             RESPReply.Pair(.bulk(text: "proto"), .integer(Int64(version.rawValue))),
             RESPReply.Pair(.bulk(text: "id"), .integer(Int64(id))),
             RESPReply.Pair(.bulk(text: "mode"), .bulk(text: "standalone")),

@@ -176,8 +176,8 @@ extension ClientConnection {
             let downloads = downloads ?? ClientDownloads(on: service.server)
             self.downloads = downloads
             step.execute(on: service.server, downloads) { [myself] in myself.send(.finished(.success([$0]))) }
-        case .members: finish(.success([service.information.clusterFacts.members]))
-        case .info: finish(.success([service.information.clusterFacts.info]))
+        case .members: finish(.success([service.information.clusterInfo.members]))
+        case .info: finish(.success([service.information.clusterInfo.info]))
         case .health: service.information.checkHealth { [myself] in myself.send(.finished(.success([$0]))) }
         case .repairTime:
             // A needless repair would keep older builds from reading the log.

@@ -11,7 +11,7 @@ extension ClientConnection {
         case .killClient(let address):
             guard killClients(ClientFilter(address: address)) > 0 else { return .error("ERR", "No such client") }
         case .unblockClient(let id, let withError):
-            guard let waiter = service.clientFacts([id]).first?.waiter else { return .integer(0) }
+            guard let waiter = service.clientInfo([id]).first?.waiter else { return .integer(0) }
             waiter.send(.end(withError: withError))
             return .integer(1)
         case .setReplyMode(let mode): setReplyMode(mode)
@@ -50,9 +50,9 @@ extension ClientConnection {
 
     // MARK: Clients
 
-    private mutating func findClients(_ filter: ClientFilter, at now: Uptime) -> [ClientFacts] {
-        shareFacts()
-        return service.clientFacts(filter.ids).filter { filter.matches($0, caller: state.id, at: now) }
+    private mutating func findClients(_ filter: ClientFilter, at now: Uptime) -> [ClientInfo] {
+        shareInfo()
+        return service.clientInfo(filter.ids).filter { filter.matches($0, caller: state.id, at: now) }
     }
 
     private mutating func listClients(_ filter: ClientFilter) -> RESPReply {
@@ -74,14 +74,14 @@ extension ClientConnection {
     }
 
     /// Makes this connection's state visible to CLIENT LIST.
-    private mutating func shareFacts() {
+    private mutating func shareInfo() {
         activity.lastCommand = state.meter.runs.last?.id
         activity.version = pushVersion
         activity.queuedCount = state.transaction.queuedCount
         activity.queuedBytes = state.transaction.sizeBytes
         activity.watchedCount = state.transaction.watchedCount
         activity.subscriptions = state.subscriptions
-        client.facts.withLock { [activity, labels = state.labels] in
+        client.info.withLock { [activity, labels = state.labels] in
             $0.activity = activity
             $0.labels = labels
         }
@@ -107,7 +107,7 @@ extension ClientConnection {
             service.logSlow(request, microseconds: microseconds, of: state)
         }
         activity.commandCount += state.meter.count
-        shareFacts()
+        shareInfo()
         state.meter.endGroup()
     }
 }

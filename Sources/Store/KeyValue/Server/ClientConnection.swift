@@ -92,7 +92,7 @@ struct ClientConnection {
     /// What this turn has found so far.
     private var need = Need.wait
     let client: ConnectedClient
-    var activity = ClientFacts.Activity(lastCommandAt: .now)
+    var activity = ClientInfo.Activity(lastCommandAt: .now)
     var replyMode = Command.ReplyMode.on
     /// The protocol version of the last executed command. `state` may already have handled a later HELLO.
     var pushVersion = RESPVersion.two
@@ -103,7 +103,7 @@ struct ClientConnection {
     var downloads: ClientDownloads?
     /// Executes the WAIT in progress.
     var waiter: ActorRef<ReplicaWaiter.Message>? {
-        didSet { client.facts.withLock { [waiter] in $0.waiter = waiter } }
+        didSet { client.info.withLock { [waiter] in $0.waiter = waiter } }
     }
 
     init(_ endpoint: ClientEndpoint, at myself: ClientAddress, service: KeyValueService) throws(SocketError) {
@@ -116,7 +116,7 @@ struct ClientConnection {
             localAddress: endpoint.socket?.localAddress.map { "\($0)" } ?? "?",
             password: service.password
         )
-        let facts = ClientFacts(
+        let info = ClientInfo(
             id: state.id,
             address: state.address,
             localAddress: state.localAddress,
@@ -124,7 +124,7 @@ struct ClientConnection {
             connectedAt: .now,
             activity: activity
         )
-        client = ConnectedClient(facts, address: myself)
+        client = ConnectedClient(info, address: myself)
         service.connectionOpened(client)
     }
 

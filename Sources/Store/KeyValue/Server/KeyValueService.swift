@@ -160,10 +160,10 @@ package final class KeyValueService: Sendable {
     }
 
     /// - Parameter ids: nil for all clients.
-    func clientFacts(_ ids: Set<UInt64>?) -> [ClientFacts] {
+    func clientInfo(_ ids: Set<UInt64>?) -> [ClientInfo] {
         let connected = clients.withLock { $0.connected }
         let found = ids?.compactMap { connected[$0] } ?? Array(connected.values)
-        return found.map { client in client.facts.withLock { $0 } }
+        return found.map { client in client.info.withLock { $0 } }
     }
 
     /// Closes another client's connection. From now on, it is not listed and has no subscriptions.
@@ -220,12 +220,12 @@ extension KeyValueService {
 
     /// The reply to INFO.
     func info(sections: [String]) -> RESPReply {
-        var facts = information.serverFacts(clientCount: clientCount)
-        (facts.statistics, facts.commandStatistics) = statistics.infoLines
-        facts.statistics.append(("expired_keys", "\(information.store.expiredCount)"))
-        facts.statistics.append(("pubsub_channels", "\(hub.read { $0.channels.clients.count })"))
-        facts.statistics.append(("pubsub_patterns", "\(hub.read { $0.patterns.clients.count })"))
-        if ServerFacts.includes("clients", in: sections) { facts.clients = ClientFacts.infoLines(clientFacts(nil)) }
-        return facts.reply(sections: sections)
+        var info = information.serverInfo(clientCount: clientCount)
+        (info.statistics, info.commandStatistics) = statistics.infoLines
+        info.statistics.append(("expired_keys", "\(information.store.expiredCount)"))
+        info.statistics.append(("pubsub_channels", "\(hub.read { $0.channels.clients.count })"))
+        info.statistics.append(("pubsub_patterns", "\(hub.read { $0.patterns.clients.count })"))
+        if ServerInfo.includes("clients", in: sections) { info.clients = ClientInfo.infoLines(clientInfo(nil)) }
+        return info.reply(sections: sections)
     }
 }

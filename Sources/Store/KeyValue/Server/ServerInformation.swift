@@ -47,30 +47,30 @@ package struct ServerInformation: Sendable {
         return (now / 1_000_000, now % 1_000_000)
     }
 
-    var clusterFacts: ClusterFacts {
-        var facts = ClusterFacts(
+    var clusterInfo: ClusterInfo {
+        var info = ClusterInfo(
             conclaveVersion: conclaveVersion,
             clusterID: clusterID,
             incarnation: incarnation,
             status: server.status.current,
             problems: server.knownProblems
         )
-        facts.timeProblems = store.timeProblems
-        return facts
+        info.timeProblems = store.timeProblems
+        return info
     }
 
     /// Calls `reply` with the reply to RAFT.HEALTH, on any thread.
     func checkHealth(_ reply: @escaping @Sendable (RESPReply) -> Void) {
         server.checkHealth { health in
-            var facts = clusterFacts
-            facts.problems = health.problems
-            reply(facts.info)
+            var info = clusterInfo
+            info.problems = health.problems
+            reply(info.info)
         }
     }
 
-    func serverFacts(clientCount: Int) -> ServerFacts {
+    func serverInfo(clientCount: Int) -> ServerInfo {
         let status = server.status.current
-        return ServerFacts(
+        return ServerInfo(
             conclaveVersion: conclaveVersion,
             processID: Int(CurrentProcess.id),
             clientPort: clientPort,
@@ -78,11 +78,11 @@ package struct ServerInformation: Sendable {
             clientCount: clientCount,
             keyCount: store.keyCount,
             expiring: store.expiring,
-            memory: ServerFacts.Memory(
+            memory: ServerInfo.Memory(
                 usedBytes: server.status.stateBytes,
                 maximumBytes: server.memoryLimit?.stateBytes
             ),
-            raft: ServerFacts.Raft(
+            raft: ServerInfo.Raft(
                 nodeID: status.id.rawValue,
                 role: status.standing == .learner ? "learner" : "\(status.role)",
                 term: status.term.rawValue,

@@ -43,9 +43,9 @@ package final class SharedStoreState: Sendable {
 
     func resetExpiredCount() { state.withLock { $0.expiredCount = 0 } }
 
-    var expiring: ServerFacts.Expiring {
+    var expiring: ServerInfo.Expiring {
         let (count, mean) = state.withLock { ($0.expiringCount, $0.meanDeadline) }
-        return ServerFacts.Expiring(count: count, meanMilliseconds: max(0, (mean ?? 0) - clock.now))
+        return ServerInfo.Expiring(count: count, meanMilliseconds: max(0, (mean ?? 0) - clock.now))
     }
 
     var listener: (any StoreListener)? { state.withLock { $0.listener } }

@@ -62,13 +62,13 @@ package final class CommandStatistics: Sendable {
     func reset() { totals.withLock { $0.atReset = $0.current } }
 
     /// The lines of INFO's sections Stats and Commandstats, counted since the last `reset`.
-    var infoLines: (stats: [ServerFacts.Line], commands: [ServerFacts.Line]) {
+    var infoLines: (stats: [ServerInfo.Line], commands: [ServerInfo.Line]) {
         let (current, start) = totals.withLock { $0 }
-        let stats: [ServerFacts.Line] = [
+        let stats: [ServerInfo.Line] = [
             ("total_connections_received", "\(current.connections - start.connections)"),
             ("total_commands_processed", "\(current.commands - start.commands)"),
         ]
-        var commands: [ServerFacts.Line] = []
+        var commands: [ServerInfo.Line] = []
         for id in CommandID.all where current[id].calls > start[id].calls {
             let calls = current[id].calls - start[id].calls
             let time = current[id].microseconds &- start[id].microseconds

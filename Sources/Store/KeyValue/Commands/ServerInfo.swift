@@ -1,5 +1,5 @@
 /// What INFO reports about a server.
-package struct ServerFacts: Sendable {
+package struct ServerInfo: Sendable {
     /// The Redis version whose commands and error texts are supported. Clients use it to detect features.
     package static let redisVersion = "8.4.0"
 

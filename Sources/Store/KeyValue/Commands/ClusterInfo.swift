@@ -5,7 +5,7 @@ package import ConclaveRaft
 import RaftCore
 
 /// What a server knows about its cluster at one moment.
-package struct ClusterFacts: Sendable {
+package struct ClusterInfo: Sendable {
     package var conclaveVersion: String
     /// Errors about the clock or the store's time. They do not keep the server from serving.
     package var timeProblems: [String] = []

@@ -1,7 +1,7 @@
 import Conclave
 
 /// What CLIENT LIST reports about a connection.
-struct ClientFacts: Sendable {
+struct ClientInfo: Sendable {
     let id: UInt64
     let address: String
     let localAddress: String
@@ -62,7 +62,7 @@ struct ClientFacts: Sendable {
     }
 
     /// Lines for INFO's section Clients.
-    static func infoLines(_ clients: [ClientFacts]) -> [ServerFacts.Line] {
+    static func infoLines(_ clients: [ClientInfo]) -> [ServerInfo.Line] {
         let blocked = clients.count { $0.waiter != nil }
         let subscribed = clients.count { $0.activity.subscriptions.total > 0 }
         let watching = clients.count { $0.activity.watchedCount > 0 }
