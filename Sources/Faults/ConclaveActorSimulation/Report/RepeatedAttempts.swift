@@ -1,5 +1,5 @@
 /// Identifies an attempt of a job in a story.
-package struct ToldAttempt: Hashable, Sendable {
+package struct TracedAttempt: Hashable, Sendable {
     package enum Step {
         case begin(input: String)
         case checkpoint
@@ -25,7 +25,7 @@ package struct ToldAttempt: Hashable, Sendable {
 /// It keeps two lines for each attempt of the run.
 struct RepeatedAttempts: Sendable {
     private struct Attempt {
-        let told: ToldAttempt
+        let traced: TracedAttempt
         let input: String
         var lines: [Story.Line]
         var hasValue = false
@@ -33,16 +33,16 @@ struct RepeatedAttempts: Sendable {
 
     private var attempts: [Attempt] = []
     /// Places in `attempts`.
-    private var running: [ToldAttempt: Int] = [:]
+    private var running: [TracedAttempt: Int] = [:]
 
-    mutating func record(_ step: ToldAttempt.Step, of told: ToldAttempt, _ line: Story.Line) {
+    mutating func record(_ step: TracedAttempt.Step, of traced: TracedAttempt, _ line: Story.Line) {
         switch step {
         case .begin(let input):
-            running[told] = attempts.count
-            attempts.append(Attempt(told: told, input: input, lines: [line]))
+            running[traced] = attempts.count
+            attempts.append(Attempt(traced: traced, input: input, lines: [line]))
         case .checkpoint: break
         case .end(let hasValue):
-            guard let place = running.removeValue(forKey: told) else { return }
+            guard let place = running.removeValue(forKey: traced) else { return }
             attempts[place].lines.append(line)
             attempts[place].hasValue = hasValue
         }
@@ -68,8 +68,8 @@ struct RepeatedAttempts: Sendable {
         // The latest attempt with a value, or else the first attempt.
         var earlier: [[String?]: Int] = [:]
         var pairs: [Int: (weight: Int, second: Int, first: Int)] = [:]
-        for (place, attempt) in attempts.enumerated() where starter == nil || attempt.told.starter == starter {
-            let similar = [attempt.told.starter, attempt.told.kind]
+        for (place, attempt) in attempts.enumerated() where starter == nil || attempt.traced.starter == starter {
+            let similar = [attempt.traced.starter, attempt.traced.kind]
             let equal = similar + [attempt.input]
             if let first = earlier[equal] ?? earlier[similar] {
                 let weight = (earlier[equal] == nil ? 0 : 2) + (attempts[first].hasValue ? 1 : 0)

@@ -24,7 +24,7 @@ extension SimulatedWorld {
     }
 
     /// Adds a turn that `recordTurn` has asked for, even if its handler has failed the run.
-    package func tell(_ turn: ToldTurn) {
+    package func tell(_ turn: TracedTurn) {
         locked { $0.explored?.story?.add(turn, on: $0.runningMachine, at: $0.storyTime) }
     }
 
@@ -45,7 +45,7 @@ extension SimulatedWorld {
     /// Adds a line about the attempt whose code runs. `text` may run the user's code.
     ///
     /// Also tells steps before the story's first one, because a later attempt may repeat their effect.
-    package func tellAttempt(_ attempt: ToldAttempt, _ step: @autoclosure () -> ToldAttempt.Step, _ text: () -> String)
+    package func tellAttempt(_ attempt: TracedAttempt, _ step: @autoclosure () -> TracedAttempt.Step, _ text: () -> String)
     {
         guard locked({ $0.explored?.story != nil && $0.failure == nil }), let worker = source() else { return }
         let step = step()

@@ -3,7 +3,7 @@
 import ConclaveText
 
 /// One run of a durable actor's handler, as text.
-package struct ToldTurn {
+package struct TracedTurn {
     let actor: String
     let keys: [String]
     let input: String
@@ -70,7 +70,7 @@ extension Story {
     private static let commitTime = Duration.milliseconds(100)
     private static let nameLimitBytes = 60
 
-    mutating func add(_ turn: ToldTurn, on machine: String, at time: Duration) {
+    mutating func add(_ turn: TracedTurn, on machine: String, at time: Duration) {
         let (number, isRepeated) = work.begin(turn.input, on: machine)
         let text = "gets \(turn.message)" + (isRepeated ? " again" : "") + (turn.result.isEmpty ? "" : ": ")
         let name = turn.actor.printable(limitBytes: Self.nameLimitBytes)
@@ -83,7 +83,7 @@ extension Story {
     }
 
     /// - Parameter isShown: if it is false, the line appears only if a later attempt repeats this one.
-    mutating func add(_ line: Line, of attempt: ToldAttempt, _ step: ToldAttempt.Step, by worker: Int, isShown: Bool) {
+    mutating func add(_ line: Line, of attempt: TracedAttempt, _ step: TracedAttempt.Step, by worker: Int, isShown: Bool) {
         let (name, starter) = work.job(attempt.kind, key: attempt.key, starter: attempt.starter)
         var line = line
         line.kind = .work(of: name.printable(limitBytes: Self.nameLimitBytes))

@@ -29,7 +29,7 @@ struct StoryObserver: DurableObserver {
     }
 
     func checkpointIsSaved(_ value: Any, by attempt: JobAttempt, kind: String) {
-        world.tellAttempt(ToldAttempt(kind: kind, key: attempt.key, number: attempt.number, starter: nil), .checkpoint)
+        world.tellAttempt(TracedAttempt(kind: kind, key: attempt.key, number: attempt.number, starter: nil), .checkpoint)
         {
             "saves checkpoint " + messageText(value)
         }
@@ -39,7 +39,7 @@ struct StoryObserver: DurableObserver {
         Void
     {
         let name = "attempt \(attempt.number)"
-        let told = ToldAttempt(kind: kind, key: attempt.key, number: attempt.number, starter: starter)
+        let told = TracedAttempt(kind: kind, key: attempt.key, number: attempt.number, starter: starter)
         world.tellAttempt(told, .begin(input: messageText(input))) { "begins \(name): " + messageText(input) }
         let beginsCancelled = Task.isCancelled
         return { result in
@@ -67,7 +67,7 @@ struct StoryObserver: DurableObserver {
         var keys = [turn.key]
         for case .send(_, let key) in turn.effects { keys.append(key) }
         let origin = turn.origin == .timer ? " from its timer" : turn.origin == .job ? " from its job" : ""
-        let told = ToldTurn(
+        let told = TracedTurn(
             actor: "\(turn.kind)/\(turn.key)",
             keys: keys,
             input: turn.input,
