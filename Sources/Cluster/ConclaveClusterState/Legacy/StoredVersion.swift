@@ -55,7 +55,7 @@ package enum StoredVersion: UInt8, Sendable {
 
     /// The log refuses the turn of a call that has overtaken a send. See `Commit.afterSends`.
     @inlinable package var ordersCallsAfterSends: Bool { includes(.v3) }
-    /// Jobs have a `JobHistory` and a `JobPace`, and starters share the slots.
+    /// Jobs have a `JobHistory` and a `JobRateLimiter`, and starters share the slots.
     package var recordsJobEndings: Bool { includes(.v3) }
     /// In a full cluster, a turn may add as many bytes as it frees by cancelling jobs and timers.
     var creditsCancellations: Bool { includes(.v3) }

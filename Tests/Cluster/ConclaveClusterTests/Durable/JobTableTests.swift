@@ -92,7 +92,7 @@ struct JobMachine {
                     slots: slots,
                     reports: reports,
                     version: machine.durable.map.version,
-                    pace: slots == 2 && server == NodeID(3) ? JobPace(interval: 900_000, slack: 1000) : nil,
+                    pace: slots == 2 && server == NodeID(3) ? JobRateLimiter(interval: 900_000, slack: 1000) : nil,
                     hungAttempts: Dictionary(reports.map { ($0.key, $0.ending == .hung ? 1 : 0) }) { $1 }
                 )
             )

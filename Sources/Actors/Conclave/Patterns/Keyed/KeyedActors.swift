@@ -144,7 +144,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         // Senders read the role during a restart.
         if context.header.pointee.keyedRole == .none { context.header.pointee.keyedRole = .parent }
         context.superviseDynamically()
-        context.call { $0.children.pace = StopPace(width: Self.stopsAtOnce.shutdown) }
+        context.call { $0.children.pace = StopLimiter(width: Self.stopsAtOnce.shutdown) }
         // An offered message waits in line for its key's mailbox, so each key takes at most one more mailbox of them.
         guard case .bounded(let capacity, let overflow) = options.mailbox, capacity < .max,
             overflow == .rejectNewest || overflow == .dropNewest

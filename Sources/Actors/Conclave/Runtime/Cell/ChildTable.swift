@@ -11,7 +11,7 @@ final class ChildTable: @unchecked Sendable {
     /// The parent's shutdown timeout limits only its own code.
     var areAwaitedWithoutTimeout = false
     /// Limits how many of those children stop at a time.
-    var pace: StopPace?
+    var pace: StopLimiter?
     /// The child that was told to stop last.
     var stoppingChild: ActorCell?
 

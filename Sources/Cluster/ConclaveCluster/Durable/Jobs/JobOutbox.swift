@@ -8,7 +8,7 @@ struct JobOutbox {
     private let kind: ClusterName
     private let process: ServerProcess
     private let times: LeaseTimes
-    private let pace: JobPace?
+    private let pace: JobRateLimiter?
     /// By the claim's token.
     private var reports: [UInt64: JobReport] = [:]
     /// See `JobBatch.hungAttempts`.
@@ -31,7 +31,7 @@ struct JobOutbox {
     /// Whether a value waits for space.
     private(set) var holdsValue = false
 
-    init(_ kind: ClusterName, _ process: ServerProcess, _ times: LeaseTimes, pace: JobPace? = nil) {
+    init(_ kind: ClusterName, _ process: ServerProcess, _ times: LeaseTimes, pace: JobRateLimiter? = nil) {
         self.pace = pace
         self.kind = kind
         self.process = process

@@ -20,8 +20,8 @@ public struct JobRate: Hashable, Sendable {
 
     var isValid: Bool { (1...1_000_000).contains(starts) && (.milliseconds(100) ... .seconds(86_400)).contains(period) }
 
-    var pace: JobPace {
+    var pace: JobRateLimiter {
         let slack = min(period / 20, .milliseconds(200))
-        return JobPace(interval: ((period + slack) / starts).microseconds, slack: slack.microseconds)
+        return JobRateLimiter(interval: ((period + slack) / starts).microseconds, slack: slack.microseconds)
     }
 }

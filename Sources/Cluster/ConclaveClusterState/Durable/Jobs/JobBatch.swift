@@ -106,7 +106,7 @@ package struct JobBatch: Equatable, Sendable {
     package var reports: [JobReport]
     /// `pace` and `hungAttempts` need `recordsJobEndings`.
     package var version: StoredVersion
-    package var pace: JobPace?
+    package var pace: JobRateLimiter?
     /// How many attempts of a job hang in this process, for the jobs where that has changed.
     package var hungAttempts: [ClusterName: Int]
     /// Whether its values fit into the memory that is reserved for them. Not stored.
@@ -119,7 +119,7 @@ package struct JobBatch: Equatable, Sendable {
         slots: Int?,
         reports: [JobReport],
         version: StoredVersion = .v2,
-        pace: JobPace? = nil,
+        pace: JobRateLimiter? = nil,
         hungAttempts: [ClusterName: Int] = [:]
     ) {
         self.kind = kind
@@ -154,7 +154,7 @@ extension FieldWriter {
 
     mutating func put(slots: Int?) { put(count: slots.map { $0 + 1 } ?? 0) }
 
-    mutating func put(_ pace: JobPace?) {
+    mutating func put(_ pace: JobRateLimiter?) {
         put(short: pace?.interval ?? 0)
         if let pace { put(short: pace.slack) }
     }
@@ -238,11 +238,11 @@ extension FieldReader {
         try StoredJob(jobID(), bytes: blob(), trace: blob(), cancellation: blob())
     }
 
-    mutating func pace() throws(UnreadableClusterData) -> JobPace? {
+    mutating func pace() throws(UnreadableClusterData) -> JobRateLimiter? {
         let interval: Microseconds = try short()
         guard interval > 0 else { return nil }
-        let pace = JobPace(interval: interval, slack: try short())
-        try require(max(pace.interval, pace.slack) < JobPace.limit)
+        let pace = JobRateLimiter(interval: interval, slack: try short())
+        try require(max(pace.interval, pace.slack) < JobRateLimiter.limit)
         return pace
     }
 

@@ -40,7 +40,7 @@ extension JobTable {
     ///
     /// A stall ends a membership too. The wait lets that process rejoin and keep its attempts.
     mutating func review(at now: Microseconds, _ ownership: Ownership) {
-        pacedAt = pacedAt.filter { now.since($0.value) < JobPace.limit }
+        pacedAt = pacedAt.filter { now.since($0.value) < JobRateLimiter.limit }
         for process in absentHolders(ownership) {
             let since = absentSince[process] ?? now
             absentSince[process] = since

@@ -28,7 +28,8 @@ package struct JobTable: Sendable {
     package var deletions: [Deletion] = []
     /// Since when each process with claims has had no membership.
     var absentSince: [ServerProcess: Microseconds] = [:]
-    /// For each kind with a `JobPace`, the scheduled time of its last claim. It outlasts the kind's runners and jobs.
+    /// For each kind with a `JobRateLimiter`, the scheduled time of its last claim. It outlasts the kind's runners and
+    /// jobs.
     var pacedAt: [ClusterName: Microseconds] = [:]
     /// That of the `DurableTable`.
     private(set) var version = StoredVersion.v0

@@ -9,9 +9,9 @@ package struct JobsOfKind: Sendable {
         package var sequence: UInt64
         /// How many attempts it takes. Nil while it takes no claim at all, as during a stop.
         package var slots: Int?
-        var pace: JobPace?
+        var pace: JobRateLimiter?
 
-        package init(sequence: UInt64, slots: Int? = nil, pace: JobPace? = nil) {
+        package init(sequence: UInt64, slots: Int? = nil, pace: JobRateLimiter? = nil) {
             self.sequence = sequence
             self.slots = slots
             self.pace = pace
@@ -81,7 +81,7 @@ package struct JobsOfKind: Sendable {
     }
 
     /// The slowest pace that one of these runners asks for.
-    func pace(among active: [ServerProcess]) -> JobPace? {
+    func pace(among active: [ServerProcess]) -> JobRateLimiter? {
         guard runners.values.contains(where: { $0.pace != nil }) else { return nil }
         return active.compactMap { runners[$0]?.pace }.max { ($0.interval, $1.slack) < ($1.interval, $0.slack) }
     }

@@ -3,7 +3,7 @@
 /// Each claim has a scheduled time, at least `interval` after the previous one. It is granted from then on, and counts
 /// as at most `slack` late. So N + 1 claims span at least N intervals less the slack.
 @usableFromInline
-package struct JobPace: Equatable, Sendable {
+package struct JobRateLimiter: Equatable, Sendable {
     /// Above each interval and slack.
     static let limit: Microseconds = 90_000_000_000
 

@@ -3,7 +3,7 @@ internal import Synchronization
 /// Stops many independent children, but only a few at a time.
 ///
 /// A child's shutdown timeout begins with its order. So no child uses up its time while it waits for a thread.
-struct StopPace {
+struct StopLimiter {
     /// The most children that have been told to stop and have not ended.
     private let width: Int
     /// Oldest first. Nil until the parent begins to end.
@@ -12,7 +12,7 @@ struct StopPace {
 
     init(width: Int) { self.width = width }
 
-    mutating func reset() { self = StopPace(width: width) }
+    mutating func reset() { self = StopLimiter(width: width) }
 
     /// Returns the children whose turn has come, youngest first. Call it again whenever a child is gone.
     mutating func next(of children: ChildTable) -> [ActorCell] {
