@@ -52,7 +52,7 @@ struct ConnectionDriver: @unchecked Sendable {
     private var turn = Turn()
     /// A turn has begun, or is in the mailbox.
     private var isTurnDue = false
-    private var owesDrained = false
+    private var needsDrained = false
     private var hasSentAfterClose = false
     /// The last `bytesReceived` has left an ask or background work open, so later output may be an answer.
     private var answersLater = false
@@ -125,7 +125,7 @@ extension ConnectionDriver {
         if let io { _ = io.outgoing.append(bytes) } else { earlyOutput += bytes }
         let followsInput = turn.isReceiving || answersLater
         input.countAnswer(sizeBytes: bytes.count, mayBeRequest: !(isAccepted && followsInput))
-        owesDrained = true
+        needsDrained = true
         return nil
     }
 
@@ -212,7 +212,7 @@ extension ConnectionDriver {
         }
         guard !turn.hasDrained, isDrainedDue else { return nil }
         turn.hasDrained = true
-        owesDrained = false
+        needsDrained = false
         if life.owner == .answering { lastAnswer = owner.now }
         return .outputDrained
     }
@@ -221,12 +221,12 @@ extension ConnectionDriver {
         life.input == .ended && input.isEmpty && !input.isHeld && (!isPaused || life.failure != nil)
     }
 
-    private var isDrainedDue: Bool { owesDrained && bufferedBytes == 0 }
+    private var isDrainedDue: Bool { needsDrained && bufferedBytes == 0 }
 
     private mutating func endOfAnswers(_ actor: ActorProgress) -> Step? {
         guard life.owner == .answering else { return nil }
         if life.failure != nil, !awaitsResultsAfterLoss { return lastStep }
-        guard !owesDrained, owner.now >= answerDeadline(actor) else { return nil }
+        guard !needsDrained, owner.now >= answerDeadline(actor) else { return nil }
         hasDroppedResults = actor.awaitsResult
         return lastStep
     }
@@ -246,7 +246,7 @@ extension ConnectionDriver {
         } else if owner.now >= nextPoll ?? 0 {
             nextPoll = owner.now + Limit.pollInterval
         }
-        let needsResult = life.owner == .answering && !owesDrained
+        let needsResult = life.owner == .answering && !needsDrained
         let answers = needsResult ? answerDeadline(actor) : .max
         let next = min(min(answers, nextPoll ?? .max), min(buffersExpire ?? .max, dialer?.stepDeadline ?? .max))
         owner.wake(at: next < .max ? next : nil)
@@ -318,7 +318,7 @@ extension ConnectionDriver {
     private mutating func fail(_ error: SocketError) {
         life.handle(.failed(error))
         lostBytes += bufferedBytes
-        owesDrained = false
+        needsDrained = false
         earlyOutput = []
         io?.discardOutput()
     }

@@ -167,7 +167,7 @@ struct CellEnding {
     /// The failure that ends this incarnation was reported while `stopping` was suspended.
     var hasReportedFailure = false
     /// The actor has just reached the end of its mail, and must call `batchEnded` before it stops.
-    var owesLastBatchEnd = false
+    var needsLastBatchEnd = false
     /// This incarnation has reached a signal that `ActorCell.endsOfMail` counts.
     var hasReachedEndOfMail = false
     /// Some of `CellSideTable.unreadMail` may cancel the running handler. Stale while that is empty.

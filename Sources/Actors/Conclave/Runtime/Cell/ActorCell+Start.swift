@@ -97,7 +97,7 @@ extension ActorCell {
         isPlain.store(false, ordering: .relaxed)
         lane?.aheadCount.store(0, ordering: .relaxed)
         if let backoff = sideTable?.starts.backoff { backoff.recordStart(at: system.timers.now) }
-        incarnation.pointee.owesBatchEnd = false
+        incarnation.pointee.needsBatchEnd = false
         let limit = limitStart()
         var failure: (any Error)?
         thread.enterCode()

@@ -42,7 +42,7 @@ extension AsyncBehavior {
                 header.pointee.head = node
                 return .needsAttention
             }
-            if node.pointee.kind != .stub || incarnation.pointee.owesBatchEnd {
+            if node.pointee.kind != .stub || incarnation.pointee.needsBatchEnd {
                 header.pointee.head = node
                 incarnation.beginHandler { await serve(runnable, probe) }
                 return .needsAttention
@@ -129,13 +129,13 @@ extension AsyncBehavior {
                 NodePool.free(node, thread)
                 header.pointee.head = NodePointer.at(next)
             } else if node.pointee.kind == .stub || isBatchOver(received, &nextClockCheck, thread) {
-                if !incarnation.pointee.owesBatchEnd { return .finish }
-                incarnation.pointee.owesBatchEnd = false
+                if !incarnation.pointee.needsBatchEnd { return .finish }
+                incarnation.pointee.needsBatchEnd = false
                 incarnation.pauseIdleTimer()
                 thread.enterCode()
                 return .endBatch
             } else {
-                incarnation.pointee.owesBatchEnd = true
+                incarnation.pointee.needsBatchEnd = true
                 if let message = takeMessage(node, header, thread, &baggage, probe) {
                     incarnation.pauseIdleTimer()
                     thread.enterCode()

@@ -69,7 +69,7 @@ struct Batch {
     @inlinable @inline(__always)
     init(_ incarnation: IncarnationPointer, _ header: CellPointer, _ thread: ThreadPointer) {
         node = header.pointee.head.unsafelyUnwrapped
-        isFlushed = !incarnation.pointee.owesBatchEnd
+        isFlushed = !incarnation.pointee.needsBatchEnd
         nextClockCheck = thread.pointee.batch.messagesToFirstCheck
         if header.pointee.isSlow { (nextClockCheck, start) = header.timeFromFirstMessage(thread) }
     }
@@ -90,7 +90,7 @@ struct Batch {
     @inlinable @inline(__always)
     mutating func pause(_ incarnation: IncarnationPointer) {
         incarnation.recordActivity(&messages)
-        incarnation.pointee.owesBatchEnd = !isFlushed
+        incarnation.pointee.needsBatchEnd = !isFlushed
     }
 
     /// Counts a message. Returns true if the actor should yield.

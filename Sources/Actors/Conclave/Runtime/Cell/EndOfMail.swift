@@ -23,7 +23,7 @@ extension ActorCell {
         let signal = MessageSignal(baggage: nil) { [self] _ in
             if isParentEnding { delegate?.hasFinishedMail = true }
             if isLast { ensureSideTable().ending.hasReachedEndOfMail = true }
-            ensureSideTable().ending.owesLastBatchEnd = true
+            ensureSideTable().ending.needsLastBatchEnd = true
             requestEnd(.shutdown)
             return false
         }
@@ -67,6 +67,6 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
     @usableFromInline
     func takeLastBatchEnd() -> Bool {
         guard let sideTable = pointee.cell.sideTable else { return false }
-        return exchange(&sideTable.ending.owesLastBatchEnd, with: false)
+        return exchange(&sideTable.ending.needsLastBatchEnd, with: false)
     }
 }

@@ -22,7 +22,7 @@ struct Incarnation: ~Copyable {
     /// The handler asked to stop, failed, dropped a reply token or was abandoned. Checked after each message.
     @usableFromInline var needsAttention = false
     /// A batch was interrupted after it had received messages. The next one must call `batchEnded` for them.
-    @usableFromInline var owesBatchEnd = false
+    @usableFromInline var needsBatchEnd = false
     /// There is an idle timer, which must be notified when messages were received.
     @usableFromInline var recordsActivity = false
     /// An asynchronous handler or hook has not returned. Messages wait for it.

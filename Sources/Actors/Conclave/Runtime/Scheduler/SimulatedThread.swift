@@ -49,7 +49,7 @@ extension RunnableCell {
     /// holds the right to run the actor, and no other thread sends to it.
     package var hasYieldedWithoutMail: Bool {
         guard header.pointee.isReceiving, !header.pointee.runtime.runsHandlersInTasks, let last = header.pointee.head,
-            !incarnation.pointee.needsAttention, !incarnation.pointee.owesBatchEnd, last.pointee.kind == .stub
+            !incarnation.pointee.needsAttention, !incarnation.pointee.needsBatchEnd, last.pointee.kind == .stub
         else { return false }
         // Relaxed: no other thread writes them.
         return last.pointee.next.load(ordering: .relaxed) == 0

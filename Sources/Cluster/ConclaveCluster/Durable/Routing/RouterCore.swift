@@ -29,7 +29,7 @@ struct RouterCore {
         var calls: [RoutedCall] = []
         /// The server stops.
         var isClosed = false
-        var owesSettled = false
+        var needsSettled = false
     }
 
     /// Only `Effect.end`.
@@ -148,7 +148,7 @@ struct RouterCore {
     mutating func recordShutdown(of server: ServerProcess) {
         guard let index = link(to: server) else { return }
         links[index].isClosed = true
-        links[index].owesSettled = true
+        links[index].needsSettled = true
     }
 
     /// Takes the replica's placement. Call this at each tick too, and when a connection opens.
@@ -197,10 +197,10 @@ struct RouterCore {
         for index in links.indices {
             let server = links[index].server
             if !links[index].calls.isEmpty { effects.append(server == own ? takeCalls(index) : .requestFlush) }
-            guard links[index].owesSettled,
+            guard links[index].needsSettled,
                 !routes.values.contains(where: { $0.hasCallsInFlight && $0.isAimed(at: server) })
             else { continue }
-            links[index].owesSettled = false
+            links[index].needsSettled = false
             effects.append(.settle(server))
         }
         while let server = unlinked.popLast() { effects.append(.connect(server)) }
