@@ -8,7 +8,7 @@ protocol FinalExpectation: Sendable {
     /// - Parameters:
     ///   - time: later than all other operations on the key.
     ///   - section: loads the key's history.
-    func objection(to reply: RESPReply, at time: UInt64, section: () throws -> String) throws -> JudgedKey?
+    func mismatch(to reply: RESPReply, at time: UInt64, section: () throws -> String) throws -> JudgedKey?
 }
 
 struct ExpectedValue<Model: StoredModel>: FinalExpectation {
@@ -17,7 +17,7 @@ struct ExpectedValue<Model: StoredModel>: FinalExpectation {
     /// What a read returns after all operations are applied in the order that the checker found.
     let answer: String
 
-    func objection(to reply: RESPReply, at time: UInt64, section: () throws -> String) throws -> JudgedKey? {
+    func mismatch(to reply: RESPReply, at time: UInt64, section: () throws -> String) throws -> JudgedKey? {
         guard let final = Model.answer(to: Model.read, from: reply) else {
             throw Finding(.serverFailed, "the final read of \(key) returned \(reply)")
         }

@@ -41,13 +41,13 @@ final class HistoryArchive: Sendable {
     /// Judges a key's final value. If the history does not explain it, both are added as a new section.
     /// - Returns: whether the history explains the value.
     func checkFinalValue(_ reply: RESPReply, of entry: Entry, at time: UInt64) throws -> Bool {
-        let objection = try entry.expectation.objection(to: reply, at: time) {
+        let mismatch = try entry.expectation.mismatch(to: reply, at: time) {
             let bytes = try attempt("read \(path)", descriptor.read(entry.bytes))
             guard bytes.count == entry.bytes.count else { throw CommandFailure(cannot: "read \(path)", .ioError) }
             return String(decoding: bytes, as: UTF8.self)
         }
-        if let objection { store(objection) }
-        return objection == nil
+        if let mismatch { store(mismatch) }
+        return mismatch == nil
     }
 
     private func store(_ key: JudgedKey) {

@@ -16,7 +16,7 @@ struct ClientDialogue: ~Copyable {
     }
 
     /// Why a command must not be sent: its replies could not be told from those of later commands. Otherwise nil.
-    func objection(to words: [[UInt8]], isInScript: Bool = false) -> String? {
+    func rejectionReason(to words: [[UInt8]], isInScript: Bool = false) -> String? {
         switch CommandName(words[0][...]) {
         case .subscribe, .psubscribe:
             guard isInScript || isInTransaction else { return nil }
@@ -59,8 +59,8 @@ struct ClientDialogue: ~Copyable {
         while let line = try nextLine() {
             let words = try? CommandWords.split(line.bytes)
             if words?.isEmpty == true { continue }
-            let objection = words.flatMap { self.objection(to: $0, isInScript: true) }
-            if let words, objection == nil {
+            let rejectionReason = words.flatMap { self.rejectionReason(to: $0, isInScript: true) }
+            if let words, rejectionReason == nil {
                 let outcome = try run(words)
                 // Stop here: without output, the replies to further commands would be lost.
                 guard outcome.isShown else { return .ioError }
@@ -72,7 +72,7 @@ struct ClientDialogue: ~Copyable {
                 continue
             }
             record(.errorReply)
-            let fault = "line \(line.number): \(objection ?? "a quote does not close: \(line.text.excerpt)")"
+            let fault = "line \(line.number): \(rejectionReason ?? "a quote does not close: \(line.text.excerpt)")"
             guard !isInTransaction, !Self.beginsTransaction(line) else {
                 let outcome = "Its transaction is not applied, and no later line was sent"
                 throw CommandFailure(code: code, message: "\(fault)\n\(outcome)")

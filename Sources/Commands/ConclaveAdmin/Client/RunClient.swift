@@ -16,7 +16,7 @@ package func runClient(_ options: ClientOptions) async throws -> ExitCode {
         return try dialogue.runScript { () throws(CommandFailure) in try input.next() }
     }
     let words = options.command.map(\.exactBytes)
-    if let objection = dialogue.objection(to: words) { throw CommandFailure(code: .errorReply, message: objection) }
+    if let rejectionReason = dialogue.rejectionReason(to: words) { throw CommandFailure(code: .errorReply, message: rejectionReason) }
     return try dialogue.run(words).code
 }
 
@@ -47,8 +47,8 @@ private func runPrompt(_ options: ClientOptions, _ printer: ReplyPrinter) throws
             var open: ClientDialogue
             if let kept = connection.take() { open = kept } else { open = try .init(options, show: printer.show) }
             if open.isInTransaction { needsConnection = CommandName(first[...]) != .exec }
-            if let objection = open.objection(to: words) {
-                StandardStreams.writeOutput(objection + "\n")
+            if let rejectionReason = open.rejectionReason(to: words) {
+                StandardStreams.writeOutput(rejectionReason + "\n")
             } else {
                 _ = try open.run(words)
             }

@@ -204,8 +204,8 @@ private final class PartialBackup: Sendable {
         let (readOnlyDisk, partialName) = try PosixDisk.containing(file.path, opensReadOnly: true)
         let reader = try SnapshotReader(copy: partialName, on: disk)
         try reader.verify()
-        if !isForced, let objection = reader.objection(toReplacing: name, on: readOnlyDisk) {
-            throw Unusable("\(path) \(objection). It is kept. Pass another name, or isForced to replace it")
+        if !isForced, let rejectionReason = reader.rejectionReason(toReplacing: name, on: readOnlyDisk) {
+            throw Unusable("\(path) \(rejectionReason). It is kept. Pass another name, or isForced to replace it")
         }
         try disk.rename(partialName, to: name)
         try disk.syncDirectory()

@@ -4,7 +4,7 @@ extension SnapshotReader {
     /// Why this backup must not replace a file, as words that follow the file's name. Nil if it may.
     ///
     /// A cluster that begins again after a lost disk has the old name, but none of the old data directories.
-    package func objection(toReplacing name: String, on disk: any Disk) -> String? {
+    package func rejectionReason(toReplacing name: String, on disk: any Disk) -> String? {
         do {
             guard try disk.list().contains(name) else { return nil }
             let old = try SnapshotReader(copy: name, on: disk)
