@@ -126,7 +126,7 @@ struct ClientTests {
         lines.append(Array(script.replacing(";", with: "\n").utf8)[...])
         lines.finish()
         var last: RESPReply?
-        var dialogue = try ClientDialogue(options) {
+        var dialogue = try CommandSession(options) {
             last = $0
             return true
         }
@@ -169,7 +169,7 @@ struct ClientTests {
     func subscription(resp3: Bool) async throws {
         try await withServer(resp3: resp3) { options in
             var shown: [String] = []
-            var dialogue = try ClientDialogue(options) { reply in
+            var dialogue = try CommandSession(options) { reply in
                 shown.append(String(decoding: reply.rawBytes, as: UTF8.self))
                 if shown.count == 2 { _ = try? run(script: "PUBLISH b hello", options) }
                 return shown.count < 3

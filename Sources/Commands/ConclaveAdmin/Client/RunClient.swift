@@ -10,22 +10,22 @@ import ConclaveText
 package func runClient(_ options: ClientOptions) async throws -> ExitCode {
     let printer = ReplyPrinter(isRaw: !FileDescriptor.standardOutput.isTerminal)
     if options.command.isEmpty, FileDescriptor.standardInput.isTerminal { return try runPrompt(options, printer) }
-    var dialogue = try ClientDialogue(options, show: printer.show)
+    var session = try CommandSession(options, show: printer.show)
     if options.command.isEmpty {
         var input = StandardInputLines()
-        return try dialogue.runScript { () throws(CommandFailure) in try input.next() }
+        return try session.runScript { () throws(CommandFailure) in try input.next() }
     }
     let words = options.command.map(\.exactBytes)
-    if let rejectionReason = dialogue.rejectionReason(to: words) { throw CommandFailure(code: .errorReply, message: rejectionReason) }
-    return try dialogue.run(words).code
+    if let rejectionReason = session.rejectionReason(to: words) { throw CommandFailure(code: .errorReply, message: rejectionReason) }
+    return try session.run(words).code
 }
 
 /// Shows a prompt. A lost connection is opened again for the next command, except inside a transaction.
 private func runPrompt(_ options: ClientOptions, _ printer: ReplyPrinter) throws(CommandFailure) -> ExitCode {
     var input = StandardInputLines()
-    var connection: ClientDialogue?
+    var connection: CommandSession?
     do {
-        connection = try ClientDialogue(options, show: printer.show)
+        connection = try CommandSession(options, show: printer.show)
     } catch {
         StandardStreams.writeError("conclave: \(error.message)\n")
     }
@@ -44,7 +44,7 @@ private func runPrompt(_ options: ClientOptions, _ printer: ReplyPrinter) throws
         if ["quit", "exit"].contains(String(decoding: first, as: UTF8.self).lowercased()) { return .success }
         var needsConnection = [.multi, .watch].contains(CommandName(first[...]))
         do throws(CommandFailure) {
-            var open: ClientDialogue
+            var open: CommandSession
             if let kept = connection.take() { open = kept } else { open = try .init(options, show: printer.show) }
             if open.isInTransaction { needsConnection = CommandName(first[...]) != .exec }
             if let rejectionReason = open.rejectionReason(to: words) {

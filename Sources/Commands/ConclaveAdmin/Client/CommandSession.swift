@@ -3,7 +3,7 @@ import ConclaveProgram
 import ConclaveText
 
 /// The commands of `conclave client` on one connection. Matches each command with its replies.
-struct ClientDialogue: ~Copyable {
+struct CommandSession: ~Copyable {
     private var connection: RESPClient
     private let show: (RESPReply) -> Bool
     /// Whether the server queues commands until EXEC.

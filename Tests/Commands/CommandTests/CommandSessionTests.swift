@@ -26,7 +26,7 @@ extension RawClient {
 }
 
 @Suite("Authentication, subscriptions and CLIENT over sockets", .admitted(.realTime), .timeLimit(.minutes(2)))
-struct ClientDialogueTests {
+struct CommandSessionTests {
     private static func withPassword(within time: Duration, _ body: @escaping @Sendable (String) throws -> Void)
         async throws
     {
