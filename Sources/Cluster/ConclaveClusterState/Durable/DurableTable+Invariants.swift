@@ -1,7 +1,7 @@
 // Recounts what the table counts by hand. Each check reads all contents, so only simulations and tests run them.
 
 /// Describes a count that differs from its recount. Nil if the two are equal.
-func miscount<Count: Equatable>(of name: @autoclosure () -> String, _ kept: Count, _ recounted: Count) -> String? {
+func countMismatch<Count: Equatable>(of name: @autoclosure () -> String, _ kept: Count, _ recounted: Count) -> String? {
     kept == recounted ? nil : "\(name()) is \(kept), but a recount gives \(recounted)"
 }
 
@@ -11,8 +11,8 @@ extension DurableTable {
         let followed = feeds.kinds.lazy.compactMap { brokenInvariant(of: $0.value, kind: $0.key) }
         if let broken = parts.min() ?? followed.min() { return broken }
         if let broken = jobs.brokenInvariant ?? repairs.brokenInvariant { return broken }
-        return miscount(of: "the table's mailCount", mailCount, shards.values.reduce(0) { $0 + $1.mailCount })
-            ?? miscount(of: "the table's sizeBytes", sizeBytes, recountedBytes)
+        return countMismatch(of: "the table's mailCount", mailCount, shards.values.reduce(0) { $0 + $1.mailCount })
+            ?? countMismatch(of: "the table's sizeBytes", sizeBytes, recountedBytes)
     }
 
     private var recountedBytes: Int {
@@ -50,7 +50,7 @@ extension DurableTable {
         guard recent.elementsEqual(expected, by: { $0.place == $1.place && $0.state == $1.state }) else {
             return "the recent changes of \(kind) differ from its states and deletions"
         }
-        return miscount(of: "the deletionBytes of \(kind)", feed.deletionBytes, deletionBytes)
+        return countMismatch(of: "the deletionBytes of \(kind)", feed.deletionBytes, deletionBytes)
     }
 }
 
@@ -59,7 +59,7 @@ extension DurableTable.Content {
         let ofInboxes = inboxes.values.lazy.compactMap(\.brokenInvariant)
         let ofRequests = requests.values.lazy.compactMap(\.brokenInvariant)
         let sends = inboxes.values.reduce(0) { $0 + $1.mail.count }
-        let broken = ofInboxes.min() ?? ofRequests.min() ?? miscount(of: "mailCount", mailCount, sends)
+        let broken = ofInboxes.min() ?? ofRequests.min() ?? countMismatch(of: "mailCount", mailCount, sends)
         return broken.map { "in shard \(shard.index) of \(shard.kind), \($0)" }
     }
 }

@@ -56,7 +56,7 @@ package struct Inbox: Sendable {
             return "an inbox's timers are out of order"
         }
         let bytes = [mail, timers[...], setAside[...]].joined().reduce(0) { $0 + $1.memoryBytes }
-        return miscount(of: "an inbox's itemBytes", itemBytes, bytes)
+        return countMismatch(of: "an inbox's itemBytes", itemBytes, bytes)
     }
 
     /// When the next item can be delivered.

@@ -33,8 +33,8 @@ package struct RepairTable: Sendable {
         imports.lazy.compactMap { kept in
             var new = Import(request: kept.request, kind: kept.kind)
             for entry in kept.entries.values { _ = new.add(entry) }
-            return miscount(of: "an import's contentBytes", kept.contentBytes, new.contentBytes)
-                ?? miscount(of: "an import's memoryBytes", kept.memoryBytes, new.memoryBytes)
+            return countMismatch(of: "an import's contentBytes", kept.contentBytes, new.contentBytes)
+                ?? countMismatch(of: "an import's memoryBytes", kept.memoryBytes, new.memoryBytes)
         }.first
     }
 

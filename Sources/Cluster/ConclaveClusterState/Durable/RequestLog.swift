@@ -97,8 +97,8 @@ package struct RequestLog: Sendable {
             ids += 1
             place = end
         }
-        return miscount(of: "a request log's count", count, ids)
-            ?? miscount(of: "a request log's entryBytes", entryBytes, bytes)
+        return countMismatch(of: "a request log's count", count, ids)
+            ?? countMismatch(of: "a request log's entryBytes", entryBytes, bytes)
     }
 
     func find(_ id: ClusterName) -> Done? {

@@ -70,7 +70,7 @@ package struct JobsOfKind: Sendable {
         let hasSlots = claims.mapValues(\.takenSlots) == new.claims.mapValues(\.takenSlots)
         guard hasClaims, hasSlots, running == new.running else { return "the claims differ from the records" }
         let counts = [self, new].map { [$0.count, $0.delayedCount, $0.waitingCount, $0.alarms.count] }
-        return miscount(of: "the count of all jobs, delayed ones, waiting ones and alarms", counts[0], counts[1])
+        return countMismatch(of: "the count of all jobs, delayed ones, waiting ones and alarms", counts[0], counts[1])
     }
 
     /// The runners that take claims, in no order.
