@@ -62,10 +62,10 @@ enum TypedJSON {
         for _ in 0...additionLimit {
             let value: Value
             do { value = try read(type, from: completed.text, replies: replies, dates: dates) } catch {
-                let unfit = completed.unfitNumber(causing: error) {
+                let mismatched = completed.mismatchedNumber(causing: error) {
                     _ = try read(type, from: $0.text, replies: replies)
                 }
-                if let (path, number) = unfit {
+                if let (path, number) = mismatched {
                     let advice = "Its type takes no fraction, or has a smaller range"
                     throw ClusterError(.invalid, "the field '\(path.excerpt)' cannot hold \(number.excerpt). \(advice)")
                 }

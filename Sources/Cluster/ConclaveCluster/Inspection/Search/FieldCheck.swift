@@ -25,13 +25,13 @@ struct FieldCheck {
     private var fields: [Field]
     /// See `SearchCursor`.
     private(set) var unconfirmed: UInt16
-    private(set) var unfit: UInt16
+    private(set) var mismatched: UInt16
 
     init(_ filter: KeyFilter, at cursor: SearchCursor) {
         fields = filter.conditions.map { Field(field: $0.field, condition: $0) }
         if let counted = filter.counted { fields.append(Field(field: counted)) }
         unconfirmed = cursor.unconfirmed & ((1 << fields.count) - 1)
-        unfit = cursor.unfit
+        mismatched = cursor.mismatched
     }
 
     /// Takes the types that the filter knows by now.
@@ -60,8 +60,8 @@ struct FieldCheck {
             let isFound = field.path.exists(in: state)
             if fits || isFound && !hasValue && field.condition?.value.isNull != false {
                 unconfirmed &= ~(1 << index)
-            } else if hasValue, unfit & 1 << index == 0 {
-                unfit |= 1 << index
+            } else if hasValue, mismatched & 1 << index == 0 {
+                mismatched |= 1 << index
                 fields[index].hint = example.map { ". One state has \($0.excerpt) there" } ?? Self.names(field, state)
             } else if !isFound, field.hint.isEmpty {
                 fields[index].hint = Self.names(field, state)
@@ -75,7 +75,7 @@ struct FieldCheck {
             if let misfit = field.condition?.misfit { throw ClusterError(.invalid, misfit.description + field.hint) }
             let name = "'\(field.path.text.excerpt)'"
             var problem = "no state of \(kind.jsonQuoted) has the field \(name)"
-            if unfit & 1 << index != 0 {
+            if mismatched & 1 << index != 0 {
                 let use = field.condition == nil ? "counted" : "compared with that value"
                 problem = "the field \(name) of \(kind.jsonQuoted) cannot be \(use)"
             } else if declared.values.contains(where: { $0.contains(field.path.digest) }) {

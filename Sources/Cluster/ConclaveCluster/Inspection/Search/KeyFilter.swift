@@ -133,7 +133,7 @@ package struct SearchCursor: Equatable, Sendable {
     /// One bit for each field that no state has confirmed yet. The search itself begins when it is 0.
     var unconfirmed = UInt16.max
     /// One bit for each field that a state has, but with a value that does not fit.
-    var unfit: UInt16 = 0
+    var mismatched: UInt16 = 0
     /// The last key of `shard` that is dealt with.
     var key: ClusterName?
 
@@ -146,10 +146,10 @@ package struct SearchCursor: Equatable, Sendable {
         guard parts.count == 4, numbers.count == 3, numbers[0] < ShardID.count else { return nil }
         shard = Int(numbers[0])
         unconfirmed = numbers[1]
-        unfit = numbers[2]
+        mismatched = numbers[2]
         key = ClusterName(bytes: parts[3])
         if key == nil, !parts[3].isEmpty { return nil }
     }
 
-    var text: String { "\(shard).\(unconfirmed).\(unfit).\(key?.text ?? "")" }
+    var text: String { "\(shard).\(unconfirmed).\(mismatched).\(key?.text ?? "")" }
 }

@@ -207,7 +207,7 @@ package struct KeySearch {
                 if endsSlice(state) { try await rest(reader) }
             }
             cursor.unconfirmed = check.unconfirmed
-            cursor.unfit = check.unfit
+            cursor.mismatched = check.mismatched
             if check.unconfirmed != 0, hasStates, try await endsPart(after: shard, reader) { return false }
         }
         if hasStates { try check.finish(kind: filter.kind.name, declared: reader.facts.fields) }
