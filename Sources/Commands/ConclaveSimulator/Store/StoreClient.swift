@@ -13,7 +13,7 @@ struct StoreClient {
     private var random: SimulationRandom
     private var session: (id: Int64, sequence: Int)?
 
-    private var watch: StoreWatch { workload.watch }
+    private var watch: SharedStoreChecker { workload.watch }
     private var simulation: Simulation { workload.simulation }
 
     init(_ workload: StoreWorkload, _ servers: StoreWorkload.Servers, _ random: SimulationRandom, usesSession: Bool) {

@@ -4,13 +4,13 @@ internal import ConclaveKeyValue
 /// A simulated client with one subscription. Checks each message that it gets.
 struct StoreSubscriber: Sendable {
     private var connection: StoreConnection
-    private let watch: StoreWatch
+    private let watch: SharedStoreChecker
     /// SUBSCRIBE or PSUBSCRIBE.
     private let command: [String]
     private var model: SubscriptionModel
 
     /// Subscribes to a pattern, or to a channel and the expiry of a key. Returns nil if that fails.
-    init?(_ connection: StoreConnection, _ watch: StoreWatch, _ random: inout SimulationRandom) async {
+    init?(_ connection: StoreConnection, _ watch: SharedStoreChecker, _ random: inout SimulationRandom) async {
         var connection = connection
         var channels = StoreCall.channels
         if Bool.random(using: &random) { _ = await connection.ask(["HELLO", "3"]) }

@@ -28,14 +28,14 @@ package final class StoreWorkload: ClusterWorkload {
     private static let quietTime = Duration.seconds(60)
 
     let setting: WorkloadSetting
-    let watch: StoreWatch
+    let watch: SharedStoreChecker
     private let state = Mutex(State())
 
     var simulation: Simulation { setting.simulation }
 
     package init(_ setting: WorkloadSetting) {
         self.setting = setting
-        watch = StoreWatch(setting.simulation)
+        watch = SharedStoreChecker(setting.simulation)
     }
 
     // MARK: Servers
@@ -44,7 +44,7 @@ package final class StoreWorkload: ClusterWorkload {
 
     package func makeMachine(for id: NodeID) -> KeyValueMachine {
         let sharedState = SharedStoreState(
-            clock: setting.clock(of: id, epoch: StoreWatch.epoch * 1000),
+            clock: setting.clock(of: id, epoch: SharedStoreChecker.epoch * 1000),
             probe: WatchedStore(watch, setting.replica(id))
         )
         state.withLock { $0.sharedStates[id] = sharedState }

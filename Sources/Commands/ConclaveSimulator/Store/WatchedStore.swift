@@ -9,12 +9,12 @@ final class WatchedStore: StoreProbe {
     private static let headerBytes = WriteBatch().bytes.count
     private static let bugsInBatches: [PlantedBug] = [.tearsTransactions, .losesWatches, .revivesExpiredKeys]
 
-    private let watch: StoreWatch
+    private let watch: SharedStoreChecker
     private let replica: ReplicaReporter
     /// The values that have expired, by key. Only for `revivesExpiredKeys`.
     private let expired = Mutex<[Bytes: Bytes]>([:])
 
-    init(_ watch: StoreWatch, _ replica: ReplicaReporter) {
+    init(_ watch: SharedStoreChecker, _ replica: ReplicaReporter) {
         self.watch = watch
         self.replica = replica
     }

@@ -4,7 +4,7 @@ internal import ConclaveSimulation
 internal import Synchronization
 
 /// The checker of one run, which all its servers and clients share. A violation fails the simulation.
-final class StoreWatch: Sendable {
+final class SharedStoreChecker: Sendable {
     /// The true time of day when a run starts.
     static let epoch: UnixMilliseconds = 1_800_000_000_000
 
