@@ -3,8 +3,8 @@ import ConclaveClusterState
 import ConclaveCoding
 
 extension ActorCluster {
-    /// In the background, a check rests this many times as long as it has worked, and 1 to 5 s.
-    private static let restFactor = 19
+    /// In the background, a check pauses this many times as long as it has worked, and 1 to 5 s.
+    private static let pauseFactor = 19
 
     /// Throws if this build would refuse or lose stored data. Call it before ``host(_:)``.
     ///
@@ -104,7 +104,7 @@ extension ActorCluster {
             try Task.checkCancellation()
             publish(sample.entries, of: type, kind: kind, isComplete: next == ShardID.count, isAwaited: isAwaited)
             guard next < ShardID.count else { return sample.entries.map(\.finding) }
-            let rest = min(began.duration(to: system.clock.now) * Self.restFactor, .seconds(5))
+            let rest = min(began.duration(to: system.clock.now) * Self.pauseFactor, .seconds(5))
             if !isAwaited { try await system.clock.sleep(for: max(rest, .seconds(1))) }
         }
     }

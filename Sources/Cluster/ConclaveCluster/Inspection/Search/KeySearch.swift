@@ -5,15 +5,15 @@ import ConclaveText
 
 /// One part of a search through the states of a kind. It ends after `budget`, and says where the next part begins.
 ///
-/// It works on the caller's task, in slices. While the cluster has work, it rests between the slices, so that it takes
+/// It works on the caller's task, in slices. While the cluster has work, it pauses between the slices, so that it takes
 /// a fifth of one processor at most.
 package struct KeySearch {
     /// A slice ends with the state that reaches this size. Each key counts as `keyBytes` more.
     private static let sliceBytes = 256 << 10
     private static let keyBytes = 64
-    private static let restFactor = 4
+    private static let pauseFactor = 4
     /// A slice may seem long only because its thread had to wait.
-    private static let longestRest = Duration.milliseconds(20)
+    private static let maximumPause = Duration.milliseconds(20)
     private static let countedValueBytes = 1000
 
     private var filter: KeyFilter
@@ -26,8 +26,8 @@ package struct KeySearch {
     private var cursor: SearchCursor
     private var sliceBegan: ActorClock.Instant
     private var bytesOfSlice = 0
-    /// Busy workers resume the task late. That time counts toward the next rests.
-    private var surplusRest = Duration.zero
+    /// Busy workers resume the task late. That time counts toward the next pauses.
+    private var surplusPause = Duration.zero
 
     /// - Parameters:
     ///   - budget: no further shard is begun after this time.
@@ -145,7 +145,7 @@ package struct KeySearch {
             case .unknownAge: unknown.append(key)
             case .needsDecoding: others.append((key, state))
             }
-            if endsSlice(state) { try await rest(reader) }
+            if endsSlice(state) { try await throttle(reader) }
         }
         for ((key, state), bytes) in zip(others, try await convert(others)) {
             switch filter.verdict(key, state, facts, converted: bytes) {
@@ -153,7 +153,7 @@ package struct KeySearch {
             case .yes: try match(key, filter.counted?.type == .untyped ? state.bytes : bytes, filter.counted)
             case .unknownAge: unknown.append(key)
             }
-            if endsSlice(state) { try await rest(reader) }
+            if endsSlice(state) { try await throttle(reader) }
         }
         return unknown
     }
@@ -204,7 +204,7 @@ package struct KeySearch {
                 hasStates = true
                 WireValue.read(state.bytes) { check.look(at: $0) }
                 if check.unconfirmed == 0 { break }
-                if endsSlice(state) { try await rest(reader) }
+                if endsSlice(state) { try await throttle(reader) }
             }
             cursor.unconfirmed = check.unconfirmed
             cursor.mismatched = check.mismatched
@@ -266,7 +266,7 @@ package struct KeySearch {
 
     /// Moves the cursor behind a shard. Returns whether the time is over, and further shards remain.
     private mutating func endsPart(after shard: KeyedParts, _ reader: ShardReader) async throws -> Bool {
-        if bytesOfSlice >= Self.sliceBytes { try await rest(reader) }
+        if bytesOfSlice >= Self.sliceBytes { try await throttle(reader) }
         cursor.shard = shard.id.index + 1
         cursor.key = nil
         return cursor.shard < ShardID.count && shard.count > 0 && clock.now >= deadline
@@ -279,12 +279,12 @@ package struct KeySearch {
         return bytesOfSlice >= Self.sliceBytes
     }
 
-    private mutating func rest(_ reader: ShardReader) async throws {
+    private mutating func throttle(_ reader: ShardReader) async throws {
         let ended = clock.now
-        let pause = min(sliceBegan.duration(to: ended) * Self.restFactor, Self.longestRest) - surplusRest
+        let pause = min(sliceBegan.duration(to: ended) * Self.pauseFactor, Self.maximumPause) - surplusPause
         if reader.isClusterBusy, pause > .zero { try await clock.sleep(for: pause) } else { await Task.yield() }
         bytesOfSlice = 0
         sliceBegan = clock.now
-        surplusRest = min(max(ended.duration(to: sliceBegan) - pause, .zero), Self.longestRest)
+        surplusPause = min(max(ended.duration(to: sliceBegan) - pause, .zero), Self.maximumPause)
     }
 }
