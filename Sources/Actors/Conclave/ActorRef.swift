@@ -16,7 +16,7 @@ public struct ActorRef<Message>: Sendable {
     @inlinable @inline(__always)
     public func send(_ message: consuming sending Message) {
         // Relaxed: a hint, see `ActorCell.hasEnded`.
-        guard let thread = ThreadState.sender, cell.isPlain.load(ordering: .relaxed), !thread.isWatched(sendingTo: cell)
+        guard let thread = ThreadState.sender, cell.usesFastPath.load(ordering: .relaxed), !thread.isWatched(sendingTo: cell)
         else { return sendSpecially(message) }
         if NodeBlock.suits(Message.self), cell.hasBacklog { return sendInBlock(message, thread) }
         cell.enqueue(Self.makeNode(message, thread), thread)
@@ -35,8 +35,8 @@ public struct ActorRef<Message>: Sendable {
         if cell.header.pointee.isMapped { return makeMappedNode(message, wait) }
         let thread = ThreadState.current
         if thread.pointee.simulation.isExplored { cell.willSend(message) }
-        let isPlain = !cell.header.pointee.isInstrumented && wait == nil && !thread.isWatched(sendingTo: cell)
-        return isPlain ? Self.makeNode(message, thread) : makeWatchedNode(message, wait)
+        let usesFastPath = !cell.header.pointee.isInstrumented && wait == nil && !thread.isWatched(sendingTo: cell)
+        return usesFastPath ? Self.makeNode(message, thread) : makeWatchedNode(message, wait)
     }
 
     @inlinable @inline(never)

@@ -35,7 +35,7 @@ extension AwaitedAsk {
         // The task has lent its thread for the time of a batch, and must now be suspended.
         if thread.pointee.loans.series.isOver { return false }
         // Relaxed: hints. A sleeping worker takes longer to wake up than the limit.
-        guard thread.pointee.worker == nil, withAsked({ $0.isPlain.load(ordering: .relaxed) }),
+        guard thread.pointee.worker == nil, withAsked({ $0.usesFastPath.load(ordering: .relaxed) }),
             system._withUnsafeGuaranteedRef({ $0.hasAwakeWorker }), ActorSystem.processorCount > 1
         else { return false }
         var spin = thread.pointee.askSpin

@@ -94,7 +94,7 @@ extension ActorCell {
     @usableFromInline @inline(never)
     var canBorrowThread: Bool {
         // Relaxed: no other data depends on the flags, and the mailbox decides who runs the actor.
-        guard borrowsTaskThreads.load(ordering: .relaxed), isPlain.load(ordering: .relaxed) else { return false }
+        guard borrowsTaskThreads.load(ordering: .relaxed), usesFastPath.load(ordering: .relaxed) else { return false }
         let thread = ThreadState.current
         // The ask of a handler must notice its abandonment, and the handler must survive the other actor's trap.
         guard let worker = thread.pointee.worker else {

@@ -154,7 +154,7 @@ extension ActorCell {
         // Releasing: a thread that sees the flag also sees the reason.
         hasEnded.store(true, ordering: .releasing)
         // Relaxed: only a hint. A sender that reads the old value uses the mailbox, which is drained.
-        isPlain.store(false, ordering: .relaxed)
+        usesFastPath.store(false, ordering: .relaxed)
     }
 }
 

@@ -94,7 +94,7 @@ extension ActorCell {
         defer { thread.pointee.current = before }
         // Relaxed: only messages that `started` itself sends must find the actor starting.
         isStarting.store(true, ordering: .relaxed)
-        isPlain.store(false, ordering: .relaxed)
+        usesFastPath.store(false, ordering: .relaxed)
         lane?.aheadCount.store(0, ordering: .relaxed)
         if let backoff = sideTable?.starts.backoff { backoff.recordStart(at: system.timers.now) }
         incarnation.pointee.needsBatchEnd = false
@@ -136,7 +136,7 @@ extension ActorCell {
         isStarting.store(false, ordering: .relaxed)
         let watchesSenders = owningSystem._withUnsafeGuaranteedRef { $0.onOutsider != nil }
         let needsEnvelopes = header.pointee.isInstrumented || header.pointee.keyedRole != .none
-        isPlain.store(lane == nil && !needsEnvelopes && !watchesSenders, ordering: .relaxed)
+        usesFastPath.store(lane == nil && !needsEnvelopes && !watchesSenders, ordering: .relaxed)
     }
 
     func restart(notBefore: UInt64, isAnswered: Bool) {

@@ -24,7 +24,7 @@ final class ActorCell: @unchecked Sendable {
     @usableFromInline let lane: BoundedLane?
     /// Messages go straight into the lock-free mailbox. True for a started actor with an unbounded mailbox, unless it
     /// is a `KeyedActors`, or the system has an instrument or watches senders.
-    @usableFromInline let isPlain = Atomic<Bool>(false)
+    @usableFromInline let usesFastPath = Atomic<Bool>(false)
     /// Set at termination. Senders then make dead letters themselves, so they cannot prolong the final drain.
     /// Always set for a `Proxy` or a `Mapping`, so that the tests for one cost a living actor nothing.
     let hasEnded = Atomic<Bool>(false)
