@@ -16,7 +16,8 @@ public struct ActorRef<Message>: Sendable {
     @inlinable @inline(__always)
     public func send(_ message: consuming sending Message) {
         // Relaxed: a hint, see `ActorCell.hasEnded`.
-        guard let thread = ThreadState.sender, cell.usesFastPath.load(ordering: .relaxed), !thread.isWatched(sendingTo: cell)
+        guard let thread = ThreadState.sender, cell.usesFastPath.load(ordering: .relaxed),
+            !thread.isWatched(sendingTo: cell)
         else { return sendSpecially(message) }
         if NodeBlock.suits(Message.self), cell.hasBacklog { return sendInBlock(message, thread) }
         cell.enqueue(Self.makeNode(message, thread), thread)

@@ -86,7 +86,9 @@ extension ActorCluster {
     /// Lets the build begin before the first query.
     private func openReads() async {
         let reads = replica.view.reads
-        while !localStatus.isStopped, (try? await durableActors.read(.nanoseconds(local.times.lease), reads.open)) == nil {
+        while !localStatus.isStopped,
+            (try? await durableActors.read(.nanoseconds(local.times.lease), reads.open)) == nil
+        {
             guard (try? await system.clock.sleep(for: .nanoseconds(local.times.tick))) != nil else { return }
         }
     }

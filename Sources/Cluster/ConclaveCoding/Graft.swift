@@ -55,7 +55,9 @@ struct Graft {
     private let mode: Mode
 
     /// Returns the bytes of `new` with the `unknown` values of `old`. Throws ``Ambiguity``.
-    static func copy(_ unknown: [ValueScan.Unread], from old: ValueScan, into new: ValueScan, mode: Mode) throws -> [UInt8] {
+    static func copy(_ unknown: [ValueScan.Unread], from old: ValueScan, into new: ValueScan, mode: Mode) throws
+        -> [UInt8]
+    {
         try old.bytes.withUnsafeBytes { oldBytes in
             try new.bytes.withUnsafeBytes { newBytes in
                 let old = Side(scan: old, input: WireBytes(checked: oldBytes))

@@ -168,7 +168,9 @@ extension WireBytes {
         var children: [ValueScan.Child] = []
         if self[offset] == Tag.list {
             forEachElement(at: offset) {
-                children.append(ValueScan.Child(offset: $0, field: nil, name: Digest.element + 1 + UInt64(children.count)))
+                children.append(
+                    ValueScan.Child(offset: $0, field: nil, name: Digest.element + 1 + UInt64(children.count))
+                )
             }
         } else if self[offset] == Tag.record {
             children.reserveCapacity(8)

@@ -55,7 +55,9 @@ package func checkBackup(_ partial: String, replacing path: String, isForced: Bo
     do { place = try PosixDisk.containing(path, opensReadOnly: true) } catch {
         throw CommandFailure(code: .ioError, message: "cannot read the old backup: \(error)")
     }
-    guard let rejectionReason = backup.rejectionReason(toReplacing: place.name, on: place.disk) else { return backup.info }
+    guard let rejectionReason = backup.rejectionReason(toReplacing: place.name, on: place.disk) else {
+        return backup.info
+    }
     let advice = "It is kept. Pass another name, or --force to replace it"
     throw CommandFailure(code: .errorReply, message: "\(path) \(rejectionReason). \(advice)")
 }

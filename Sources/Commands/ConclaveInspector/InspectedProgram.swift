@@ -57,7 +57,8 @@ struct InspectedProgram: Sendable {
             return
         }
         let scans = try context.spawn("durable", options: .permanent) {
-            SharedScan<DurableInspection> { _ in try await DurableInspection(of: cluster, timeout: Self.requestTimeout) }
+            SharedScan<DurableInspection> { _ in try await DurableInspection(of: cluster, timeout: Self.requestTimeout)
+            }
         }
         let readable = try context.spawn("values", options: .permanent) {
             ReadableJSON(cluster, isSimulated: isSimulated)
@@ -129,11 +130,19 @@ struct InspectedProgram: Sendable {
         case .keys(let kind, let prefix, let after, let limit):
             let keys = try await listings.run {
                 try await cluster.durableActors
-                    .keys(of: kind.stored(), prefix: prefix, after: after, limit: limit + 1, timeout: Self.requestTimeout)
+                    .keys(
+                        of: kind.stored(),
+                        prefix: prefix,
+                        after: after,
+                        limit: limit + 1,
+                        timeout: Self.requestTimeout
+                    )
             }
             return .json(ReportPage(rows: Array(keys.prefix(limit)), next: keys.count > limit ? keys[limit - 1] : nil))
         case .search(let search):
-            return .json(try await search.report(from: cluster.durableActors, scans: listings, timeout: Self.requestTimeout))
+            return .json(
+                try await search.report(from: cluster.durableActors, scans: listings, timeout: Self.requestTimeout)
+            )
         case .key(let key, let kind, let cursor, let limit):
             return .json(
                 try await DurableInspection

@@ -227,7 +227,8 @@ final class TortureRun {
         case .role(let id, .leader, let term, _) where leader.map({ $0.term < term }) ?? true:
             leader = (id, term)
             recordEvent("\(server.name) leads term \(term.rawValue)")
-        case .quarantined(_, let entries): recordEvent("\(server.name) finds entry \(entries.lowerBound.rawValue) damaged")
+        case .quarantined(_, let entries):
+            recordEvent("\(server.name) finds entry \(entries.lowerBound.rawValue) damaged")
         case .repaired: recordEvent("\(server.name) has repaired its log")
         default: break
         }

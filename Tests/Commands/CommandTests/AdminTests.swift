@@ -61,7 +61,10 @@ struct AdminTests {
             var people = await cluster.conclave(subcommand)
             // An entry that the leader appended by itself may not have reached all servers yet.
             while people.code != .success, !Task.isCancelled { people = await cluster.conclave(subcommand) }
-            #expect(people.code == .success && people.lines.count == 4 && people.error.isEmpty, "\(subcommand): \(people)")
+            #expect(
+                people.code == .success && people.lines.count == 4 && people.error.isEmpty,
+                "\(subcommand): \(people)"
+            )
             #expect(try objects(await cluster.conclave(subcommand, "--json")).count == 3)
         }
         let health = await cluster.conclave("health", "--json")

@@ -238,7 +238,10 @@ struct CommandLineTests {
         let words = Set(shell.script.split { " '\n".contains($0) }.map(String.init))
         for subcommand in ProgramSubcommand.allCases {
             let options = subcommand.options.map { String($0.name.dropFirst(shell == .fish ? 2 : 0)) }
-            #expect(words.isSuperset(of: [subcommand.rawValue] + subcommand.nestedSubcommands + options), "\(subcommand)")
+            #expect(
+                words.isSuperset(of: [subcommand.rawValue] + subcommand.nestedSubcommands + options),
+                "\(subcommand)"
+            )
         }
     }
 
@@ -246,7 +249,9 @@ struct CommandLineTests {
     func fuzz() {
         var generator = TestRandom.seeded()
         let vocabulary =
-            ProgramSubcommand.allCases.flatMap { subcommand in [subcommand.rawValue] + subcommand.options.flatMap { [$0.name, $0.short ?? "-"] } }
+            ProgramSubcommand.allCases.flatMap { subcommand in
+                [subcommand.rawValue] + subcommand.options.flatMap { [$0.name, $0.short ?? "-"] }
+            }
             + [
                 "--", "-", "", "=", "--port=", "--port=1", "1", "7001", "-1", "é", "\u{0}", "1=127.0.0.1:7101", "d,",
                 "🧑‍🚀",

@@ -146,7 +146,9 @@ struct ExportCommandTests {
             "export a f --raw", "import a f --raw",
         ] {
             let words = line.components(separatedBy: " ")
-            #expect(throws: UsageError.self, "\(line)") { try InspectOptions(ScannedArguments(words, subcommand: .inspect)) }
+            #expect(throws: UsageError.self, "\(line)") {
+                try InspectOptions(ScannedArguments(words, subcommand: .inspect))
+            }
         }
     }
 
@@ -224,7 +226,9 @@ struct ExportCommandTests {
         let rest = [(200, #"{"id":1,"bytes":9}"#), (503, "busy"), (200, "3"), (200, "4")]
         let inspector = try ScriptedInspector(hold + rest, conflict: "backup-closed")
         let client = InspectorClient(address: inspector.address, password: nil)
-        let repair = try #require(try InspectRepair(ScannedArguments(["backup", folder["file"]], subcommand: .inspect)))
+        let repair = try #require(
+            try InspectRepair(ScannedArguments(["backup", folder["file"]], subcommand: .inspect))
+        )
         let next = try await onOwnThread {
             var hints = ""
             _ = try? RepairRun(repair, client, isJSON: false).run(hints: &hints)

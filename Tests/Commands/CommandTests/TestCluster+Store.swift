@@ -59,11 +59,15 @@ extension TestCluster<KeyValueMachine> {
     func finishClients(of id: NodeID, within limit: Duration) async { await service(id)?.finish(within: limit) }
 
     /// Runs a subcommand on its own thread, because it blocks. Asks all servers unless `endpoints` are given.
-    func conclave(_ words: String..., endpoints: [String]? = nil, timeouts: TimeoutOverrides = .endless) async -> SubcommandOutcome {
+    func conclave(_ words: String..., endpoints: [String]? = nil, timeouts: TimeoutOverrides = .endless) async
+        -> SubcommandOutcome
+    {
         await conclave(words: words, endpoints: endpoints, timeouts: timeouts)
     }
 
-    func conclave(words: [String], endpoints: [String]? = nil, timeouts: TimeoutOverrides = .endless) async -> SubcommandOutcome {
+    func conclave(words: [String], endpoints: [String]? = nil, timeouts: TimeoutOverrides = .endless) async
+        -> SubcommandOutcome
+    {
         let endpoints = endpoints ?? disks.keys.sorted().map(clientAddress)
         let arguments = words + ["--endpoints", endpoints.joined(separator: ",")]
         return await withCheckedContinuation { continuation in

@@ -87,7 +87,9 @@ struct LinkSender {
     }
 
     private mutating func mark(_ buffer: inout SendBuffer, at now: UInt64) {
-        guard buffer.hasCapacity(for: FrameCodec.markSizeBytes), let position = window.takeDueMark(at: now) else { return }
+        guard buffer.hasCapacity(for: FrameCodec.markSizeBytes), let position = window.takeDueMark(at: now) else {
+            return
+        }
         _ = codec.append(mark: position, to: &buffer)
     }
 }

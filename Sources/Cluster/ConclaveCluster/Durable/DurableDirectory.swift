@@ -185,7 +185,9 @@ public struct DurableDirectory: Sendable {
             result.value.withLock { $0 = value }
         }
         _ = try? await client.query(.durable(query), timeout: timeout)
-        guard let value = result.value.withLock({ $0.take() }) else { throw access.localStatus.callError(timedOut: true) }
+        guard let value = result.value.withLock({ $0.take() }) else {
+            throw access.localStatus.callError(timedOut: true)
+        }
         return value
     }
 

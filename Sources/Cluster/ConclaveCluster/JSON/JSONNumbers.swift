@@ -104,7 +104,9 @@ extension JSONTree {
     /// Finds the number that does not fit its field, because Foundation's error for that has no path.
     ///
     /// It replaces the later numbers by 1, and searches for the first one that must stay for the error to remain.
-    func mismatchedNumber(causing error: any Error, _ decode: (JSONTree) throws -> Void) -> (path: String, number: String)? {
+    func mismatchedNumber(causing error: any Error, _ decode: (JSONTree) throws -> Void) -> (
+        path: String, number: String
+    )? {
         func hasNoPath(_ error: any Error) -> Bool {
             if case DecodingError.dataCorrupted(let context) = error { context.codingPath.isEmpty } else { false }
         }

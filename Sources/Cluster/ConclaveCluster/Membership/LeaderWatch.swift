@@ -39,7 +39,8 @@ struct LeaderWatch {
             if min(silent, watched) >= times.operationTimeout { return true }
             // The silence of a failed leader began before the election. It gets three heartbeats to answer.
             guard let formerLeader, formerLeader.id == membership.server else { return false }
-            return watched >= 3 * times.tick && silent >= watched && now >= formerLeader.heardAt + times.operationTimeout
+            return watched >= 3 * times.tick && silent >= watched
+                && now >= formerLeader.heardAt + times.operationTimeout
                 && first < formerLeader.heardAt + times.lease
         }.map(\.epoch)
     }

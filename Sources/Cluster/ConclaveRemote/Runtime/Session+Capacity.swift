@@ -32,7 +32,9 @@ extension Session {
 
     func returnCredit(at export: UInt64) {
         serveWaiters { state in
-            if let original = state.proxies[export]?.first?.outlet.original { state.blockedSenders.returnCredit(of: original) }
+            if let original = state.proxies[export]?.first?.outlet.original {
+                state.blockedSenders.returnCredit(of: original)
+            }
             return []
         }
     }

@@ -57,10 +57,16 @@ extension Session {
                 var hasCapacity = true
                 endRelay(number) { state in
                     hasCapacity = post(outgoing, toReply: number, &state)
-                    if !hasCapacity { post(.thrown(reply: number, .other(.replyRefused)), .after(outgoing.sender), &state) }
+                    if !hasCapacity {
+                        post(.thrown(reply: number, .other(.replyRefused)), .after(outgoing.sender), &state)
+                    }
                 }
                 if !hasCapacity {
-                    directory.root.recordDeadLetter(for: "/\(server)", of: Value.self, .failed(RemoteError.replyRefused))
+                    directory.root.recordDeadLetter(
+                        for: "/\(server)",
+                        of: Value.self,
+                        .failed(RemoteError.replyRefused)
+                    )
                 }
             } catch {
                 directory.root.recordDeadLetter(for: "/\(server)", of: Value.self, .failed(error))

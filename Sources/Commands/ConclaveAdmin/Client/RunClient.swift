@@ -16,7 +16,9 @@ package func runClient(_ options: ClientOptions) async throws -> ExitCode {
         return try session.runScript { () throws(CommandFailure) in try input.next() }
     }
     let words = options.command.map(\.exactBytes)
-    if let rejectionReason = session.rejectionReason(to: words) { throw CommandFailure(code: .errorReply, message: rejectionReason) }
+    if let rejectionReason = session.rejectionReason(to: words) {
+        throw CommandFailure(code: .errorReply, message: rejectionReason)
+    }
     return try session.run(words).code
 }
 

@@ -31,7 +31,8 @@ struct InspectRepair: Equatable {
     /// Nil for other subcommands.
     init?(_ arguments: ScannedArguments) throws(UsageError) {
         let subcommand = arguments.words.first.flatMap(RepairSubcommand.init)
-        for (option, subcommands) in Self.subcommandsOfOptions where arguments.has(option) && subcommand.map(subcommands.contains) != true {
+        for (option, subcommands) in Self.subcommandsOfOptions
+        where arguments.has(option) && subcommand.map(subcommands.contains) != true {
             let names = subcommands.map(\.rawValue).joined(separator: ", ")
             throw UsageError(message: "\(option) is only for: \(names)", subcommand: .inspect)
         }
@@ -39,10 +40,16 @@ struct InspectRepair: Equatable {
         self.subcommand = subcommand
         words = Array(arguments.words.dropFirst())
         guard (subcommand.usage.count { !$0.hasPrefix("[") }...subcommand.usage.count).contains(words.count) else {
-            throw UsageError(message: "'\(subcommand.rawValue)' takes \(subcommand.usage.joined(separator: " "))", subcommand: .inspect)
+            throw UsageError(
+                message: "'\(subcommand.rawValue)' takes \(subcommand.usage.joined(separator: " "))",
+                subcommand: .inspect
+            )
         }
         guard subcommand != .restore || arguments.has("--name") else {
-            throw UsageError(message: "'restore' needs --name NAME, which no cluster has had before", subcommand: .inspect)
+            throw UsageError(
+                message: "'restore' needs --name NAME, which no cluster has had before",
+                subcommand: .inspect
+            )
         }
         isJob = arguments.has("--job")
         revision = arguments.values["--revision"]

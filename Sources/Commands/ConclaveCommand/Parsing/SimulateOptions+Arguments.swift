@@ -49,7 +49,10 @@ extension SimulateOptions {
             throw UsageError(message: message, subcommand: .sim)
         }
         if known.isActorCluster, arguments.values["--scenarios"] != nil {
-            throw UsageError(message: "--scenarios: --workload \(name) saves no planted bugs; leave it out", subcommand: .sim)
+            throw UsageError(
+                message: "--scenarios: --workload \(name) saves no planted bugs; leave it out",
+                subcommand: .sim
+            )
         }
         workload = known
     }

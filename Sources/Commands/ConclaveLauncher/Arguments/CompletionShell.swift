@@ -22,7 +22,8 @@ enum CompletionShell: String, CaseIterable {
     private static var choices: String {
         let cases = ProgramSubcommand.allCases.map { subcommand in
             let options = subcommand.options.map(\.name).joined(separator: " ")
-            return "        \(subcommand.rawValue)) flags='\(options)' subcommands='\(subcommand.nestedSubcommandList)' ;;"
+            return
+                "        \(subcommand.rawValue)) flags='\(options)' subcommands='\(subcommand.nestedSubcommandList)' ;;"
         }
         return """
                 local flags='' subcommands='' choices=''

@@ -4,7 +4,9 @@ import ConclaveText
 
 enum HelpText {
     static var overview: String {
-        let subcommands = ProgramSubcommand.allCases.map { "  \(padded($0.rawValue, to: 12))\($0.summary)" }.joined(separator: "\n")
+        let subcommands = ProgramSubcommand.allCases.map { "  \(padded($0.rawValue, to: 12))\($0.summary)" }.joined(
+            separator: "\n"
+        )
         return """
             conclave \(conclaveVersion): a replicated key-value store made of actors, for Redis clients (no Lua)
 

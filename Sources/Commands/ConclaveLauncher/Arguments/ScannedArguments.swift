@@ -54,7 +54,10 @@ package struct ScannedArguments: Equatable {
         }
         guard let placeholder = option.placeholder else {
             guard parts.count == 1 else {
-                throw UsageError(message: "\(option.name) takes no value: leave out '=\(parts[1])'", subcommand: subcommand)
+                throw UsageError(
+                    message: "\(option.name) takes no value: leave out '=\(parts[1])'",
+                    subcommand: subcommand
+                )
             }
             values[option.name] = ""
             return
@@ -65,7 +68,10 @@ package struct ScannedArguments: Equatable {
         } else if let next = rest.first, !looksLikeOption(next) {
             value = rest.removeFirst()
         } else {
-            throw UsageError(message: "\(parts[0]) needs a value: \(option.name) \(placeholder)", subcommand: subcommand)
+            throw UsageError(
+                message: "\(parts[0]) needs a value: \(option.name) \(placeholder)",
+                subcommand: subcommand
+            )
         }
         guard !value.isEmpty else {
             throw UsageError(message: "\(option.name) needs a value that is not empty", subcommand: subcommand)
@@ -143,7 +149,12 @@ package struct ScannedArguments: Equatable {
     /// A whole number, with or without a percent sign.
     func percent(_ option: String, in range: ClosedRange<Int>) throws(UsageError) -> Int? {
         guard let text = values[option]?.trimmed else { return nil }
-        return try parseInteger(text.dropLast(text.hasSuffix("%") ? 1 : 0), in: range, what: option, subcommand: subcommand)
+        return try parseInteger(
+            text.dropLast(text.hasSuffix("%") ? 1 : 0),
+            in: range,
+            what: option,
+            subcommand: subcommand
+        )
     }
 
     /// The items between commas or spaces, of which there is at least one. Spaces around `=` do not separate items.
@@ -151,7 +162,9 @@ package struct ScannedArguments: Equatable {
         guard let text = values[option] else { return nil }
         let joined = text.split(separator: "=", omittingEmptySubsequences: false).map { String($0).trimmed }
         let items = joined.joined(separator: "=").replacing(",", with: " ").words
-        guard !items.isEmpty else { throw UsageError(message: "\(option) needs a list that is not empty", subcommand: subcommand) }
+        guard !items.isEmpty else {
+            throw UsageError(message: "\(option) needs a list that is not empty", subcommand: subcommand)
+        }
         return items
     }
 

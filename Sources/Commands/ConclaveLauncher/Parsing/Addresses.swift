@@ -3,7 +3,9 @@ import ConclaveText
 
 package let portRange = 1...65535
 
-func parseAddress(_ text: some StringProtocol, what: String, subcommand: ProgramSubcommand) throws(UsageError) -> HostAddress {
+func parseAddress(_ text: some StringProtocol, what: String, subcommand: ProgramSubcommand) throws(UsageError)
+    -> HostAddress
+{
     let address: HostAddress
     do { address = try HostAddress(String(text).trimmed) } catch {
         throw UsageError(message: "\(what): \(error)", subcommand: subcommand)

@@ -16,7 +16,10 @@ extension AdminOptions {
         if arguments.words.first == "save", let backup = arguments.words.last,
             let path = arguments.values["--password-file"], InputFile(path).isReplaced(by: backup)
         {
-            throw UsageError(message: "the backup would replace the password in \(path). Pass another file", subcommand: subcommand)
+            throw UsageError(
+                message: "the backup would replace the password in \(path). Pass another file",
+                subcommand: subcommand
+            )
         }
         guard let items = try arguments.list("--endpoints") else {
             if let port = try arguments.integer("--port", in: 1...65535) {
@@ -25,7 +28,10 @@ extension AdminOptions {
             return
         }
         if let other = ["--port", "--host"].first(where: arguments.has) {
-            throw UsageError(message: "--endpoints and \(other) cannot be combined; pass only one", subcommand: subcommand)
+            throw UsageError(
+                message: "--endpoints and \(other) cannot be combined; pass only one",
+                subcommand: subcommand
+            )
         }
         var addresses: [HostAddress] = []
         for item in items {

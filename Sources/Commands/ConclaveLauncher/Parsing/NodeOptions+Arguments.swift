@@ -29,7 +29,10 @@ extension NodeOptions {
             )
         }
         guard clientPort != peerPort else {
-            throw UsageError(message: "--client-port and the peer port are equal; choose different ports", subcommand: .node)
+            throw UsageError(
+                message: "--client-port and the peer port are equal; choose different ports",
+                subcommand: .node
+            )
         }
         self.init(
             id: id,
@@ -44,7 +47,9 @@ extension NodeOptions {
         clockShiftFile = arguments.values["--clock-shift-file"]
         if let text = arguments.values["--peer-proxy"] {
             peerProxy = try parseAddress(text, what: "--peer-proxy", subcommand: .node).numeric
-            guard peerProxy != nil else { throw UsageError(message: "--peer-proxy needs an IP address", subcommand: .node) }
+            guard peerProxy != nil else {
+                throw UsageError(message: "--peer-proxy needs an IP address", subcommand: .node)
+            }
         }
         if let text = arguments.values["--cluster-id"] {
             guard let parsed = ClusterID(hex: text.trimmed) else {
@@ -141,7 +146,12 @@ extension NodeOptions {
                 subcommand: .node
             )
         }
-        let id = try parseInteger(sides[0], in: 1...Int(Int32.max), what: "\(option), the id in '\(item)'", subcommand: .node)
+        let id = try parseInteger(
+            sides[0],
+            in: 1...Int(Int32.max),
+            what: "\(option), the id in '\(item)'",
+            subcommand: .node
+        )
         let portText = sides[1][sides[1].index(after: colon)...]
         _ = try parseInteger(portText, in: portRange, what: "\(option), the port in '\(item)'", subcommand: .node)
         return NodePeer(id: NodeID(UInt64(id)), address: try parseAddress(sides[1], what: option, subcommand: .node))

@@ -7,6 +7,8 @@ extension RecoverOptions {
         passwordFile = try SecretFile("--password-file", in: arguments)
         guard let text = arguments.values["--kind"] else { return }
         kind = DataKind(rawValue: text)
-        if kind == nil { throw UsageError(message: "--kind: '\(text)' is not 'store' or 'program'", subcommand: .recover) }
+        if kind == nil {
+            throw UsageError(message: "--kind: '\(text)' is not 'store' or 'program'", subcommand: .recover)
+        }
     }
 }

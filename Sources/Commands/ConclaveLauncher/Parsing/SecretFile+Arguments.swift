@@ -6,7 +6,9 @@ extension SecretFile {
     /// Reads the file that `option` names. Nil if the option is not given.
     package init?(_ option: String, in arguments: ScannedArguments) throws(UsageError) {
         guard let path = arguments.values[option] else { return nil }
-        func refusal(_ text: String) -> UsageError { UsageError(message: "\(option): \(text)", subcommand: arguments.subcommand) }
+        func refusal(_ text: String) -> UsageError {
+            UsageError(message: "\(option): \(text)", subcommand: arguments.subcommand)
+        }
         let file = InputFile(path)
         if file.isStandardInput, let other = Self.otherReader(than: option, in: arguments) {
             throw refusal("standard input is already used for \(other). Pass a file")

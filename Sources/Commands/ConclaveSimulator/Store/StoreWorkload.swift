@@ -52,7 +52,9 @@ package final class StoreWorkload: ClusterWorkload {
     }
 
     package func started(_ server: RaftServer<KeyValueMachine>, _ id: NodeID, in system: ActorSystem) throws {
-        guard let sharedState = state.withLock({ $0.sharedStates[id] }) else { preconditionFailure("\(id) has no state machine") }
+        guard let sharedState = state.withLock({ $0.sharedStates[id] }) else {
+            preconditionFailure("\(id) has no state machine")
+        }
         let information = ServerInformation(
             of: server,
             store: sharedState,

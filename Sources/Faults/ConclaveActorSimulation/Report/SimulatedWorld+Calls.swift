@@ -45,8 +45,11 @@ extension SimulatedWorld {
     /// Adds a line about the attempt whose code runs. `text` may run the user's code.
     ///
     /// Also tells steps before the story's first one, because a later attempt may repeat their effect.
-    package func tellAttempt(_ attempt: TracedAttempt, _ step: @autoclosure () -> TracedAttempt.Step, _ text: () -> String)
-    {
+    package func tellAttempt(
+        _ attempt: TracedAttempt,
+        _ step: @autoclosure () -> TracedAttempt.Step,
+        _ text: () -> String
+    ) {
         guard locked({ $0.explored?.story != nil && $0.failure == nil }), let worker = source() else { return }
         let step = step()
         let text = text()

@@ -83,7 +83,13 @@ extension Story {
     }
 
     /// - Parameter isShown: if it is false, the line appears only if a later attempt repeats this one.
-    mutating func add(_ line: Line, of attempt: TracedAttempt, _ step: TracedAttempt.Step, by worker: Int, isShown: Bool) {
+    mutating func add(
+        _ line: Line,
+        of attempt: TracedAttempt,
+        _ step: TracedAttempt.Step,
+        by worker: Int,
+        isShown: Bool
+    ) {
         let (name, starter) = work.job(attempt.kind, key: attempt.key, starter: attempt.starter)
         var line = line
         line.kind = .work(of: name.printable(limitBytes: Self.nameLimitBytes))

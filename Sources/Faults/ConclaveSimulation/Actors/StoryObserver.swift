@@ -29,8 +29,10 @@ struct StoryObserver: DurableObserver {
     }
 
     func checkpointIsSaved(_ value: Any, by attempt: JobAttempt, kind: String) {
-        world.tellAttempt(TracedAttempt(kind: kind, key: attempt.key, number: attempt.number, starter: nil), .checkpoint)
-        {
+        world.tellAttempt(
+            TracedAttempt(kind: kind, key: attempt.key, number: attempt.number, starter: nil),
+            .checkpoint
+        ) {
             "saves checkpoint " + messageText(value)
         }
     }

@@ -187,7 +187,8 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
 
     /// Returns true if the key waits for a place, and one of the running actors waits for this message.
     @usableFromInline
-    mutating func recordDemand(for entry: KeyedChild, by node: NodePointer, _ context: borrowing Context<Message>) -> Bool
+    mutating func recordDemand(for entry: KeyedChild, by node: NodePointer, _ context: borrowing Context<Message>)
+        -> Bool
     {
         guard entry.stage == .waitsForPlace, node.pointee.hasEnvelope,
             let origin = node.envelope.pointee.cause?.origin,

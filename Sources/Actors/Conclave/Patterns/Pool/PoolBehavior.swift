@@ -116,7 +116,9 @@ struct PoolBehavior: Behavior, QueueingBehavior {
             context.call { $0.requestEnd(.shutdown) }
             for worker in workers { worker.cell.orderEnd(isFinal: true, kills: true) }
         }
-        if let endWhenDrained, sharedQueue.withLock({ $0.queue.isDrained }) { context.call { $0.requestEnd(endWhenDrained) } }
+        if let endWhenDrained, sharedQueue.withLock({ $0.queue.isDrained }) {
+            context.call { $0.requestEnd(endWhenDrained) }
+        }
     }
 
     static func makeEndOfMail() -> Signal { MessageSignal(Message.endOfMail) }
@@ -241,7 +243,9 @@ struct PoolBehavior: Behavior, QueueingBehavior {
     ) {
         guard job.retriesLeft > 0, job.isAwaited else { return job.fail(error) }
         job.retriesLeft -= 1
-        if let worker = sharedQueue.withLock({ $0.queue.retry(job) }) { send(job, to: worker, at: context.cell.now, context) }
+        if let worker = sharedQueue.withLock({ $0.queue.retry(job) }) {
+            send(job, to: worker, at: context.cell.now, context)
+        }
     }
 }
 

@@ -195,7 +195,9 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     }
 
     /// Lets the request wait for capacity, if the overflow rule is `suspendSender`. Call it before `startTimer`.
-    final func allowWaiting() { if withAsked({ $0.lane?.overflow == .suspendSender }) { request = CapacityWaiter(nil) } }
+    final func allowWaiting() {
+        if withAsked({ $0.lane?.overflow == .suspendSender }) { request = CapacityWaiter(nil) }
+    }
 
     @usableFromInline
     final func send(_ node: NodePointer) {

@@ -70,7 +70,9 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
 
     /// Called after a handler has returned or thrown.
     @inlinable @inline(__always)
-    func recordHandlerEnd() { if pointee.replies.sendObserver != nil || pointee.replies.cause != nil { endWatchedHandler() } }
+    func recordHandlerEnd() {
+        if pointee.replies.sendObserver != nil || pointee.replies.cause != nil { endWatchedHandler() }
+    }
 
     @usableFromInline @inline(never)
     func endWatchedHandler() {

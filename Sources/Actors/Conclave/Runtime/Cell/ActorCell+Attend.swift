@@ -86,7 +86,8 @@ extension ActorCell {
                 endWait()
                 // A handler's task ends here. To queue the actor only to find its mailbox empty would wake a worker.
                 let isIdle =
-                    isAsynchronous && !incarnation.pointee.needsBatchEnd && header.becomeIdleIfEmpty(ThreadState.current)
+                    isAsynchronous && !incarnation.pointee.needsBatchEnd
+                    && header.becomeIdleIfEmpty(ThreadState.current)
                 return isIdle ? .isDone : .goesOn
             case .ending:
                 let isAlone = isLastChildGone  // also stops children while a handler awaits

@@ -106,7 +106,8 @@ final class ChildTable: @unchecked Sendable {
         // A group's children start in order, so the position is usually right behind the last moved child.
         var previous = group?.moved?.takeUnretainedValue()
         if let found = previous, found.number > number { previous = nil }
-        while let next = (previous == nil ? first : previous?.nextSibling)?.takeUnretainedValue(), next.number < number {
+        while let next = (previous == nil ? first : previous?.nextSibling)?.takeUnretainedValue(), next.number < number
+        {
             previous = next
         }
         let entry = Unmanaged.passUnretained(child)

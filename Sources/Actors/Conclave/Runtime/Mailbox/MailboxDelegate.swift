@@ -87,7 +87,9 @@ extension ActorCell {
     ///
     /// An actor that has the order to finish its mail needs no permission, because its parent may be ending.
     func startIfAllowed() -> Bool {
-        guard let delegate = lane?.delegate else { preconditionFailure("\(path) was scheduled before its start was over") }
+        guard let delegate = lane?.delegate else {
+            preconditionFailure("\(path) was scheduled before its start was over")
+        }
         guard delegate.mayStart.load(ordering: .relaxed) || life.isEndOrdered else { return false }
         let thread = ThreadState.current
         incarnation.enterHook(thread)

@@ -59,8 +59,7 @@ package struct ActorCensus: Sendable {
 
 extension ActorSystem {
     /// Asks all actors as `snapshot` does, and calls `pause` after each 128 questions.
-    package func census(timeout: Duration, maximumActors: Int, pause: @escaping () async -> Void) async -> ActorCensus
-    {
+    package func census(timeout: Duration, maximumActors: Int, pause: @escaping () async -> Void) async -> ActorCensus {
         let (cells, parents, isTruncated) = findActors(maximumActors)
         let inspection = Inspection(count: cells.count, placeholder: ActorCensus.Row()) { $0.rowFromInside }
         var rows = await ask(cells, for: inspection, timeout: timeout, pause: pause) { cell, state, age in

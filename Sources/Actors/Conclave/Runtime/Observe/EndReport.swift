@@ -99,7 +99,11 @@ extension ActorCell {
             let mail = system.endReport.takeDropped(by: self)
         else { return }
         if let parent, parent.isEndingChildren {
-            system.endReport.recordDropped(mail.count, for: mail.firstRecipient, by: parent.parent == nil ? nil : parent)
+            system.endReport.recordDropped(
+                mail.count,
+                for: mail.firstRecipient,
+                by: parent.parent == nil ? nil : parent
+            )
         } else {
             system.logLines.publish(mail.line(when: "when actors ended"))
             // The sender of a stop expects that actor to drop its mail, but rarely thinks of its children.

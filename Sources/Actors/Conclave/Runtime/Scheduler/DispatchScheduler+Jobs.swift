@@ -80,7 +80,8 @@ extension DispatchScheduler {
         // While tasks run, some workers are always between two jobs.
         let leavesAll = now >= taskDeadline && occupied.contains(where: \.isInJob)
         let unawaited = leavesAll ? occupied.count : occupied.count { $0.swiftActorCaller != nil }
-        return workerStates.threadCount == workerStates.abandonedCount + workerStates.swiftActorThreads.count + unawaited
+        return workerStates.threadCount == workerStates.abandonedCount + workerStates.swiftActorThreads.count
+            + unawaited
     }
 }
 

@@ -148,7 +148,9 @@ struct JobRunner: Behavior {
 
     private mutating func readLease() {
         let now = localStatus.leaseTime
-        let (isHeld, deadline) = localStatus.shared.withLock { ($0.lease.epoch(at: now) != nil, $0.lease.latestDeadline) }
+        let (isHeld, deadline) = localStatus.shared.withLock {
+            ($0.lease.epoch(at: now) != nil, $0.lease.latestDeadline)
+        }
         // The grace of a stall counts from the last renewal, which this actor may have missed in its sleep.
         if ticker.isAsleep { core.followLease(until: deadline, at: now) }
         core.followLease(until: isHeld ? deadline : nil, at: now)

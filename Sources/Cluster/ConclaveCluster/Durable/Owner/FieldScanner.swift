@@ -148,7 +148,8 @@ struct FieldScanner<Actor: DurableBehavior> {
 
     /// Returns false if this server has stopped.
     private func pause(_ time: Nanoseconds) async -> Bool {
-        guard !access.localStatus.isStopped, (try? await local.system.clock.sleep(for: .nanoseconds(time))) != nil else {
+        guard !access.localStatus.isStopped, (try? await local.system.clock.sleep(for: .nanoseconds(time))) != nil
+        else {
             return false
         }
         return !access.localStatus.isStopped

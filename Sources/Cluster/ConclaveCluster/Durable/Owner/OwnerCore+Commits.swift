@@ -91,7 +91,9 @@ extension OwnerCore {
         gates.passivate(slot)
         guard let turn else { return }
         // An item's turn never waits for its own inbox.
-        let receivers = turn.steps.compactMap(\.receiver).filter { needsCapacity && (turn.call != nil || $0 != id.actor) }
+        let receivers = turn.steps.compactMap(\.receiver).filter {
+            needsCapacity && (turn.call != nil || $0 != id.actor)
+        }
         let retriesAt = now + settings.times.longWait
         waits.add(.init(id, isItem: turn.call == nil, receivers: receivers, retriesAt: retriesAt))
         if turn.call != nil { gates[slot].waitsForCapacity = true }

@@ -186,7 +186,8 @@ struct TurnPlan {
         } else if wasLost(first), firstBlame.isAccused {
             wakesAt = situation.now + situation.lease / 4
             waitsForFailedServer = true
-        } else if wasLost(first), shard.failedServer != nil, situation.ownedFor < gracePeriod, situation.awaitedSend == nil
+        } else if wasLost(first), shard.failedServer != nil, situation.ownedFor < gracePeriod,
+            situation.awaitedSend == nil
         {
             wakesAt = situation.now + gracePeriod - situation.ownedFor
         } else if !firstBlame.isSuspect {

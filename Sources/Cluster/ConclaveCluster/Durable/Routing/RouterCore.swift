@@ -119,8 +119,12 @@ struct RouterCore {
         endings.append(.end(pending, .failed(error)))
     }
 
-    mutating func recordOutcome(_ number: UInt64, _ outcome: CallOutcome, from sender: ServerProcess, at now: Nanoseconds)
-    {
+    mutating func recordOutcome(
+        _ number: UInt64,
+        _ outcome: CallOutcome,
+        from sender: ServerProcess,
+        at now: Nanoseconds
+    ) {
         drainLimit?.recordOutcome(at: now)
         guard var pending = pendingCalls.removeValue(forKey: number) else { return }
         let id = pending.route

@@ -69,7 +69,11 @@ package struct JobTable: Sendable {
         let lossCount = open.count { !$0.losses.isEmpty }
         let counts = [attached.count, detached.count, finished.count, withLosses.count]
         let recounts = [open.count - detachedCount, detachedCount, all.count - open.count, lossCount]
-        return countMismatch(of: "the count of jobs that are attached, detached, finished, with losses", counts, recounts)
+        return countMismatch(
+            of: "the count of jobs that are attached, detached, finished, with losses",
+            counts,
+            recounts
+        )
             ?? countMismatch(of: "the jobs' sizeBytes", sizeBytes, all.reduce(0) { $0 + $1.sizeBytes })
     }
 

@@ -120,8 +120,12 @@ import Testing
         var violation: String? {
             let workerSlots = workerStates.workerSlots
             let all = workerSlots.indices
-            if workerStates.awake != workerSlots.count(where: { $0 == .running }) { return "the count of awake seats is wrong" }
-            if workerStates.parked.sorted() != all.filter({ workerSlots[$0] == .parked }) { return "the parked list is wrong" }
+            if workerStates.awake != workerSlots.count(where: { $0 == .running }) {
+                return "the count of awake seats is wrong"
+            }
+            if workerStates.parked.sorted() != all.filter({ workerSlots[$0] == .parked }) {
+                return "the parked list is wrong"
+            }
             if reserved != workerStates.reserving.count { return "a reservation is lost or freed twice" }
             if workerStates.abandonedCount > Self.abandonedLimit { return "too many threads are abandoned" }
             if workerSlots.count > workerStates.workerCount + Self.budget { return "there are more seats than threads" }
@@ -132,12 +136,15 @@ import Testing
                 let willRelease = mustCheckIn.contains(slot) || [.blocking, .sharing].contains(threads[slot])
                 if isKept, !isReserving { return "a handler keeps a thread without a reservation" }
                 if isReserving, !willRelease { return "nothing will free a reservation" }
-                if (workerSlots[slot] == .absent) != (threads[slot] == .none) { return "a seat and its thread disagree" }
+                if (workerSlots[slot] == .absent) != (threads[slot] == .none) {
+                    return "a seat and its thread disagree"
+                }
                 if threads[slot] == .waiting, (workerSlots[slot] == .parked) == signalled.contains(slot) {
                     return "a wake-up is lost"
                 }
             }
-            return workerStates.isVacant == all.allSatisfy { [.absent, .abandoned].contains(workerSlots[$0]) } ? nil : "vacancy"
+            return workerStates.isVacant == all.allSatisfy { [.absent, .abandoned].contains(workerSlots[$0]) }
+                ? nil : "vacancy"
         }
     }
 

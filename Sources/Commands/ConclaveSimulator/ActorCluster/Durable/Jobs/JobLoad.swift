@@ -85,7 +85,10 @@ final class JobLoad: Sendable {
             }
             watchers.recordAnswer(turnCount: count, of: key)
         case .cancelLast:
-            watchers.recordAnswer(turnCount: try await customers.ask(key, timeout: timeout) { .cancelLast($0) }, of: key)
+            watchers.recordAnswer(
+                turnCount: try await customers.ask(key, timeout: timeout) { .cancelLast($0) },
+                of: key
+            )
         case .visit(let job, let time):
             _ = try await customers.ask(Self.guest, timeout: timeout) { .visit(job, for: time, $0) }
         case .intervene(.cancel, let job, let kind): try await cancel(job, of: kind, program, timeout: timeout)
