@@ -45,7 +45,7 @@ package struct Placement: Hashable, Sendable {
     package var candidates: [UInt64]
     /// One of `candidates`. Nil if none of them is active.
     package var owner: UInt64?
-    /// Of the latest owner.
+    /// The fencing token of the latest owner.
     package var token: UInt64 = 0
     /// Empty until the owner has started its instance.
     package var address: StoredAddress = []
@@ -57,7 +57,7 @@ package struct Ownership: Hashable, Sendable {
     /// Invariant: ascending by epoch.
     package var memberships: [MembershipEntry]
     package var singletons: [ClusterName: Placement] = [:]
-    /// Of the last `restored` command.
+    /// The time of the last `restored` command.
     package var restoreTime: Microseconds?
 
     package init(memberships: [MembershipEntry] = []) { self.memberships = memberships }

@@ -238,7 +238,7 @@ package struct StoredForm<Value: Codable> {
         return (written ?? []).union(scan.absent + [Digest.root]).sorted()
     }
 
-    /// Of the value's own encoding. Nil if the type cannot decode that.
+    /// Returns a scan of the value's own encoding. Nil if the type cannot decode that.
     private static func scan(of value: Value) throws -> ValueScan? {
         var bytes: [UInt8] = []
         let log = ReadLog(findsPairs: false)

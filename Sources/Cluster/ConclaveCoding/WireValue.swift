@@ -188,7 +188,7 @@ package struct WireValue {
         return input[offset] < Tag.negative ? Int(size) : -1 - Int(size)
     }
 
-    /// Of a number: its tag if that is the value, and otherwise what follows the tag.
+    /// The bits of a number: its tag if that is the value, and otherwise what follows the tag.
     private var bits: UInt128 {
         let tag = input[offset]
         guard tag >= Tag.positive else { return UInt128(tag) }

@@ -6,7 +6,7 @@ extension ClusterActorSystem {
     ///
     /// A distributed actor can travel only in distributed calls. In other messages, send its `id` and resolve that.
     public struct ActorID: Hashable, Codable, Sendable, CustomStringConvertible {
-        /// Of the actor's `CallHost`.
+        /// The address of the actor's `CallHost`.
         let address: RemoteAddress
 
         init(_ address: RemoteAddress) {

@@ -6,9 +6,9 @@ package struct HistoryReport: Codable, Equatable, Sendable {
     package struct Step: Codable, Equatable, Sendable {
         /// Its length. The last step is not over yet.
         package let seconds: Double
-        /// Of durable actors.
+        /// The turns of durable actors.
         package let turns: Int
-        /// Of actors, turns and attempts of jobs.
+        /// The failures of actors, turns and attempts of jobs.
         package let failures: Int
         /// From the start of a turn until it is committed. Nil without turns.
         package let meanLatencySeconds: Double?

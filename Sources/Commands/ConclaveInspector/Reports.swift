@@ -157,7 +157,7 @@ package struct ActorReport: Codable, Equatable, Sendable {
 }
 
 package struct TreeReport: Codable, Equatable, Sendable {
-    /// Of the whole system.
+    /// The totals of the whole system.
     package let totals: ActorReport.Totals
     /// Whether the system has more than `ActorTree.maximumActors`.
     package let isTruncated: Bool

@@ -12,11 +12,11 @@ package struct DurableOptions: Sendable {
     package var inboxLimit = DurableLimit.inboxItems
     /// The small messages that a router has in flight. The counts of `CallBudget` follow from it.
     package var routerLimit = defaultRouterLimit
-    /// Of the older states that a scan looks at before its kind is hosted, and in each later step.
+    /// The maximum size of the older states that a scan looks at before its kind is hosted, and in each later step.
     package var scanSliceBytes = 4 << 20
     /// The states in one commit of a migration.
     package var migrationBatchCount = 4096
-    /// Of the calls that wait for one key.
+    /// The maximum size of the calls that wait for one key.
     var keyLimitBytes = defaultKeyLimitBytes
     /// While this many actors have work, mail for further ones waits.
     var gateLimit = 4096
@@ -25,10 +25,11 @@ package struct DurableOptions: Sendable {
     var instrument: (any DurableInstrument)?
     /// Nil outside of simulations.
     package private(set) var hooks: DurableHooks?
-    /// Of a caller's message, and of its answers.
+    /// The maximum size of a caller's message, and of its answers.
     var messageLimitBytes = DurableLimit.messageBytes
 
-    /// Of an encoded job, and of the message for its outcome. A server of release 0.3.0 needs the rest of a call.
+    /// The maximum size of an encoded job, and of the message for its outcome. A server of release 0.3.0 needs the rest
+    /// of a call.
     var jobLimitBytes: Int { min(JobLimit.bytes, messageLimitBytes - 4096) }
 
     package mutating func changeHooks(_ change: (inout DurableHooks) -> Void) {

@@ -10,7 +10,7 @@ import ConclaveText
 indirect enum JSONTree: Sendable {
     typealias Member = (name: String, value: JSONTree)
 
-    /// Of one text.
+    /// The maximum size of one text.
     static let limitBytes = 4 << 20
     /// Twice as deep as a stored value.
     private static let depthLimit = 128

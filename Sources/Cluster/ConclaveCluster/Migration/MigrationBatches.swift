@@ -31,7 +31,8 @@ struct MigrationBatches: Sendable {
 
     private var access: ReadAccess { repairs.cluster.access }
 
-    /// Of the old states, and of the new ones. It is large, because each commit displaces the id of an earlier repair.
+    /// The maximum size of the old states, and of the new ones. It is large, because each commit displaces the id of an
+    /// earlier repair.
     private var limitBytes: Int {
         max(1, min(DurableLimit.turnBytes, (access.replica.raft.memoryLimit?.stateBytes ?? .max) / 32))
     }

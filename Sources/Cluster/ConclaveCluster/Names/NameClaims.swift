@@ -37,7 +37,7 @@ struct NameClaims {
     private struct Claim {
         var held: (token: UInt64, onlyRequest: Request?)?
         var operations: [Operation] = []
-        /// Of the first operation's current attempt.
+        /// The ticket of the first operation's current attempt.
         var ticket: UInt64?
     }
 

@@ -146,7 +146,7 @@ extension DurableBehavior {
 }
 
 extension DurableBehavior {
-    /// Of those states that this type can read.
+    /// Returns the type hints of those states that this type can read.
     static func hints(of states: [StoredState]) -> TypeHints {
         var hints = TypeHints()
         for stored in states where stored.version <= UInt64(clamping: version) {

@@ -17,7 +17,8 @@ package struct StateImport: Sendable {
     private let timeout: Duration
 
     private var progress = ImportProgress()
-    /// Of the parts that this value has taken in a row. Among other parts, the table finds a key that changes twice.
+    /// The line of each key in the parts that this value has taken in a row. Among other parts, the table finds a key
+    /// that changes twice.
     private var lineOfKey: [ClusterName: UInt64] = [:]
     /// Whether another server may take the next part.
     private var isShared = false
@@ -148,7 +149,7 @@ package struct StateImport: Sendable {
         progress.basis.add(row.entry, replacing: state)
     }
 
-    /// Of the keys that the plan lists.
+    /// Returns the old values of the keys that the plan lists.
     private func oldValues() async throws -> OldValues {
         let steps = progress.plan.steps.filter { $0.action == DurableRepairs.Plan.Action.changeKey.rawValue }
         let actors = try steps.map { ActorKey(kind: kind, key: try ClusterName($0.key)) }

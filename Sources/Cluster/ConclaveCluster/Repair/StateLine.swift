@@ -36,7 +36,7 @@ struct StateLine: Sendable {
         + Removal.allCases.map(\.rawValue)
 
     var entry: ImportPart.Entry?
-    /// Of the state that was exported.
+    /// The revision of the state that was exported.
     var revision: String?
     /// The `DurableTable.origin` of the export. A revision means nothing in another cluster.
     var cluster: String?

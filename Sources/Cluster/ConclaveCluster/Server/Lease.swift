@@ -12,7 +12,7 @@ struct Lease: Sendable {
     /// What a lease rests on.
     enum Basis {
         case majority
-        /// Of the only log.
+        /// The lock of the only log.
         case lock
 
         /// If not, the lease must end with the lock.

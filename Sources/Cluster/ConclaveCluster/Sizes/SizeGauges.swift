@@ -15,7 +15,7 @@ final class SizeGauges: Sendable {
 
     var stateBytes: Int { state.load(ordering: .relaxed) }
 
-    /// Of the feeds' records of deletions, which `stateBytes` does not include.
+    /// The size of the feeds' records of deletions, which `stateBytes` does not include.
     var deletionBytes: Int { deletions.load(ordering: .relaxed) }
 
     /// Call this once for each revision, after the indexes have followed it.

@@ -159,7 +159,7 @@ package struct ClusterMachine: StateMachine, CommandStamper {
         replicaView.sizes.endRevision(stateBytes: memoryBytes, deletionBytes: durable.feeds.sizeBytes)
     }
 
-    /// Of the snapshot's bytes, which are equal for equal states.
+    /// A hash of the snapshot's bytes, which are equal for equal states.
     package var contentHash: UInt64? {
         var hash = FNV1a()
         var compared = self

@@ -49,7 +49,7 @@ final class LocalReplica: Sendable {
         view.content.shards.kinds[kind]?.fields[version] ?? []
     }
 
-    /// Of all indexes together.
+    /// The memory limit of all indexes together.
     var indexLimitBytes: Int? { raft.memoryLimit.map { $0.totalBytes / 8 } }
 
     /// Logs what has come near a limit. Do not call this while the replica may be replaying old entries.

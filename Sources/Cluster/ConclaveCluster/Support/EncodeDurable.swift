@@ -33,6 +33,6 @@ func encodeDurable(
 }
 
 extension DurableLimit {
-    /// Of one message.
+    /// The maximum number of replies in one message.
     static let replies = 256
 }

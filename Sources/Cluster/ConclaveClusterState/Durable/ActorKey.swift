@@ -64,9 +64,9 @@ package struct ShardID: Hashable, Comparable, Sendable {
 package enum DurableLimit {
     package static let kinds = 256
     @usableFromInline package static let stateBytes = 256 << 10
-    /// Of a message, and of all answers to one message.
+    /// The maximum size of a message, and of all answers to one message.
     @usableFromInline package static let messageBytes = 1 << 20
-    /// Of everything that one turn sends and schedules.
+    /// The maximum size of everything that one turn sends and schedules.
     @usableFromInline package static let turnBytes = 4 << 20
     /// The messages, timers and set-aside messages of one actor.
     package static let inboxItems = 10_000

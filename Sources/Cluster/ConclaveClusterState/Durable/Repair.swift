@@ -133,12 +133,12 @@ package struct RepairAnswer: Equatable, Sendable {
 package enum RepairLimit {
     /// How many of the latest repairs a repetition finds.
     static let requests = 1000
-    /// Of unfinished imports. A further one discards the one that has been idle for longest.
+    /// The maximum number of unfinished imports. A further one discards the one that has been idle for longest.
     static let imports = 4
     package static let importKeys = 1_000_000
-    /// Of the keys and the encoded states of one import.
+    /// The maximum size of the keys and the encoded states of one import.
     static let importBytes = 1 << 30
-    /// Of `ImportPart.progress`. The limits of a plan keep it below 3 MiB.
+    /// The maximum size of `ImportPart.progress`. The limits of a plan keep it below 3 MiB.
     static let progressBytes = 4 << 20
     /// An unfinished import is discarded this long after its last part.
     static let importIdleTime: Microseconds = 600_000_000

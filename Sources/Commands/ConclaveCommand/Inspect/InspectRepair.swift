@@ -23,7 +23,7 @@ struct InspectRepair: Equatable {
     let plan: String?
     let isForced: Bool
     let isPartial: Bool
-    /// Of the restored cluster.
+    /// The name of the restored cluster.
     let name: String
     let serverID: Int
     let export: ExportOptions

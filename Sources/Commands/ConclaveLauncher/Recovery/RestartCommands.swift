@@ -5,7 +5,7 @@ import RaftCore
 
 /// The commands that start a recovered store, and add the other servers again. They delete no data.
 struct RestartCommands {
-    /// Of the only member of the new cluster.
+    /// The identity of the only member of the new cluster.
     let identity: LogIdentity
     private let command: ShellCommand
     private let launcher: LaunchedCluster?

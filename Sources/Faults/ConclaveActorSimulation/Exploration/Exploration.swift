@@ -81,7 +81,7 @@ struct Exploration {
     private var length = (steps: 0, sendPoints: 0)
     private var stuckCount = 0
     private var lockHolders: Set<UInt64> = []
-    /// Of the runs that have passed.
+    /// The coverage of the runs that have passed.
     private(set) var coverage = Coverage()
 
     init(_ body: @escaping (Simulation) throws -> Void) { self.body = body }

@@ -65,7 +65,7 @@ struct ActorWorld<Program: Sendable>: Sendable {
 final class ActorHost<Program: Sendable>: Sendable {
     private struct State {
         var server: SimulatedServer<ClusterMachine>?
-        /// Of the state machine of the current start.
+        /// A view of the state machine of the current start.
         var replicaView: ReplicaView?
         var cluster: ActorCluster?
         var task: Task<Void, Never>?

@@ -12,7 +12,7 @@ struct SegmentFiles {
     private let sectorBytes: Int
     private let options: WriteAheadLog.Options
     private(set) var active: ActiveSegment
-    /// Of the active segment, when it was opened. Nil if that could not be read.
+    /// The inode of the active segment, when it was opened. Nil if that could not be read.
     private var activeInode: UInt64?
     /// A torn batch at the end of the active segment that was not erased. No batch may follow it in this segment.
     var tornTail: TornTail?

@@ -11,7 +11,7 @@ package enum MemorySize {
         return pages > 0 ? pages * sysconf(Int32(_SC_PAGESIZE)) : nil
     }
 
-    /// Of this process.
+    /// The resident memory of this process.
     package static var residentBytes: Int? {
         #if os(Linux)
             // The second field is the number of resident pages.

@@ -6,7 +6,7 @@ struct ActorMemory {
     /// A cache line. Smaller blocks would put the behaviour on one line with messages that other threads write.
     private static var line: Int { 64 }
 
-    /// Of an incarnation with its behaviour, in bytes.
+    /// The size of an incarnation with its behaviour, in bytes.
     private let size: Int
     private let alignment: Int
 

@@ -2,7 +2,7 @@
 package struct ActivityHistory: Sendable {
     package struct Step: Sendable {
         package var turns = 0
-        /// Of actors, turns and attempts of jobs.
+        /// The failures of actors, turns and attempts of jobs.
         package var failures = 0
         /// The turns that the next two values cover.
         package var timedTurns = 0

@@ -21,7 +21,7 @@ extension ActorCell {
         }
     }
 
-    /// Of an actor that did not answer in time.
+    /// The state of an actor that did not answer in time.
     func stateFromOutside(isRunning: Bool) -> ActorSnapshot.State {
         isStarting.load(ordering: .relaxed) ? .starting : isRunning ? .handling : .waitingForWorker
     }

@@ -103,7 +103,7 @@ final class FailureLog: Sendable {
     /// This queue blocks when standard error blocks. It holds at most ten lines, two counts, the last line of each
     /// system, and `wholeLimitBytes`.
     private let queue = DispatchQueue(label: "conclave.failures")
-    /// Of the lines of `printWhole` that wait.
+    /// The size of the lines of `printWhole` that wait.
     private let wholeBytes = Guarded(0)
     private static var wholeLimitBytes: Int { 16 << 20 }
     /// How long the process waits for unprinted lines when it exits.

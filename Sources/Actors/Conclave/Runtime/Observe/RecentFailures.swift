@@ -13,7 +13,7 @@ package struct RecentFailures: Sendable {
         package let path: String
         let name: String?
         package let type: Any.Type
-        /// Of the actor that has failed last.
+        /// The number of the actor that has failed last.
         var number: UInt64
         package var count = 0
         package var lastAt: UInt64 = 0

@@ -17,7 +17,7 @@ struct Backlogs {
     private var countsAt: Nanoseconds = 0
     private var countedRevision = 0
     private var upgradeWarnings = WarningLimit()
-    /// Of the kinds that have had a backlog at each count since their first.
+    /// The warning limits of the kinds that have had a backlog at each count since their first.
     private var warnings: [ClusterName: WarningLimit] = [:]
     private var unhosted: UnhostedKinds
 

@@ -9,7 +9,7 @@ import ConclaveCoding
 struct FieldScan<Actor: DurableBehavior>: Sendable {
     /// Leaves space in the cluster's record for the fields of later builds.
     private static var mostPaths: Int { DurableLimit.fields * 3 / 4 }
-    /// Of one call of `add`.
+    /// The maximum number of decodings in one call of `add`.
     private static var mostDecodings: Int { 256 }
     /// This many states are decoded even if they have no new path.
     private static var sampleCount: Int { 128 }

@@ -14,7 +14,7 @@ struct GateID: Hashable, Sendable {
 struct Gates {
     typealias Slot = Int
 
-    /// Of all resting gates. Each counts as its encoded state and `overheadBytes`.
+    /// The maximum size of all resting gates. Each counts as its encoded state and `overheadBytes`.
     static let restingLimitBytes = 16 << 20
     private static let overheadBytes = 1024
 

@@ -6,7 +6,7 @@ import ConclaveClusterState
 /// have one call in flight, so it never waits for another key.
 struct KeyQueues {
     private struct Queue {
-        /// Of the calls that have left this queue, or passed it, and have no outcome yet.
+        /// The weight of the calls that have left this queue, or passed it, and have no outcome yet.
         var dispatchedWeight = 0
         var waiting: ArraySlice<PendingCall> = []
         var askCount = 0

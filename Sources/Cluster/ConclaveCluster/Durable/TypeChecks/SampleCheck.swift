@@ -39,7 +39,7 @@ final class SampleCheck: @unchecked Sendable {
         }
     }
 
-    /// Of states, and again of messages.
+    /// The maximum number of decodings of states, and again of messages.
     static let mostDecodings = 10_000
 
     private let type: any DurableBehavior.Type

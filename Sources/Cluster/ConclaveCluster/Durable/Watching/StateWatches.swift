@@ -36,7 +36,7 @@ final class StateWatches: Sendable {
         var opening: [Number: Stream.Continuation] = [:]
         /// Invariant: each has a reader.
         var actors: [ActorKey: Watched] = [:]
-        /// Of all readers.
+        /// The number of watches of all readers.
         var count = 0
         var isClosed = false
         /// Has each actor that is due. The task releases its old state, whose value may have the user's `deinit`.

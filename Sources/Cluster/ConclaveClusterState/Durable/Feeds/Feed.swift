@@ -8,9 +8,9 @@ package struct FeedLimits: Sendable {
     package static let pageBytes = 1 << 20
 
     package var pageChanges = 1000
-    /// Of `Feed.recent`.
+    /// The maximum number of changes in `Feed.recent`.
     package var recentChanges = 32_768
-    /// Of the records of one kind's deletions. It decides what commands do.
+    /// The maximum size of the records of one kind's deletions. It decides what commands do.
     package var deletionBytes = 128 << 20
 
     package init() {}

@@ -7,7 +7,7 @@ package struct FeedGaps: Equatable, Sendable {
 
     /// Invariant: ascending, not empty, and no two share a bound.
     private var ranges: [Range<UInt64>] = []
-    /// Of the gap that the next change ends.
+    /// The start of the gap that the next change ends.
     private var start: UInt64?
 
     /// Whether no position of this feed can have the stamp.

@@ -1,7 +1,7 @@
 /// The feeds of the followed kinds. A pure value, as a part of `DurableTable`.
 package struct FeedTable: Sendable {
     package internal(set) var kinds: [ClusterName: Feed] = [:]
-    /// Of the current command: its log time, or just after the last change of any feed if that is later.
+    /// The timestamp of the current command: its log time, or just after the last change of any feed if that is later.
     ///
     /// Commands can share a log time. A reader that comes between two of them must still tell them apart.
     private var stamp: Microseconds = 0

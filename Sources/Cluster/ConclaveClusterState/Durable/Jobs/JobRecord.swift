@@ -253,7 +253,7 @@ package struct JobRecord: Equatable, Sendable {
 
 /// The limits of jobs. They decide what a command does, so a change needs a new `machineVersion`.
 package enum JobLimit {
-    /// Of a job, and of the message for its outcome.
+    /// The maximum size of a job, and of the message for its outcome.
     package static let bytes = 240 << 10
     package static let checkpointBytes = 64 << 10
     /// The attempts of one kind on one server.

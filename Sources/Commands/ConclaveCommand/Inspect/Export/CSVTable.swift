@@ -4,9 +4,9 @@ import ConclaveProgram
 /// Collects the pages of an export, and writes them as CSV (RFC 4180). Any row may add a column to the header, so the
 /// rows wait in memory.
 struct CSVTable {
-    /// Of Excel and LibreOffice, without the header.
+    /// The row limit of Excel and LibreOffice, without the header.
     private static let sheetRows = 1_048_575
-    /// Of Excel, in units of UTF-16.
+    /// The maximum length of a cell in Excel, in units of UTF-16.
     private static let cellLength = 32_767
     /// Ends each waiting cell. No UTF-8 has this byte.
     private static let cellEnd: UInt8 = 0xFF

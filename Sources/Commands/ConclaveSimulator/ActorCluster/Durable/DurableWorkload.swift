@@ -135,7 +135,7 @@ final class DurableWorkload: ActorWorkload {
 
 /// The limits of one seed.
 struct SmallLimits {
-    /// Of request ids.
+    /// The retention time of request ids.
     let retention: Duration
     /// Messages and timers in one inbox.
     let inbox: Int

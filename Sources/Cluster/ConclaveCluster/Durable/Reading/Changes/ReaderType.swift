@@ -23,7 +23,7 @@ final class DecodedState<Actor>: @unchecked Sendable {
 }
 
 extension DurableBehavior {
-    /// Of the version, and of the fields that the value of `init()` shows.
+    /// A digest of the version, and of the fields that the value of `init()` shows.
     static var readerDigest: UInt64 {
         declaredFields(of: Self.self).reduce(UInt64(clamping: version).mixed) { ($0 &+ $1).mixed }
     }

@@ -87,7 +87,7 @@ struct ElementWalk<Result: Combinations> {
 /// Whether a combination meets a condition in each of its fields.
 struct MatchingCombinations: Combinations {
     private(set) var isMet: Bool
-    /// Of the one field that collects them: each stored value that is in a matching combination, once.
+    /// The values of the one field that collects them: each stored value that is in a matching combination, once.
     private(set) var values: [SortKey]
 
     init(isMet: Bool, values: [SortKey] = []) {

@@ -66,7 +66,7 @@ struct SortKey: Hashable, Comparable, Sendable {
         withUnsafeBytes(of: bits.bigEndian) { bytes.append(contentsOf: $0) }
     }
 
-    /// Of the first value.
+    /// The family of the first value.
     var family: Family? { bytes.first.flatMap { Family(rawValue: $0) } }
 
     /// Above this key, whatever values follow it, and below all higher ones.

@@ -9,7 +9,7 @@ final class EntrySorter {
     private struct Run {
         /// The first one last. Each has whole keys, and before each key its length in two bytes.
         var blocks: [UnsafeMutableRawBufferPointer] = []
-        /// Of the next length in the last block.
+        /// The offset of the next length in the last block.
         var offset = 0
 
         mutating func next() -> UnsafeRawBufferPointer {
@@ -28,7 +28,7 @@ final class EntrySorter {
     /// Holds the longest key. A freed block has space for a leaf of the set.
     private static let blockBytes = 4608
 
-    /// Of the keys and their lengths.
+    /// The size of the keys and their lengths.
     private(set) var addedBytes = 0
     private let unsorted = UnsafeMutableRawBufferPointer.allocate(byteCount: runBytes, alignment: 1)
     private var unsortedBytes = 0

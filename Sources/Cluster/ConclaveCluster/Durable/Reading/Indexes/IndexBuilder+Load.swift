@@ -2,7 +2,7 @@ import ConclaveClusterState
 
 // The first pass over all states of a kind. See `IndexLoad`.
 extension IndexBuilder {
-    /// Of the entries that the builder makes between two checks of the memory limit.
+    /// The maximum size of the entries that the builder makes between two checks of the memory limit.
     private static let sliceBytes = 64 << 10
     /// What a state that stays pending counts toward a slice.
     private static let otherStateBytes = 128

@@ -17,7 +17,7 @@ final class IndexDefinition: Sendable, CustomStringConvertible {
     let kind: ClusterName
     let paths: [StatePath]
     private let topNames: [[UInt8]]
-    /// Of each field, in the value of `init()`.
+    /// The sort keys of each field, in the value of `init()`.
     private let defaults: [[SortKey]]
 
     /// Runs the program's code.

@@ -8,7 +8,7 @@ struct IndexLoad: Sendable {
     var shard: Int?
     /// The keys of that shard that have changed meanwhile.
     var changedKeys = Set<ClusterName>()
-    /// Of the entries that the builder holds.
+    /// The size of the entries that the builder holds.
     var sorterBytes = 0
     private var added: PackedSet
     private var removed = PackedSet()

@@ -12,7 +12,7 @@ struct IndexMatches<Actor: DurableBehavior>: AsyncSequence, Sendable {
         private let descending: Bool
         private var page: StoredPage?
         private var nextRow = 0
-        /// Of all pages so far. Each is thrown once, after the last match.
+        /// The errors of all pages so far. Each is thrown once, after the last match.
         private var unlisted: [ClusterName: ClusterError] = [:]
 
         fileprivate init(_ matches: IndexMatches) {

@@ -27,7 +27,7 @@ struct IndexQuery: Sendable {
     let definition: IndexDefinition
     let values: [Value]
     let bounds: [(SortRange.Relation, Value)]
-    /// Of the text in the field after `values`.
+    /// The prefix of the text in the field after `values`.
     let prefix: String?
     var awaitsSends: Bool
     let timeout: Duration

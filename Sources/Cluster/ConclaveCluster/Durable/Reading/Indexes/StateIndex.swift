@@ -21,13 +21,13 @@ struct StateIndex: Sendable {
     private(set) var pending: [Int: [ClusterName: StoredState]] = [:]
     /// The states that cannot have entries. All queries fail while there is one.
     private(set) var unlisted: [ClusterName: ClusterError] = [:]
-    /// Of the keys that have at least half of `ReadLimit.entries`.
+    /// The entry counts of the keys that have at least half of `ReadLimit.entries`.
     private(set) var entryCounts: [ClusterName: Int] = [:]
     /// Whether a key has had several entries.
     private(set) var hasRepeatedKeys = false
     /// The entries that do not follow from the stored fields. By shard, because a table grows under the applier's lock.
     private var converted: [Int: [ClusterName: [SortKey]]] = [:]
-    /// Of `converted` and `unlisted`.
+    /// The size of `converted` and `unlisted`.
     private var otherBytes = 0
     private var keyCount = 0
     private var nextShard = 0

@@ -15,7 +15,7 @@ struct BankModel {
     struct Payment {
         let payer: String
         let transfer: Account.Transfer
-        /// Of the first attempt.
+        /// The beginning of the first attempt.
         let start: Start
         /// Set for a plain `send`. One process's sends to a key keep their order.
         var sender: SimulatedProcess?

@@ -4,7 +4,7 @@ import Synchronization
 
 /// The work of all jobs, and the outside service that it calls. It records each attempt in an `AttemptLedger`.
 final class JobWork: Sendable {
-    /// Of each kind on each server.
+    /// The concurrency limit of each kind on each server.
     static let limit = 2
     /// The failures after which an import pauses, and a report fails.
     static let attemptLimit = 3

@@ -6,7 +6,7 @@ import Synchronization
 final class SessionLoad: Sendable {
     private struct State {
         var model = SessionModel()
-        /// Of timers and payments.
+        /// The last id of timers and payments.
         var lastID = 0
         /// The journal's last answer.
         var replayed: [Int] = []

@@ -42,7 +42,7 @@ struct TicketQuery: Sendable {
 
     func count(among steps: [Int]) -> Int { steps.count { place(of: $0) != nil } }
 
-    /// Of `size`. A ticket with two matching tags counts once.
+    /// Returns the sum of `size`. A ticket with two matching tags counts once.
     func sum(among steps: [Int]) -> String { String(steps.compactMap { place(of: $0)?.size }.reduce(0, +)) }
 
     /// - Parameter end: the step of the previous page's last ticket, which may have changed since.
