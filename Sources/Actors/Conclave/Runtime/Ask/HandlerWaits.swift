@@ -39,7 +39,7 @@ extension ActorCell {
     @inline(__always)
     func withWaits<Result>(_ body: (inout HandlerWaits) -> Result) -> Result {
         precondition(sideTable != nil, "an actor without a task awaits an ask")
-        return withRelations { sideTable in
+        return withSideTable { sideTable in
             sideTable.waitsLock.lock()
             defer { sideTable.waitsLock.unlock() }
             return body(&sideTable.waits)

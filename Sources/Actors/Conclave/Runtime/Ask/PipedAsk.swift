@@ -50,7 +50,7 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
     ) -> PipedAsk {
         let system = asked.owningSystem
         var spare: PipedAsk?
-        incarnation.call { cell in cell.withRelations { spare = $0.asks.takeSpare(in: system) } }
+        incarnation.call { cell in cell.withSideTable { spare = $0.asks.takeSpare(in: system) } }
         let ask = spare.take() ?? PipedAsk(from: incarnation.pointee.cell, in: system)
         ask.holdsMailbox = holds
         ask.valueType = valueType
@@ -63,7 +63,7 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
             // cancelled as soon as it is sent.
             if cell.life.phase == .ending { return }
             if holds { cell.beginHold() }
-            cell.withRelations { $0.asks.insert(ask) }
+            cell.withSideTable { $0.asks.insert(ask) }
         }
         if result == nil { ask.isAbandoned = true }
         return ask
@@ -118,7 +118,7 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
     @discardableResult
     private func unlist() -> Bool {
         guard isListed else { return false }
-        asker.withRelations { sideTable in
+        asker.withSideTable { sideTable in
             sideTable.asks.remove(self)
             sideTable.resourceOwner?.resultArrived()
             guard holdsMailbox, let left = sideTable.answersBeforeStop else { return }
@@ -207,7 +207,7 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
             withAsk { ask in
                 guard ask.isListed else { return false }
                 ask.hasArrived = true
-                ask.asker.withRelations { $0.asks.arrivedCount += 1 }
+                ask.asker.withSideTable { $0.asks.arrivedCount += 1 }
                 return true
             }
         }
@@ -227,7 +227,7 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
             var ask = reference.take()?.takeRetainedValue()
             guard isKnownUniquelyReferenced(&ask) else { return }
             ask?.reset(keeping: self)
-            incarnation.call { cell in cell.withRelations { swap(&$0.asks.spare, &ask) } }
+            incarnation.call { cell in cell.withSideTable { swap(&$0.asks.spare, &ask) } }
         }
     }
 }

@@ -206,7 +206,7 @@ final class ActorCell: @unchecked Sendable {
 
     /// Like `require`, without retaining the result. SAFETY: `sideTable` never changes once it is set.
     @inline(__always)
-    func withRelations<Result>(_ body: (CellSideTable) -> Result) -> Result {
+    func withSideTable<Result>(_ body: (CellSideTable) -> Result) -> Result {
         if sideTable == nil { _ = ensureSideTable() }
         return Unmanaged.passUnretained(sideTable.unsafelyUnwrapped)._withUnsafeGuaranteedRef(body)
     }

@@ -115,7 +115,7 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
         pointee.isAwaiting = false
         if pointee.isAbandoned { return }
         pointee.header.pointee.cellReference._withUnsafeGuaranteedRef { cell in
-            cell.withRelations { $0.handler = nil }
+            cell.withSideTable { $0.handler = nil }
         }
     }
 }
@@ -128,7 +128,7 @@ extension ActorCell {
         incarnation.pointee.hasTasks = true
         incarnation.pointee.awaitCount &+= 1
         let number = incarnation.pointee.awaitCount
-        withRelations { if $0.handlerExecutor !== executor { $0.handlerExecutor = executor } }
+        withSideTable { if $0.handlerExecutor !== executor { $0.handlerExecutor = executor } }
         executor.taskNumber.store(number, ordering: .relaxed)
         let delegate = lane?.delegate
         // The task retains the actor, because the parent may release the actor first. The task is detached, so that it
@@ -143,7 +143,7 @@ extension ActorCell {
             _ = executor.taskNumber.compareExchange(expected: number, desired: 0, ordering: .relaxed)
             withExtendedLifetime(self) {}
         }
-        withRelations { $0.handler = task }
+        withSideTable { $0.handler = task }
     }
 
     /// Returns nil in a simulation.

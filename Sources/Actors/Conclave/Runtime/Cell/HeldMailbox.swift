@@ -41,7 +41,7 @@ extension ActorCell {
         let incarnation = incarnation
         // `isAwaiting` comes first, because a task may change the others: see `HandlerLock`.
         guard !incarnation.pointee.isAwaiting, !incarnation.pointee.hasTasks, sideTable?.asks.blocksMailbox == true,
-            life.phase == .running, !life.mustEnd, !header.hasSystemMail, withRelations({ !$0.needsAttention })
+            life.phase == .running, !life.mustEnd, !header.hasSystemMail, withSideTable({ !$0.needsAttention })
         else { return false }
         incarnation.pointee.needsAttention = false
         watchWait()
@@ -58,10 +58,10 @@ extension ActorCell {
         }
         let incarnation = incarnation
         if !incarnation.pointee.isAwaiting, !incarnation.pointee.needsAttention, life.phase == .running,
-            withRelations({ $0.asks.holdingCount - $0.asks.arrivedCount == 1 && $0.waitWatch?.claimYield() == false }),
+            withSideTable({ $0.asks.holdingCount - $0.asks.arrivedCount == 1 && $0.waitWatch?.claimYield() == false }),
             answer.recordArrival()
         {
-            withRelations { $0.heldAnswers.append(answer.makeNode(ThreadState.current)) }
+            withSideTable { $0.heldAnswers.append(answer.makeNode(ThreadState.current)) }
             _ = returnToMailbox()  // a batch looks for system mail first
             endWait()
         } else {
@@ -73,7 +73,7 @@ extension ActorCell {
     /// Called when an actor that may have waited receives messages again.
     func endWait() {
         guard sideTable != nil else { return }
-        withRelations { sideTable in
+        withSideTable { sideTable in
             sideTable.waitWatch?.recordEndOfWait()
             putInFront(&sideTable.heldAnswers)
         }

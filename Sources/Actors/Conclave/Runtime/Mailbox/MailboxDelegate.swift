@@ -37,7 +37,7 @@ class MailboxDelegate: TimerEntry, @unchecked Sendable {
     // MARK: Start and end
 
     /// The actor's name. Called on any thread.
-    var name: String { fatalError("MailboxKeeper.name is abstract") }
+    var name: String { fatalError("MailboxDelegate.name is abstract") }
 
     /// What to bind around the first start. Called once.
     func takeBaggage() -> Baggage? { nil }

@@ -102,7 +102,7 @@ final class WaitWatch: TimerEntry, @unchecked Sendable {
 extension ActorCell {
     /// Called before an actor that `isWaitingInHandler` is parked.
     func watchWait() {
-        withRelations { sideTable in
+        withSideTable { sideTable in
             if sideTable.waitWatch == nil { sideTable.waitWatch = WaitWatch(self) }
             // SAFETY: `recordWait` does not change `waitWatch`.
             Unmanaged.passUnretained(sideTable.waitWatch.unsafelyUnwrapped)._withUnsafeGuaranteedRef { $0.recordWait() }

@@ -96,7 +96,7 @@ import Testing
                     journal.note("slow")
                     Self.outlastBatch()
                     if turn == 2 { other.send(.note("ready")) }
-                    context.ask(server, holdingMailbox: true, { .count($0) }, then: { _ in .act { _ in } })
+                    context.ask(server, holdingMailbox: true, { .count($0) }) { _ in .act { _ in } }
                 }
             }
         }
