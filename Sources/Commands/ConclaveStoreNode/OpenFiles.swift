@@ -9,7 +9,7 @@ package enum OpenFiles {
 
     /// Raises the soft limit of open files as far as clients need it and the hard limit allows.
     /// - Returns: the possible number of clients, at most `wanted`.
-    /// - Throws: if the limit leaves no capacity for any client.
+    /// - Throws: if the limit leaves no descriptor for any client.
     package static func makeSpace(forClients wanted: Int) throws(CommandFailure) -> Int {
         CurrentProcess.raiseDescriptorLimit(to: wanted + reserved)
         let limit = CurrentProcess.descriptorLimit

@@ -2,7 +2,7 @@ internal import Synchronization
 
 /// Counts, for each key, the messages that `offer` has accepted and that are still on their way.
 final class OfferLedger<Key: Hashable & Sendable>: Sendable {
-    /// The capacity of one message, which is free again when this object is released.
+    /// The capacity that one message takes, which is free again when this object is released.
     private final class Reservation: Sendable {
         let ledger: OfferLedger
         let key: Key

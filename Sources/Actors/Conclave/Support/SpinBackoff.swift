@@ -9,7 +9,7 @@ struct SpinBackoff {
     private var penalty: UInt16 = 0
     private var skips: UInt16 = 0
 
-    /// Called once for each wait. If it returns true, the caller spins and then calls `note`.
+    /// Called once for each wait. If it returns true, the caller spins and then calls `record`.
     mutating func allowsSpin() -> Bool {
         guard skips > 0 else { return true }
         skips -= 1

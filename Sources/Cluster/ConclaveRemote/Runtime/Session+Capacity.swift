@@ -39,7 +39,7 @@ extension Session {
         }
     }
 
-    /// Called by the peer's actor after each batch, which may have made space.
+    /// Called by the peer's actor after each batch, which may have freed capacity.
     ///
     /// - Parameter change: runs first, under the same lock. It returns further senders to wake.
     func serveWaiters(after change: (inout State) -> [WaitingSender] = { _ in [] }) {

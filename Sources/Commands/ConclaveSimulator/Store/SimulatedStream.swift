@@ -3,7 +3,7 @@ internal import ConclaveKeyValue
 internal import ConclaveNet
 internal import Synchronization
 
-/// Replaces the socket between a client and its server. It has no faults of its own, but little space.
+/// Replaces the socket between a client and its server. It has no faults of its own, but a small buffer.
 final class SimulatedStream: Sendable {
     private struct State {
         var toServer: [UInt8] = []

@@ -87,7 +87,7 @@ extension StoreCall: CustomStringConvertible {
 }
 
 extension RESPReply {
-    /// One line for a violation.
+    /// One line for the report of a violation.
     var brief: String {
         switch self {
         case .simple(let text): text

@@ -45,7 +45,7 @@ class KeyedChild: ReplyHolder, @unchecked Sendable {
 
     override func actorEnded(_ cell: ActorCell) {
         unreceived += cell.bounded.takeMessages(of: cell).map { KeyedParcel(node: $0, mustNotBeDropped: true) }
-        // The last messages keep their capacity. Otherwise `offer` would accept more with each actor of this key.
+        // The last messages still count as queued. Otherwise `offer` would accept more with each actor of this key.
         for (index, ticket) in zip(unreceived.indices.reversed(), cell.bounded.takeOfferTickets()) {
             unreceived[index].ticket = ticket
         }

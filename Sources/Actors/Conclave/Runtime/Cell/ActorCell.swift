@@ -204,7 +204,7 @@ final class ActorCell: @unchecked Sendable {
         return made
     }
 
-    /// Like `require`, without retaining the result. SAFETY: `sideTable` never changes once it is set.
+    /// Like `ensureSideTable`, without a retain. SAFETY: `sideTable` never changes once it is set.
     @inline(__always)
     func withSideTable<Result>(_ body: (CellSideTable) -> Result) -> Result {
         if sideTable == nil { _ = ensureSideTable() }

@@ -15,7 +15,7 @@ struct Breather {
     /// From this time on, the worker has made up for the time that it has lost.
     private var evenAt: UInt64 = 0
 
-    /// If it returns true, the caller offers its processor and then calls `note`.
+    /// If it returns true, the caller offers its processor and then calls `record`.
     mutating func isDue(at now: UInt64) -> Bool {
         guard now &- last > Self.interval, evenAt < now + Self.period else { return false }
         last = now

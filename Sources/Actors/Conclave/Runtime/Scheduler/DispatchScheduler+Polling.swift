@@ -19,7 +19,7 @@ extension DispatchScheduler {
         var wasUsed = false
         /// Like `wasUsed`, for the standby's last check.
         var wasUsedSinceStandby = false
-        /// The standby has the right, and no slot.
+        /// The standby has the right, so no worker slot has it.
         var isHeldByStandby = false
     }
 

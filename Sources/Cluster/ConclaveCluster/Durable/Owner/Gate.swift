@@ -64,7 +64,7 @@ struct Gate: Sendable {
         let mayFollowMail: Bool
     }
 
-    /// Returns nil unless the actor has work and capacity.
+    /// Returns nil unless the actor has work and free capacity.
     mutating func beginBatch() -> NextCalls? {
         guard case .idle = state.work, hasCapacityForTurns else { return nil }
         let ready =

@@ -9,7 +9,7 @@ enum OwnerEffect {
     case load([(slot: Gates.Slot, actor: ActorKey, calls: Gate.NextCalls)], at: Microseconds)
     /// Reads when the inboxes of these shards are due: `recordWakes`.
     case readInboxes([ShardID])
-    /// Reads the capacity in these inboxes: `endWaits`.
+    /// Reads the free space in these inboxes: `endWaits`.
     case readCapacities(Set<ActorKey>)
     /// Calls the handlers: `ran`.
     case run(TurnBatch, needsIsolation: Bool)

@@ -10,7 +10,7 @@ struct WaitingTurns {
         let isItem: Bool
         /// The messages that the turn sends, by receiver. Empty if it only waits for the next tick.
         var needs: [(receiver: ActorKey, count: Int)]
-        /// When it runs again, even without capacity. That run finds a cycle that has formed meanwhile.
+        /// When it runs again, even without free space. That run finds a cycle that has formed meanwhile.
         let retriesAt: Nanoseconds
 
         init(_ id: GateID, isItem: Bool, receivers: [ActorKey], retriesAt: Nanoseconds) {

@@ -29,7 +29,7 @@ final class AcceptedOffer: Sendable {
 
 /// Shares a server's `CallBudget` between its fronts, its router and the callers of `offer`.
 final class CallAdmission: Sendable {
-    /// The capacity of an offered message, which is free again when this object is released.
+    /// The capacity that an offered message takes, which is free again when this object is released.
     private final class Reservation: Sendable {
         let admission: CallAdmission
         let actor: ActorKey

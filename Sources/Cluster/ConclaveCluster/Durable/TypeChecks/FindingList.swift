@@ -18,7 +18,7 @@ struct FindingList: Sendable {
         let value: StoredValue
     }
 
-    /// The maximum number of problems with one subject, and again of notes.
+    /// The maximum number of problems with one subject. Notes have the same limit.
     private static let limit = 32
 
     private(set) var entries: [Entry] = []

@@ -39,7 +39,7 @@ final class SampleCheck: @unchecked Sendable {
         }
     }
 
-    /// The maximum number of decodings of states, and again of messages.
+    /// The maximum number of decodings of states. Messages have the same limit.
     static let mostDecodings = 10_000
 
     private let type: any DurableBehavior.Type
