@@ -222,7 +222,9 @@ import Testing
         log.resetBytes(in: begin..<end)
         try log.write(to: file)
         let text = refusal { _ = try start(one, of: [one], storage) }
-        #expect(text.contains("remove(NodeID(1))") && text.contains("conclave recover") == hidesPeers, "\(text)")
+        #expect(text.contains("remove(NodeID(1))"), "\(text)")
+        // Without the entries, other remains may or may not show the peers, such as a vote.
+        if !hidesPeers { #expect(!text.contains("conclave recover"), "\(text)") }
 
         let member = try client(others[0])
         try await member.remove(one, timeout: patience)
