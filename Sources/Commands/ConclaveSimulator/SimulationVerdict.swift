@@ -50,7 +50,9 @@ struct SimulationVerdict {
             let counts = faultCounts.sorted { $0.key < $1.key }.map { "\($0.key) \(grouped($0.value))" }
             text += "  ok    took place: \(counts.joined(separator: "; "))\n"
         }
-        if silentRuns > 0 { text += "  ?     seeds in which no operation was answered: \(grouped(silentRuns))\n" }
+        if silentRuns > 0 {
+            text += "  ?     seeds without an answer before the last repair: \(grouped(silentRuns))\n"
+        }
         return text + skips
     }
 

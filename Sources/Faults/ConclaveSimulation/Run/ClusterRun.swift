@@ -149,7 +149,12 @@ struct ClusterRun<Cluster: OperatedCluster, Load: RunLoad>: Sendable {
         // The load of an actor cluster continues until the last step.
         if options.workload.kind.isActorCluster { return [] }
         let skipped = Set(story.skipped.map(\.step))
-        return plan.steps.filter { $0.time >= options.faultPhase && !skipped.contains($0) }
+        return plan.steps.filter { step in
+            switch step.fault {
+            case .heal, .healLinks, .repair, .restart, .resume, .freeDisk: false
+            default: step.time >= options.faultPhase && !skipped.contains(step)
+            }
+        }
     }
 
     private func report(on plan: FaultPlan, hasServedClients: Bool) -> RaftRunReport {
