@@ -52,6 +52,8 @@ struct ServerActors<Machine: StateMachine>: Sendable {
             SnapshotSender(files, current: snapshot, outbox: outbox)
         }
         let onChange = configuration.hooks?.onReplicaChange
+        // A server that runs alone renews no lease, so nothing would end its wait before the copy is written.
+        let copyLimit = configuration.runsAlone ? nil : options.memoryLimit
         let applier = try node.spawn("applier") { [self] in
             Applier(
                 state.take(),
@@ -61,7 +63,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                 status: status,
                 snapshotThread: thread,
                 overdueLimitTicks: max(1, options.requestTimeout.nanoseconds / options.tick.nanoseconds),
-                copies: StateCopies(of: machine, limit: options.memoryLimit, isSimulated: isSimulated),
+                copies: StateCopies(of: machine, limit: copyLimit, isSimulated: isSimulated),
                 alarm: options.memoryLimit.map { StateAlarm(limitBytes: $0.stateBytes, replaying: logEnd) },
                 onNearLimit: configuration.onNearStateLimit,
                 hooks: configuration.hooks
