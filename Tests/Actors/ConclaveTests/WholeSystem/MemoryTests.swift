@@ -62,8 +62,8 @@ import Testing
                 let count = testSize(quick: 200_000, full: 400_000)
                 var actors: [ActorRef<Idler.Message>] = []
                 actors.reserveCapacity(count)
-                // The first ask starts threads and loads code, which is no cost of an actor.
-                _ = try await system.spawn { Idler() }.ask { .add(1, $0) }
+                // The first ask starts threads, which is no cost of an actor.
+                _ = try await system.spawn { Idler() }.ask(timeout: .seconds(45)) { .add(1, $0) }
                 let before = try Self.residentBytes()
                 while actors.count < count {
                     let actor = try system.spawn { Idler() }
@@ -90,13 +90,15 @@ import Testing
                 let system = ActorSystem("keys")
                 let actors = try system.spawn { KeyedActors(idleTime: .seconds(600)) { (_: Int) in Idler() } }
                 let count = 50_000
+                // The first ask starts threads, which is no cost of a key.
+                _ = try await actors.ask(0, timeout: .seconds(45)) { .add(1, $0) }
                 let before = try Self.residentBytes()
                 for key in 1...count {
                     actors.send(.add(1, nil), to: key)
                     if key % 500 == 0 { _ = try await actors.ask(key, timeout: .seconds(45)) { .add(1, $0) } }
                 }
                 let each = (try Self.residentBytes() - before) / count
-                #expect(each < 700)
+                #expect(each < 700, "\(each) bytes")
             }
         #endif
     }
@@ -163,8 +165,11 @@ import Testing
         }
     }
 
+    /// Without the pages of files: how much code a first call loads depends on the kernel's cache.
     private static func residentBytes() throws -> Int {
         let fields = try String(contentsOfFile: "/proc/self/statm", encoding: .utf8).split(separator: " ")
-        return (Int(fields[1]) ?? 0) * sysconf(Int32(_SC_PAGESIZE))
+        let pages = try #require(Int(fields[1]))
+        let filePages = try #require(Int(fields[2]))
+        return (pages - filePages) * sysconf(Int32(_SC_PAGESIZE))
     }
 }
