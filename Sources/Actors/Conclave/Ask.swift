@@ -15,7 +15,7 @@ extension ActorRef {
         timeout: Duration = .seconds(5),
         _ request: (Reply<Value>) -> sending Message
     ) async throws -> sending Value {
-        let promise = try AwaitedAsk.begin(asking: cell)
+        var promise = try AwaitedAsk.begin(asking: cell)
         promise.timeoutBeforeTimer = timeout
         if cell.canBorrowThread {
             cell.sendLendingThread(makeRequest(promise, request))
@@ -29,7 +29,7 @@ extension ActorRef {
                 }
             }
         }
-        return Transferred(try promise.take(Value.self)).value
+        return Transferred(try AwaitedAsk.finish(&promise, as: Value.self)).value
     }
 
     /// Without this overload, the compiler fails to produce a diagnostic for a closure that does not use `$0`.

@@ -220,10 +220,10 @@ extension Agent {
     /// `Value` must be the type of the reply to `kind`.
     private func request<Value>(_ kind: AgentRequest<State>.Kind, timeout: Duration) async throws -> Value {
         guard let ref else { throw AskError.noProcess }
-        let ask = try AwaitedAsk.begin(asking: ref.cell)
+        var ask = try AwaitedAsk.begin(asking: ref.cell)
         ask.timeoutBeforeTimer = timeout
         await ask.wait(isSent: false) { shared.submit(kind, $0) }
-        return try ask.take(Value.self)
+        return try AwaitedAsk.finish(&ask, as: Value.self)
     }
 
     /// The error of the last action, if the agent has failed and was not restarted.

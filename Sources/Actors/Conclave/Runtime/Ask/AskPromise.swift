@@ -72,6 +72,9 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         }
     }
 
+    @inline(__always)
+    final func isInSystem(of actor: borrowing ActorCell) -> Bool { system.toOpaque() == actor.owningSystem.toOpaque() }
+
     /// Prepares another `open`. The caller has taken the outcome, and has the only reference.
     @inline(__always)
     final func reset() {
@@ -134,8 +137,9 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     /// Returns false if the ask was already settled. The caller then keeps the node and its value.
     @usableFromInline
     final func succeed(_ value: NodePointer) -> Bool {
-        defer { SimulatedEffect.record(.shares) }
-        return settle(with: .success(value))
+        let isFirst = settle(with: .success(value))
+        SimulatedEffect.record(.shares)
+        return isFirst
     }
 
     /// Ends the ask without a reply.
@@ -184,7 +188,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     /// Returns false if the system has shut down.
     ///
     /// - Parameter start: when the ask began, if that was not just now.
-    @discardableResult
+    @inline(__always) @discardableResult
     final func startTimer(_ timeout: Duration, since start: UInt64? = nil) -> Bool {
         SimulatedEffect.record(.asks(ObjectIdentifier(self)))
         return system._withUnsafeGuaranteedRef { system in
@@ -208,7 +212,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     }
 
     /// Called when the ask has ended. Destroys the request and returns true if it still waits for capacity.
-    @discardableResult
+    @inline(__always) @discardableResult
     final func withdrawRequest() -> Bool { request.map { asked.withdraw($0) } ?? false }
 
     /// The time until the timeout; zero once the ask is settled.
@@ -243,6 +247,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     }
 
     /// Settles the ask and returns whether a task is suspended, or nil if it was already settled.
+    @inline(__always)
     final func settle() -> Bool? {
         var before = phase.load(ordering: .relaxed)
         while before < Phase.settled {

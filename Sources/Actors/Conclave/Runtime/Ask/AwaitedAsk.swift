@@ -1,6 +1,8 @@
 internal import Synchronization
 
 /// A task's ask. If the task lends its thread or spins, the ask can be settled without suspending it.
+///
+/// The task of an actor's handlers reuses an ask under the same rule as `PipedAsk`: only if it has the last reference.
 @usableFromInline
 class AwaitedAsk: AskPromise, @unchecked Sendable {
     // SAFETY: `continuation` and `globalPriority` are written before `beginAwaiting`, and read by the thread that
@@ -8,7 +10,9 @@ class AwaitedAsk: AskPromise, @unchecked Sendable {
     // ask. No two accesses overlap, so none needs an exclusivity check.
     @exclusivity(unchecked) private var continuation: UnsafeContinuation<Void, Never>?
     /// The priority of the suspended task. Nil unless a `ResumeQueue` may resume it.
-    @exclusivity(unchecked) private(set) final var globalPriority: TaskPriority?
+    ///
+    /// The raw value, because each use of a `TaskPriority` would look up its layout.
+    @exclusivity(unchecked) private(set) final var globalPriority: UInt8?
     /// The asking task is an actor's code, or runs in one of its jobs.
     @exclusivity(unchecked) @usableFromInline private(set) final var isFromActor = false
     /// The timeout. Its timer is added only when the task is suspended.
@@ -23,16 +27,19 @@ class AwaitedAsk: AskPromise, @unchecked Sendable {
         // The actor's mailbox waits for its handler.
         if handler?.executor.header == target { throw AskError.selfCall }
         if Task.isCancelled { throw CancellationError() }
-        let promise: AwaitedAsk =
-            if let handler, handler.executor.abandonedCode == nil {
-                HandlerWait(asking: asked, from: handler)
-            } else {
-                AwaitedAsk(asking: asked)
-            }
+        let waiter = handler?.executor.abandonedCode == nil ? handler : nil
         let thread = ThreadState.current
+        if let spare = thread.exchangeSpareAsk(with: nil), spare.isInSystem(of: asked), spare.suits(waiter) {
+            spare.open(asking: asked, isFollowed: true)
+            return spare
+        }
+        let promise = waiter.map { HandlerWait(asking: asked, from: $0) } ?? AwaitedAsk(asking: asked)
         promise.isFromActor = handler != nil || thread.pointee.current != nil || thread.pointee.job.executor != nil
         return promise
     }
+
+    /// Whether `begin` would make an ask like this one.
+    func suits(_ waiter: HandlerTask?) -> Bool { waiter == nil }
 
     /// Not nil if the ask may be a part of a cycle.
     @usableFromInline var handlerWait: HandlerWait? { nil }
@@ -63,24 +70,13 @@ class AwaitedAsk: AskPromise, @unchecked Sendable {
     ///     handler, the timer and `allowWaiting` are in place by then.
     @usableFromInline @inline(never)
     nonisolated(nonsending) final func wait(isSent: Bool, _ send: (AwaitedAsk) -> Void) async {
-        let start = isSent ? asked.now : startTime
-        let spins = !isSent && !isFromActor && maySpin(at: start)
-        // Read before the send, because this request may make the actor wait. Relaxed: a hint.
-        let wasWaiting = !isFromActor && withAsked { $0.takesOnlySystemMail.load(ordering: .relaxed) }
-        if spins {
-            send(self)
-            if spin(since: start) { return }
-        }
         let isolation: (any Actor)? = #isolation
-        // Reading the task's executor and priority adds a tenth to an ask, so do it only behind a waiting handler.
-        if isolation == nil, wasWaiting {
-            globalPriority = withUnsafeCurrentTask { $0?.unownedTaskExecutor == nil ? $0?.priority : nil }
-        }
-        prepareSuspension(since: start, hasSpun: spins)
+        let request = prepareWait(isSent: isSent, isIsolated: isolation != nil, send)
+        if request == .answered { return }
         await withTaskCancellationHandler {
             await withUnsafeContinuation { continuation in
                 self.continuation = continuation
-                if beginAwaiting() { return spins ? () : send(self) }
+                if beginAwaiting() { return request == .sent ? () : send(self) }
                 awaitConclusion()
                 withdrawRequest()
                 continuation.resume()
@@ -91,24 +87,59 @@ class AwaitedAsk: AskPromise, @unchecked Sendable {
         cancelTimer()
     }
 
-    private func prepareSuspension(since start: UInt64, hasSpun: Bool) {
+    private enum Request { case unsent, sent, answered }
+
+    /// Never inlined, so that its variables take no space in the task's frame.
+    @inline(never)
+    private func prepareWait(isSent: Bool, isIsolated: Bool, _ send: (AwaitedAsk) -> Void) -> Request {
+        let start = isSent ? asked.now : startTime
+        let spins = !isSent && !isFromActor && maySpin(at: start)
+        // Read before the send, because this request may make the actor wait. Relaxed: a hint.
+        let wasWaiting = !isFromActor && withAsked { $0.takesOnlySystemMail.load(ordering: .relaxed) }
+        if spins {
+            send(self)
+            if spin(since: start) { return .answered }
+        }
+        // Reading the task's executor and priority adds a tenth to an ask, so do it only behind a waiting handler.
+        if !isIsolated, wasWaiting {
+            globalPriority = withUnsafeCurrentTask { $0?.unownedTaskExecutor == nil ? $0?.priority.rawValue : nil }
+        }
         ThreadState.endLoanSeries()
         allowWaiting()
         let isRunning = startTimer(timeoutBeforeTimer, since: start)
         // A shutdown ends the asks that were sent before it, but this one had no timer then.
-        if hasSpun, !isRunning { fire() }
+        if spins, !isRunning { fire() }
+        return isSent || spins ? .sent : .unsent
     }
 
-    /// Returns the outcome. Called once, after the ask is settled.
+    /// Returns the outcome. Called once, after the ask is settled, as the caller's last use of it.
     ///
     /// Never inlined: the task may resume on another thread, and the compiler must not reuse the old thread's state.
     @inlinable @inline(never)
-    final func take<Value>(_ type: Value.Type) throws -> Value { NodePool.take(Value.self, try takeValue()) }
+    static func finish<Value>(_ ask: inout AwaitedAsk, as type: Value.Type) throws -> Value {
+        NodePool.take(Value.self, try finish(&ask))
+    }
 
     @usableFromInline
-    final func takeValue() throws -> NodePointer {
-        precondition(isConcluded, "the outcome of an ask was read before it was settled")
-        if isFromActor { leaveAsker() }
-        return try takeOutcome()
+    static func finish(_ ask: inout AwaitedAsk) throws -> NodePointer {
+        precondition(ask.isConcluded, "the outcome of an ask was read before it was settled")
+        guard ask.isFromActor else { return try ask.takeOutcome() }
+        ask.leaveAsker()
+        let value = try ask.takeOutcome()
+        if isKnownUniquelyReferenced(&ask) {
+            ask.reset()
+            ask.handlerWait?.recordTokenGone()
+            _ = ThreadState.current.exchangeSpareAsk(with: ask)
+        }
+        return value
+    }
+}
+
+extension UnsafeMutablePointer where Pointee == ThreadState {
+    /// Replaces `HandlerExecutor.spareAsk`. Keeps and returns nothing unless this thread runs a job of a handler.
+    @inline(__always)
+    fileprivate func exchangeSpareAsk(with ask: AwaitedAsk?) -> AwaitedAsk? {
+        guard runsOnlyJob else { return nil }
+        return pointee.job.executor.unsafelyUnwrapped._withUnsafeGuaranteedRef { exchange(&$0.spareAsk, with: ask) }
     }
 }

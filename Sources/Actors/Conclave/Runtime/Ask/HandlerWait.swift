@@ -36,6 +36,10 @@ final class HandlerWait: AwaitedAsk, @unchecked Sendable {
 
     @usableFromInline override var handlerWait: HandlerWait? { self }
 
+    override func suits(_ waiter: HandlerTask?) -> Bool {
+        waiter?.executor.header == asker.header && waiter?.isChild == isInChildTask
+    }
+
     override func fire() { end(throwing: cycleAtTimeout() ?? AskError.timeout) }
 
     /// Sends the request, unless it closes a cycle. A supervisor that forwards it checks that instead.
@@ -48,10 +52,15 @@ final class HandlerWait: AwaitedAsk, @unchecked Sendable {
     @usableFromInline
     func recordTokenOut() { mayBeAnswered.store(true, ordering: .relaxed) }
 
+    /// Called before the ask is reused.
+    func recordTokenGone() { mayBeAnswered.store(false, ordering: .relaxed) }
+
     override func leaveAsker() {
         // The target is released outside of the lock.
         _ = asker.withWaits { waits in
             waits.remove(self)
+            placeAtAsker = 0
+            hasTimedOut = false
             // Relaxed: a thread that reads the old value takes the lock and finds no ask.
             if waits.isEmpty { asker.hasWaits.store(false, ordering: .relaxed) }
             return target.take()
@@ -114,7 +123,8 @@ final class HandlerWait: AwaitedAsk, @unchecked Sendable {
         return cycle
     }
 
-    /// A search reads one actor at a time. A wait never begins again, so if all still hold, they have held together.
+    /// A search reads one actor at a time. The waits that it retains cannot begin again. So if all still hold, they
+    /// have held together.
     private static func isWhole(_ cycle: [Edge], _ holds: (HandlerWait) -> Bool) -> Bool {
         cycle.allSatisfy { wait, target in wait.asker.withWaits { _ in wait.target === target && holds(wait) } }
     }
@@ -124,7 +134,7 @@ final class HandlerWait: AwaitedAsk, @unchecked Sendable {
         // Searches again only if a wait has ended meanwhile, because child tasks may form a second cycle.
         while isPending, let cycle = shortestCycle() {
             guard Self.isWhole(cycle, \.countsAtTimeout) else { continue }
-            asker.withWaits { _ in hasTimedOut = true }
+            asker.withWaits { _ in hasTimedOut = target != nil }
             return AskCycle(actors: cycle.map(\.wait.asker.path))
         }
         return nil

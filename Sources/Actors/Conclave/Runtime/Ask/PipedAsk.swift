@@ -48,10 +48,10 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
         valueType: Any.Type,
         writer: __owned Writer
     ) -> PipedAsk {
-        let system = asked.owningSystem
         var spare: PipedAsk?
-        incarnation.call { cell in cell.withSideTable { spare = $0.asks.takeSpare(in: system) } }
-        let ask = spare.take() ?? PipedAsk(from: incarnation.pointee.cell, in: system)
+        incarnation.call { cell in cell.withSideTable { swap(&spare, &$0.asks.spare) } }
+        if spare?.isInSystem(of: asked) == false { spare = nil }
+        let ask = spare.take() ?? PipedAsk(from: incarnation.pointee.cell, in: asked.owningSystem)
         ask.holdsMailbox = holds
         ask.valueType = valueType
         ask.writer = writer
@@ -156,12 +156,6 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
         var newest: PipedAsk? { first?.takeUnretainedValue() }
 
         mutating func releaseSpare() { spare = nil }
-
-        @inline(__always)
-        fileprivate mutating func takeSpare(in system: Unmanaged<ActorSystem>) -> PipedAsk? {
-            guard let ask = spare.take(), ask.system.toOpaque() == system.toOpaque() else { return nil }
-            return ask
-        }
 
         fileprivate mutating func insert(_ ask: PipedAsk) {
             ask.isListed = true

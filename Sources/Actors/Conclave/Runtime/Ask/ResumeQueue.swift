@@ -55,10 +55,11 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
     /// Nil unless this thread is a worker that runs a handler after a suspension.
     ///
     /// Handlers that are never suspended often keep up with their callers, and the queue would only slow those.
-    func resumeQueue(for priority: TaskPriority) -> ResumeQueue? {
+    @inline(never)
+    func resumeQueue(for rawPriority: UInt8) -> ResumeQueue? {
         // Each job clears `jobStart`, and taking a message sets it.
         let isResumed = pointee.batch.jobStart == 0
         guard isResumed, pointee.job.executor != nil else { return nil }
-        return pointee.worker?.pointee.resumeQueues[priority]
+        return pointee.worker?.pointee.resumeQueues[TaskPriority(rawValue: rawPriority)]
     }
 }

@@ -7,7 +7,7 @@ internal import Synchronization
 final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
     // SAFETY: `header` is only posted to, which any thread may do. The handler's task keeps it and `incarnation` alive.
     // The variables for the first job change only on the thread that makes the task, before any other job exists.
-    // Only the thread whose turn it is uses `cause`. `callLock` guards `causeOfCall`.
+    // Only the thread whose turn it is uses `cause` and `spareAsk`. `callLock` guards `causeOfCall`.
     let header: CellPointer
     let incarnation: IncarnationPointer
     /// The `awaitCount` at which the handler's task began, or 0 once it has returned. Relaxed: it is set before that
@@ -25,6 +25,8 @@ final class HandlerExecutor: TaskExecutor, @unchecked Sendable {
     private var firstJob: UnownedJob?
     /// `ReplyWatch.cause` between two jobs.
     @exclusivity(unchecked) var cause: KeyedAsk?
+    /// An ask for the task's next use. It may retain the actor, so `endHandler` releases it.
+    @exclusivity(unchecked) var spareAsk: AwaitedAsk?
     /// `cause` at the last call of a Swift actor. Any thread may resume the task inside that actor.
     @exclusivity(unchecked) private var causeOfCall: KeyedAsk?
     private let callLock = SpinLock()
@@ -106,12 +108,18 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
     @usableFromInline
     func beginHandler(_ body: sending @escaping () async -> Void) {
         let cell = pointee.cell
-        cell.beginTask(on: cell.sideTable?.handlerExecutor ?? HandlerExecutor(self), body)
+        cell.beginTask(on: cell.withSideTable { $0.handlerExecutor } ?? HandlerExecutor(self), body)
     }
 
     /// Called by the handler's task at its end, in its turn and outside of the actor's code.
-    @usableFromInline
+    ///
+    /// Never inlined: the task may have resumed on another thread.
+    @usableFromInline @inline(never)
     func endHandler() {
+        let thread = ThreadState.current
+        if thread.pointee.job.turn == self {
+            thread.pointee.job.executor?._withUnsafeGuaranteedRef { $0.spareAsk = nil }
+        }
         pointee.isAwaiting = false
         if pointee.isAbandoned { return }
         pointee.header.pointee.cellReference._withUnsafeGuaranteedRef { cell in
@@ -122,6 +130,7 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
 
 extension ActorCell {
     /// Starts the task of a handler or hook. Messages wait until it calls `endHandler`.
+    @inline(__always)
     func beginTask(on executor: HandlerExecutor, _ body: sending @escaping () async -> Void) {
         let incarnation = incarnation
         incarnation.pointee.isAwaiting = true

@@ -74,7 +74,8 @@ extension ActorCell {
     func endWait() {
         guard sideTable != nil else { return }
         withSideTable { sideTable in
-            sideTable.waitWatch?.recordEndOfWait()
+            // SAFETY: `recordEndOfWait` does not change `waitWatch`.
+            sideTable.waitWatch.map(Unmanaged.passUnretained)?._withUnsafeGuaranteedRef { $0.recordEndOfWait() }
             putInFront(&sideTable.heldAnswers)
         }
     }

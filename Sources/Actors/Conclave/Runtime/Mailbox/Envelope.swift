@@ -37,10 +37,9 @@ extension UnsafeMutablePointer where Pointee == NodeHeader {
     /// Records that the running handler receives this node's message, and returns its baggage. Requires `hasEnvelope`.
     @usableFromInline @inline(never)
     func openEnvelope() -> Baggage? {
-        let envelope = exchange(&envelope.pointee, with: Envelope())
-        envelope.wait?.recordTokenOut()
-        ThreadState.current.pointee.replies.cause = envelope.cause
-        return envelope.baggage
+        envelope.pointee.wait.take()?.recordTokenOut()
+        ThreadState.current.pointee.replies.cause = envelope.pointee.cause.take()
+        return envelope.pointee.baggage.take()
     }
 }
 

@@ -41,7 +41,7 @@ final class TimerService: Sendable {
         recent = Shards(count: isReal ? ThreadState.shardCount : 1) { Guarded(RecentTimers()) }
     }
 
-    var now: UInt64 { isReal ? MonotonicClock.now : source.now }
+    @inline(__always) var now: UInt64 { isReal ? MonotonicClock.now : source.now }
 
     /// See `TimeSource.skipped`.
     var skipped: UInt64 { isReal ? 0 : source.skipped }

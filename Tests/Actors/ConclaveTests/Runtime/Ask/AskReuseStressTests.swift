@@ -6,25 +6,62 @@ import Testing
 
 /// The reuse of an ask races with late replies, timeouts and dropped tokens. The end of a hold races with system mail.
 @Suite(.admitted(.alone), .timeLimit(.minutes(30))) struct AskReuseStressTests {
-    private enum Treatment: CaseIterable { case reply, replyTwice, drop, raceWithTimeout }
+    private enum Treatment: CaseIterable {
+        case reply, replyTwice, drop, raceWithTimeout
+
+        var timeout: Duration { self == .raceWithTimeout ? .microseconds(2) : .seconds(60) }
+
+        func allows(_ result: String, for number: Int) -> Bool {
+            result == (self == .drop ? "unanswered" : "\(number)") || self == .raceWithTimeout && result == "timeout"
+        }
+    }
 
     private struct Request {
         let number: Int
         let treatment: Treatment
         let reply: Reply<Int>
-    }
 
-    private struct Server: Behavior {
-        func receive(_ request: consuming Request, _ context: borrowing Context<Request>) {
-            let reply = request.reply
-            let number = request.number
-            if request.treatment == .replyTwice || request.treatment == .raceWithTimeout {
+        func treat() {
+            if treatment == .replyTwice || treatment == .raceWithTimeout {
                 Task.detached {
                     _ = reply.remainingTime
                     reply(number)
                 }
             }
-            if request.treatment == .reply || request.treatment == .replyTwice { reply(number) }
+            if treatment == .reply || treatment == .replyTwice { reply(number) }
+        }
+    }
+
+    private struct Server: Behavior {
+        func receive(_ request: consuming Request, _ context: borrowing Context<Request>) { request.treat() }
+    }
+
+    private struct AsyncServer: AsyncBehavior {
+        func receive(_ request: consuming Request, _ context: borrowing Context<Request>) async { request.treat() }
+    }
+
+    private struct AwaitingClient: AsyncBehavior {
+        let servers: [ActorRef<Request>]
+        let verdicts: Journal<String>
+        var random: TestRandom
+
+        mutating func receive(_ number: Int, _ context: borrowing Context<Int>) async throws {
+            let treatment = Treatment.allCases.randomElement(using: &random) ?? .reply
+            let result: Result<Int, any Error>
+            do {
+                let value = try await servers[number / 20 % servers.count].ask(timeout: treatment.timeout) {
+                    Request(number: number, treatment: treatment, reply: $0)
+                }
+                result = .success(value)
+            } catch {
+                result = .failure(error)
+            }
+            let text = describe(result)
+            guard treatment.allows(text, for: number) else {
+                return verdicts.note("awaited ask \(number), \(treatment): \(text)")
+            }
+            if number == 300 { verdicts.note("done") }
+            context.myself.send(number + 1)
         }
     }
 
@@ -44,8 +81,7 @@ import Testing
                 return
             }
             let text = describe(result)
-            let isExpected = text == (treatment == .drop ? "unanswered" : "\(number)")
-            guard asked == number, isExpected || treatment == .raceWithTimeout && text == "timeout" else {
+            guard asked == number, treatment.allows(text, for: number) else {
                 return verdicts.note("ask \(number), \(treatment): \(text)")
             }
             if number == 300 { verdicts.note("done") }
@@ -57,8 +93,7 @@ import Testing
             holds = .random(using: &random)
             let number = number
             let treatment = Treatment.allCases.randomElement(using: &random) ?? .reply
-            let timeout: Duration = treatment == .raceWithTimeout ? .microseconds(2) : .seconds(60)
-            context.ask(server, timeout: timeout, holdingMailbox: holds) {
+            context.ask(server, timeout: treatment.timeout, holdingMailbox: holds) {
                 Request(number: number, treatment: treatment, reply: $0)
             } _: {
                 .result(number, treatment, $0)
@@ -87,14 +122,19 @@ import Testing
             let seed = random.next()
             return try system.spawn { Client(server: server, verdicts: verdicts, random: TestRandom(seed: seed)) }
         }
+        let servers = [server, try system.spawn { AsyncServer() }]
+        let seed = random.next()
+        try system.spawn { AwaitingClient(servers: servers, verdicts: verdicts, random: TestRandom(seed: seed)) }.send(
+            1
+        )
         if Bool.random(using: &random) {
             try system.spawn { KeyedActors(idleTime: .seconds(1)) { (_: Int) in Puppet() } }
         }
         try await waitUntil {
             _ = await system.snapshot()
-            return verdicts.count >= clients.count
+            return verdicts.count > clients.count
         }
-        #expect(verdicts.entries == clients.map { _ in "done" })
+        #expect(verdicts.entries == Array(repeating: "done", count: clients.count + 1))
         clients[0].kill()
     }
 
