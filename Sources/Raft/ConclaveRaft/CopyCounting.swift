@@ -1,7 +1,7 @@
 /// A state machine that knows what its commands cost while a copy of it exists. See `StateCopies`.
 ///
 /// The figures differ between servers, so no command's result may depend on them.
-package protocol CopyCounting {
+package protocol CopyCounting: Sendable {
     /// Whether the memory limit is that of the whole process, and not only that of the state and the log.
     var limitIncludesProgram: Bool { get }
 

@@ -18,6 +18,8 @@ enum ApplierMessage: Sendable {
     case copyState(BackupTarget)
     /// `snapshots` no longer reads the state machine that was lent to it, or a copy of the state was freed.
     case resume
+    /// The time of a bounded wait is over. The wait itself may have ended earlier.
+    case reserveWaitEnded
     /// A leader's snapshot will replace the state. Later messages wait for `restore`.
     case awaitRestore
     /// The announced snapshot is adopted. Restore the state from it.
@@ -26,7 +28,7 @@ enum ApplierMessage: Sendable {
     /// Whether the message can be handled while another thread reads the state machine.
     fileprivate var onlyReads: Bool {
         switch self {
-        case .read, .expireReads, .discardAbandonedReads: true
+        case .read, .expireReads, .discardAbandonedReads, .reserveWaitEnded: true
         case .apply, .takeSnapshot, .hashState, .copyState, .resume, .awaitRestore, .restore: false
         }
     }
@@ -63,7 +65,9 @@ struct Applier<Machine: StateMachine>: Behavior {
     private let snapshotThread: SnapshotThread?
     private let hooks: ServerHooks?
     /// Nil if no command ever waits for the memory of a copy.
-    let copies: StateCopies?
+    let copies: StateCopies<Machine>?
+    /// Whether `reserveWaitEnded` will arrive. Further waits share that timer, so that they do not add up.
+    private var hasReserveTimer = false
     /// Whether the machine counts the bytes that it replaces.
     private var isCounting = false
     private var alarm: StateAlarm?
@@ -94,7 +98,7 @@ struct Applier<Machine: StateMachine>: Behavior {
         status: StatusCache,
         snapshotThread: SnapshotThread? = nil,
         overdueLimitTicks: UInt64 = .max,
-        copies: StateCopies? = nil,
+        copies: StateCopies<Machine>? = nil,
         alarm: StateAlarm? = nil,
         onNearLimit: @escaping @Sendable (Int) -> Void = { _ in },
         hooks: ServerHooks? = nil
@@ -141,6 +145,9 @@ struct Applier<Machine: StateMachine>: Behavior {
         switch message {
         case .resume: break
         case .read(let completions, let index, _) where index > applied && completions.contains(where: \.isUrgent):
+            try handle(message, context)
+            guard copies?.cancelWait() == true else { return }
+        case .reserveWaitEnded:
             try handle(message, context)
             guard copies?.cancelWait() == true else { return }
         case _ where message.onlyReads: return try handle(message, context)
@@ -190,9 +197,13 @@ struct Applier<Machine: StateMachine>: Behavior {
         case .hashState(let completion): hashState(completion, context.myself)
         case .copyState(let target): copyState(to: target, context.myself)
         case .resume: preconditionFailure("the applier was resumed without a pause")
+        case .reserveWaitEnded:
+            hasReserveTimer = false
+            copies?.reserveWaitEnded()
         case .awaitRestore:
-            if urgentIndex <= applied, copies?.delaysRestore(resume: Self.resumption(of: context.myself)) == true {
-                return pause(before: .awaitRestore)
+            if urgentIndex <= applied, let wait = copies?.waitBeforeRestore(resume: Self.resumption(of: context.myself))
+            {
+                return pause(wait, before: .awaitRestore, context)
             }
             restoresDue = 1
         case .restore(let info): preconditionFailure("a snapshot at \(info.position) that was not announced")
@@ -201,15 +212,22 @@ struct Applier<Machine: StateMachine>: Behavior {
 
     // MARK: Snapshots
 
-    private static func resumption(of myself: ActorRef<ApplierMessage>) -> StateCopies.Resume {
+    private static func resumption(of myself: ActorRef<ApplierMessage>) -> StateCopies<Machine>.Resume {
         { myself.send(.resume) }
     }
 
-    /// Waits until a copy is freed. That takes at most the time to write it, because backups then give up their copies.
-    private mutating func pause(before message: ApplierMessage) {
+    /// A wait takes at most the time to write a copy, because backups then give up their copies.
+    private mutating func pause(
+        _ wait: CopyBudget.Wait,
+        before message: ApplierMessage,
+        _ context: borrowing Context<ApplierMessage>
+    ) {
         isPaused = true
         held.append(message)
         snapshots.send(.releaseCopies)
+        guard wait == .bounded, !hasReserveTimer, let copies else { return }
+        hasReserveTimer = true
+        context.after(copies.reserveWait, send: .reserveWaitEnded)
     }
 
     /// Returns the state for another thread, which calls `release` when it has read it.
@@ -325,10 +343,14 @@ struct Applier<Machine: StateMachine>: Behavior {
         let urgentIndex = resume == nil ? .zero : self.urgentIndex
         for position in entries.indices {
             if let resume, entries[position].kind == .command, entries[position].index > urgentIndex,
-                copies?.delays(entries[position].payload, on: state.machine, resume: resume) == true
+                let wait = copies?.wait(before: entries[position].payload, on: state.machine, resume: resume)
             {
-                let rest = position...
-                pause(before: .apply(Array(entries[rest]), completions: Array(completions[rest]), reportsTo: consensus))
+                let rest = ApplierMessage.apply(
+                    Array(entries[position...]),
+                    completions: Array(completions[position...]),
+                    reportsTo: consensus
+                )
+                pause(wait, before: rest, context)
                 if position == 0 { return }
                 break
             }

@@ -1,25 +1,41 @@
-/// Decides whether a state and its copies fit into their part of a memory limit. A pure value.
+/// Decides whether a command must wait for the memory that copies of the state keep. A pure value.
 ///
-/// A copy takes no memory at first. It then keeps each value that the state replaces, up to its own size.
+/// A copy takes no memory at first. It then keeps each value that the state replaces, up to its own size. The state and
+/// these values have a share of the limit. Beyond the share, the resident memory decides.
 struct CopyBudget {
-    private let stateLimitBytes: Int
+    enum Wait {
+        /// Until a copy is freed, or until `reserveWaitEnded`.
+        case bounded
+        case untilFreed
+    }
+
+    /// The last free memory below the limit. The log may need it, because it grows even while commands wait.
+    private enum Reserve { case closed, awaited, open }
+
+    private let limit: MemoryLimit
     /// For the state and what the copies keep.
-    private let limitBytes: Int
+    private let shareBytes: Int
+    private var reserve = Reserve.closed
+    /// Whether `waitBeyondShare` has let a command pass, since there last was no copy.
+    private(set) var hasExceededShare = false
     /// The oldest first.
     private var copies: [(id: Int, sizeBytes: Int, replacedBytes: Int)] = []
     private var lastID = 0
 
     init(_ limit: MemoryLimit, includesProgram: Bool) {
-        stateLimitBytes = limit.stateBytes
-        limitBytes = limit.stateAndCopiesBytes(includesProgram: includesProgram)
+        self.limit = limit
+        shareBytes = limit.stateAndCopiesBytes(includesProgram: includesProgram)
     }
+
+    /// The length of a bounded wait. It leaves a request most of its time.
+    static func reserveWait(requestTimeout: Duration) -> Duration { min(requestTimeout / 5, .seconds(1)) }
 
     var isEmpty: Bool { copies.isEmpty }
 
     private var copiedBytes: Int { copies.reduce(0) { $0 + $1.sizeBytes } }
 
     /// False if the copies fit beside the largest state, even if they share nothing with it.
-    var canBeExceeded: Bool { stateLimitBytes + copiedBytes > limitBytes }
+    var canBeExceeded: Bool { limit.stateBytes + copiedBytes > shareBytes }
 
     /// Returns the id of the new copy.
     mutating func add(stateBytes: Int, replacedBytes: Int) -> Int {
@@ -28,12 +44,38 @@ struct CopyBudget {
         return lastID
     }
 
-    mutating func remove(_ id: Int) { copies.removeAll { $0.id == id } }
+    mutating func remove(_ id: Int) {
+        copies.removeAll { $0.id == id }
+        guard isEmpty else { return }
+        reserve = .closed
+        hasExceededShare = false
+    }
 
-    /// Always true without a copy, so that every committed command is applied in the end.
+    /// Whether a command fits into the share. Always true without a copy, so that each command is applied in the end.
     func allows(allocating bytes: Int, stateBytes: Int, replacedBytes: Int) -> Bool {
         guard let oldest = copies.first else { return true }
         let keptBytes = min(max(replacedBytes - oldest.replacedBytes, 0), copiedBytes)
-        return stateBytes + keptBytes + bytes <= limitBytes
+        return stateBytes + keptBytes + bytes <= shareBytes
     }
+
+    /// How long a command waits that does not fit into the share. Nil if it is applied now.
+    ///
+    /// - Parameter residentBytes: without it, the share is the limit. If the limit excludes the program, this figure is
+    ///   too high, so a command that passes still fits.
+    mutating func waitBeyondShare(allocating bytes: Int, residentBytes: Int?) -> Wait? {
+        guard let residentBytes else { return .untilFreed }
+        // Other threads allocate too, and `bytes` is an estimate.
+        let slackBytes = limit.totalBytes / 32
+        let freeBytes = limit.totalBytes - slackBytes - residentBytes - bytes
+        guard freeBytes >= 0 else { return .untilFreed }
+        guard freeBytes > limit.logBytes || reserve == .open else {
+            reserve = .awaited
+            return .bounded
+        }
+        hasExceededShare = true
+        return nil
+    }
+
+    /// Lets commands use the reserve until no copy is left. Does nothing if no command has waited for these copies.
+    mutating func reserveWaitEnded() { if reserve == .awaited { reserve = .open } }
 }

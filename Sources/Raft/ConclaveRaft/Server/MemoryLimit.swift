@@ -21,7 +21,7 @@ package struct MemoryLimit: Hashable, Sendable {
     /// The limit for the state. Above it, only commands that free space are accepted.
     package var stateBytes: Int { totalBytes / 2 }
 
-    /// The limit for the state together with the old values that its copies keep. Above it, committed commands wait.
+    /// The limit for the state together with the old values that its copies keep. Above it, commands may wait.
     ///
     /// It leaves a quarter to the log. A limit that includes the program also leaves 24 MiB to that, and a sixteenth to
     /// the overhead of `malloc`.

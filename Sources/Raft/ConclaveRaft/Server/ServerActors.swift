@@ -1,6 +1,7 @@
 import Conclave
 import ConclaveNet
 import ConclaveRaftLog
+import ConclaveSystem
 import RaftCore
 
 /// Starts the actors of a server. `RaftServer` says why they are not restarted individually.
@@ -63,7 +64,12 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                 status: status,
                 snapshotThread: thread,
                 overdueLimitTicks: max(1, options.requestTimeout.nanoseconds / options.tick.nanoseconds),
-                copies: StateCopies(of: machine, limit: copyLimit, isSimulated: isSimulated),
+                copies: StateCopies(
+                    of: machine,
+                    limit: copyLimit,
+                    reserveWait: CopyBudget.reserveWait(requestTimeout: options.requestTimeout),
+                    residentBytes: { isSimulated ? nil : MemorySize.residentBytes }
+                ),
                 alarm: options.memoryLimit.map { StateAlarm(limitBytes: $0.stateBytes, replaying: logEnd) },
                 onNearLimit: configuration.onNearStateLimit,
                 hooks: configuration.hooks

@@ -26,7 +26,7 @@ final class StateCopy<Machine: StateMachine>: @unchecked Sendable {
 }
 
 /// The copies of a server's state for snapshots, backups and hashes. Tells the applier when it must wait for one.
-final class StateCopies: Sendable {
+final class StateCopies<Machine: StateMachine>: Sendable {
     typealias Resume = @Sendable () -> Void
 
     private struct State {
@@ -36,26 +36,38 @@ final class StateCopies: Sendable {
         var leastResidentBytes = 0
     }
 
+    /// The length of a bounded wait.
+    let reserveWait: Duration
     private let limit: MemoryLimit
-    private let isSimulated: Bool
+    private let counter: CopyCounter<Machine>
+    private let residentBytes: @Sendable () -> Int?
     private let state: Mutex<State>
 
     /// Nil without a limit, or if the machine does not count what it replaces.
-    init?(of machine: some StateMachine, limit: MemoryLimit?, isSimulated: Bool) {
+    ///
+    /// - Parameter residentBytes: measures the process. It must return nil in a simulation.
+    init?(
+        of machine: Machine,
+        limit: MemoryLimit?,
+        reserveWait: Duration,
+        residentBytes: @escaping @Sendable () -> Int?
+    ) {
         guard let limit, let counting = machine as? any CopyCounting else { return nil }
+        self.reserveWait = reserveWait
         self.limit = limit
-        self.isSimulated = isSimulated
+        self.residentBytes = residentBytes
+        counter = counting.counter(for: Machine.self)
         state = Mutex(State(budget: CopyBudget(limit, includesProgram: counting.limitIncludesProgram)))
     }
 
     /// While this is false, no command has to wait. Only `track` makes it true.
     var canExceedLimit: Bool { state.withLock { $0.budget.canBeExceeded } }
 
-    func track<Machine: StateMachine>(_ copy: Machine, of machine: inout Machine) -> StateCopy<Machine> {
+    func track(_ copy: Machine, of machine: inout Machine) -> StateCopy<Machine> {
         let stateBytes = machine.memoryBytes
-        let replacedBytes = machine.counting.replacedBytes
+        let replacedBytes = counter.replacedBytes(machine)
         let id = state.withLock { $0.budget.add(stateBytes: stateBytes, replacedBytes: replacedBytes) }
-        machine.counting.copyTaken()
+        counter.copyTaken(&machine)
         return StateCopy(copy) {
             self.trimHeaps()
             self.remove(id)
@@ -63,45 +75,55 @@ final class StateCopies: Sendable {
     }
 
     /// Tells the machine if no copy is left. Returns whether it did.
-    func endCounting(of machine: inout some StateMachine) -> Bool {
+    func endCounting(of machine: inout Machine) -> Bool {
         guard state.withLock({ $0.budget.isEmpty }) else { return false }
-        machine.counting.copiesFreed()
+        counter.copiesFreed(&machine)
         return true
     }
 
-    /// Whether an entry must wait. If so, `resume` is called once, on any thread, when a copy has been freed.
-    func delays(_ payload: [UInt8], on machine: some StateMachine, resume: @escaping Resume) -> Bool {
-        guard let (header, start) = try? ProposalHeader.decode(payload), header.purpose.hasCommand else { return false }
-        let counting = machine.counting
-        let bytes = counting.allocatedBytes(by: payload[start...])
-        let replacedBytes = counting.replacedBytes
+    /// Nil if an entry need not wait. Otherwise `resume` is called once, on any thread, when a copy has been freed.
+    func wait(before payload: [UInt8], on machine: Machine, resume: @escaping Resume) -> CopyBudget.Wait? {
+        guard let (header, start) = try? ProposalHeader.decode(payload), header.purpose.hasCommand else { return nil }
+        let bytes = counter.allocatedBytes(machine, payload[start...])
+        let replacedBytes = counter.replacedBytes(machine)
         let stateBytes = machine.memoryBytes
-        return wait(resume) { !$0.allows(allocating: bytes, stateBytes: stateBytes, replacedBytes: replacedBytes) }
+        return wait(allocating: bytes, resume) {
+            $0.allows(allocating: bytes, stateBytes: stateBytes, replacedBytes: replacedBytes)
+        }
     }
 
-    /// Like `delays`, for a leader's snapshot, whose state shares nothing with the copies.
-    func delaysRestore(resume: @escaping Resume) -> Bool { wait(resume) { $0.canBeExceeded } }
+    /// The same for a leader's snapshot, whose state shares nothing with the copies.
+    func waitBeforeRestore(resume: @escaping Resume) -> CopyBudget.Wait? {
+        wait(allocating: limit.stateBytes, resume) { !$0.canBeExceeded }
+    }
+
+    func reserveWaitEnded() { state.withLock { $0.budget.reserveWaitEnded() } }
 
     /// Returns false if nothing waits, or if the call of `resume` can no longer be prevented.
     func cancelWait() -> Bool { state.withLock { $0.resume.take() != nil } }
 
-    private func wait(_ resume: @escaping Resume, if isNeeded: (CopyBudget) -> Bool) -> Bool {
+    private func wait(allocating bytes: Int, _ resume: @escaping Resume, fitsShare: (CopyBudget) -> Bool) -> CopyBudget
+        .Wait?
+    {
         state.withLock { state in
-            guard isNeeded(state.budget) else { return false }
-            state.resume = resume
-            return true
+            if fitsShare(state.budget) { return nil }
+            let wait = state.budget.waitBeyondShare(allocating: bytes, residentBytes: residentBytes())
+            if wait != nil { state.resume = resume }
+            return wait
         }
     }
 
     /// Returns free pages to the system if the process has grown. Each heap of glibc would otherwise keep the pages of
     /// its old values, while the next new values grow another heap. Trimming locks the heaps, so it must be rare.
     private func trimHeaps() {
-        guard !isSimulated, canExceedLimit, let bytes = MemorySize.residentBytes else { return }
-        guard bytes > limit.totalBytes / 4 * 3 else { return }
-        let leastBytes = state.withLock { $0.leastResidentBytes }
-        guard bytes > leastBytes + limit.totalBytes / 16 else { return }
+        guard canExceedLimit, let bytes = residentBytes(), bytes > limit.totalBytes / 4 * 3 else { return }
+        // The next copy may fill the share without a measurement, so pages beyond the share must not stay.
+        let isDue = state.withLock {
+            $0.budget.hasExceededShare || bytes > $0.leastResidentBytes + limit.totalBytes / 16
+        }
+        guard isDue else { return }
         Allocator.releaseFreePages()
-        let remainingBytes = MemorySize.residentBytes ?? 0
+        let remainingBytes = residentBytes() ?? 0
         state.withLock { $0.leastResidentBytes = remainingBytes }
     }
 
@@ -114,15 +136,23 @@ final class StateCopies: Sendable {
     }
 }
 
-extension StateMachine {
-    fileprivate var counting: any CopyCounting {
-        get {
-            guard let counting = self as? any CopyCounting else { preconditionFailure("\(Self.self) counts no bytes") }
-            return counting
-        }
-        set {
-            guard let machine = newValue as? Self else { preconditionFailure("the machine is no \(Self.self)") }
-            self = machine
-        }
+/// The members of `CopyCounting`, for code that knows only a `StateMachine`. It saves a cast for each command.
+private struct CopyCounter<Machine>: Sendable {
+    let copyTaken: @Sendable (inout Machine) -> Void
+    let copiesFreed: @Sendable (inout Machine) -> Void
+    let replacedBytes: @Sendable (Machine) -> Int
+    let allocatedBytes: @Sendable (Machine, ArraySlice<UInt8>) -> Int
+}
+
+extension CopyCounting {
+    fileprivate func counter<Machine>(for type: Machine.Type) -> CopyCounter<Machine> {
+        let own = CopyCounter<Self>(
+            copyTaken: { $0.copyTaken() },
+            copiesFreed: { $0.copiesFreed() },
+            replacedBytes: { $0.replacedBytes },
+            allocatedBytes: { $0.allocatedBytes(by: $1) }
+        )
+        guard let counter = own as? CopyCounter<Machine> else { preconditionFailure("\(Self.self) is no \(type)") }
+        return counter
     }
 }

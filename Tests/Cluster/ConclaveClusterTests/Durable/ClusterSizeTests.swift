@@ -63,8 +63,12 @@ private struct Sack: DurableBehavior {
         }
     }
 
-    @Test("turns wait only once a copy keeps too much, and no lease ends", arguments: [1, 3])
-    func turnsWaitForCopy(count: Int) throws {
+    /// A server that runs alone never waits, because no renewal of a lease would end the wait.
+    @Test(
+        "turns wait only once a copy keeps too much, and no lease ends",
+        arguments: [(1, false), (3, false), (1, true)]
+    )
+    func turnsWaitForCopy(count: Int, runsAlone: Bool) throws {
         let simulation = Simulation(seed: 2)
         let addedBytes = Mutex(0)
         let servers = try SimulatedActorCluster(simulation, servers: count) { options in
@@ -74,6 +78,12 @@ private struct Sack: DurableBehavior {
             try $0.host(Sack.self)
         }
         try simulation.advance(by: .seconds(5))
+        if runsAlone {
+            try simulation.run { await servers.stop(NodeID(1)) }
+            servers.setRunsAlone(NodeID(1), true)
+            try servers.restart(NodeID(1))
+            try simulation.advance(by: .seconds(5))
+        }
         let sacks = try #require(servers.program(on: NodeID(1)))
         let replicas = servers.servers.compactMap(servers.cluster).map(\.replica)
         var bytes = 10_000
@@ -94,10 +104,10 @@ private struct Sack: DurableBehavior {
             let applier = try #require(replica.raft.applier.simulatedState(as: Applier<ClusterMachine>.self))
             var machine = applier.state.machine
             replica.raft.hashState(StateHashCompletion { _ in })
-            return try #require(applier.copies).track(machine, of: &machine)
+            return applier.copies?.track(machine, of: &machine)
         }
         #expect(try !waits(repeatElement(0, count: 24)))
-        #expect(try waits(0..<24))
+        #expect(try waits(0..<24) == !runsAlone)
         copies.removeAll()
         #expect(try !waits(0..<24))
         #expect(replicas[0].view.ownership.memberships == memberships)
