@@ -212,8 +212,11 @@ import Testing
         while others.contains(where: { $0.status.voters.count < 3 }) {
             _ = try await client(founder).query(7, timeout: patience)
         }
+        // The other two would otherwise commit these entries before they are in the founder's file.
+        network.isolate(NodeID(3))
         for command in [second, [7], [7]] { _ = try await client(founder).submit(command, timeout: patience) }
         await systems.removeFirst().shutdown()
+        network.heal()
 
         let file = URL(filePath: "\(folder)/founder/segment-0000000000000001.wal")
         var log = try Data(contentsOf: file)
