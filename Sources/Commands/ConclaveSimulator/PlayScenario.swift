@@ -24,7 +24,7 @@ package func playScenario(_ file: String, tellsStory: Bool = false) throws -> Ex
         failure: failure
     )
     let isWritten = writeReports(report.files, input: input)
-    var verdict = SimulationVerdict(scenario.workload, hasPlan: true)
+    var verdict = SimulationVerdict(hasPlan: true)
     if let held { verdict.add(held) }
     StandardStreams.writeOutput((held?.storyText ?? "") + report.text + verdict.skips)
     guard isWritten else { return .ioError }

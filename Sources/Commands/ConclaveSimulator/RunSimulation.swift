@@ -26,7 +26,7 @@ package func runSimulation(_ options: SimulateOptions) async throws -> ExitCode 
             found.yield(.done)
         }
     }
-    let failure = await judge(results, workers, seeds, SimulationVerdict(options.workload, hasPlan: plan != nil))
+    let failure = await judge(results, workers, seeds, SimulationVerdict(hasPlan: plan != nil))
     // Shrink on a separate thread. With one processor, blocking this task's thread would prevent handling Ctrl-C.
     return await withCheckedContinuation { continuation in
         DispatchQueue(label: "conclave.shrinking").async {

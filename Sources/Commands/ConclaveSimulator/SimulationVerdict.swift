@@ -8,8 +8,6 @@ struct SimulationVerdict {
     private static let lineLimit = 20
 
     private let hasPlan: Bool
-    /// The workloads of actor clusters count only how many operations have ended.
-    private let countsAnswers: Bool
     private var runs = 0
     private var calls = 0
     private var answered = 0
@@ -22,10 +20,7 @@ struct SimulationVerdict {
     private var lateSteps: Set<FaultPlan.Step> = []
 
     /// - Parameter hasPlan: whether the user has chosen the faults.
-    init(_ workload: WorkloadKind, hasPlan: Bool) {
-        self.hasPlan = hasPlan
-        countsAnswers = !workload.isActorCluster
-    }
+    init(hasPlan: Bool) { self.hasPlan = hasPlan }
 
     mutating func add(_ report: RaftRunReport) {
         runs += 1
@@ -43,7 +38,7 @@ struct SimulationVerdict {
         guard runs > 0 else { return "verdict: UNDECIDED\n  ?     no seed was finished\n" }
         var text = "verdict: PASSED" + (caveats.isEmpty ? "" : ", but " + caveats.joined(separator: ", and ")) + "\n"
         text += "  ok    Raft's invariants and the workload's checks held, and the cluster worked after the repair\n"
-        let answers = countsAnswers ? "; answered: \(grouped(answered))" : ""
+        let answers = "; answered: \(grouped(answered))"
         text +=
             "  \(silentRuns < runs ? "ok" : "? ")    seeds: \(grouped(runs)); operations: \(grouped(calls))\(answers)\n"
         if !hasPlan, !faultCounts.isEmpty {

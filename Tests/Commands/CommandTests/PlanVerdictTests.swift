@@ -22,7 +22,7 @@ import Testing
     func skips(workload: WorkloadKind) throws {
         let plan = "1000 ms restart 1\n1100 ms kill 2\n1200 ms kill 2\n1300 ms rot 3\n1400 ms rot 1\n1500 ms repair"
         let report = try run(plan, workload, tellsStory: true)
-        var verdict = SimulationVerdict(workload, hasPlan: true)
+        var verdict = SimulationVerdict(hasPlan: true)
         verdict.add(report)
         #expect(verdict.text.hasPrefix("verdict: PASSED, but not all of the plan took place"))
         #expect(verdict.text.contains("skipped '1000 ms restart 1': server-1 is running"))
@@ -36,7 +36,7 @@ import Testing
     }
 
     private func verdict(on plan: String, _ workload: WorkloadKind = .register) throws -> String {
-        var verdict = SimulationVerdict(workload, hasPlan: true)
+        var verdict = SimulationVerdict(hasPlan: true)
         verdict.add(try run(plan, workload, tellsStory: false))
         return verdict.text
     }
@@ -73,6 +73,21 @@ import Testing
         let text = try verdict(on: "0 s kill 1\n0 s kill 2\n0 s kill 3", workload)
         #expect(text.hasPrefix("verdict: PASSED, but no operation was answered before the last repair\n"))
         #expect(text.contains("?     seeds: 1;"))
+    }
+
+    @Test("operations that only begin before the last repair are no answers")
+    func unansweredOperations() throws {
+        let text = try verdict(on: "0 s pause 1 10 s\n0 s pause 2 10 s\n0 s pause 3 10 s", .durable)
+        #expect(text.hasPrefix("verdict: PASSED, but no operation was answered before the last repair\n"))
+        #expect(text.contains(/operations: [1-9]\d*; answered/))
+    }
+
+    @Test("an operation that ends with its server is no answer", arguments: [WorkloadKind.actors, .durable])
+    func lostOperations(workload: WorkloadKind) throws {
+        let pauses = (1...3).map { "2 s pause \($0) 10 s" }
+        let kills = (1...3).map { "3 s kill \($0)" }
+        let report = try run((pauses + kills).joined(separator: "\n"), workload, tellsStory: false)
+        #expect(report.hasServedClients && report.answered < report.operations)
     }
 
     @Test("a pass names each fault that came after the clients stopped")

@@ -71,7 +71,7 @@ private final class ActorLoad<Workload: ActorWorkload>: RunLoad, @unchecked Send
         seed = random.next()
     }
 
-    var calls: (made: Int, answered: Int) { (runState.operationCount, runState.operationCount) }
+    var calls: (made: Int, answered: Int) { (runState.operationCount, runState.answerCount) }
     var trace: String { runState.journal }
     var timeline: String? { nil }
 

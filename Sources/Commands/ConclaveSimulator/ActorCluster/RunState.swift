@@ -21,6 +21,7 @@ final class RunState: Sendable {
         var pausedUntil: [NodeID: Duration] = [:]
         var waits: [Int: (what: String, process: SimulatedProcess, since: Duration)] = [:]
         var lastWait = 0
+        var answerCount = 0
         var builds: [NodeID: Build] = [:]
         var hasWrongClocks = false
         var notes: ArraySlice<(time: Duration, text: String)> = []
@@ -112,7 +113,15 @@ final class RunState: Sendable {
         }
     }
 
+    /// Includes what expects no answer, such as monitors.
     var operationCount: Int { state.withLock { $0.lastWait } }
+
+    var answerCount: Int { state.withLock { $0.answerCount } }
+
+    /// Counts an operation of the load that has got its reply.
+    func recordAnswer(in process: SimulatedProcess) {
+        if isRunning(process) { state.withLock { $0.answerCount += 1 } }
+    }
 
     func requireNoWaits() throws(Unsettled) {
         guard let oldest = state.withLock({ $0.waits.min { $0.key < $1.key }?.value }) else { return }

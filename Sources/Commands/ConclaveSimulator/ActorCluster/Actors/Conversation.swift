@@ -74,7 +74,8 @@ struct Caller: Behavior {
         /// Replies with what is not in order.
         case audit(Reply<String?>)
         case deskEnded(ActorRef<Desk.Message>)
-        case answered(wait: Int, isRight: Bool)
+        /// `isRight` is nil if the ask has failed.
+        case answered(wait: Int, isRight: Bool?)
         case hired(wait: Int, ActorRef<Visitor.Message>?)
         case visitorEnded(visit: Int?, isNormal: Bool)
     }
@@ -121,10 +122,14 @@ struct Caller: Behavior {
         case .deskEnded(let desk): streams[desk] = nil
         case .answered(let wait, let isRight):
             runState.endWait(wait, in: process)
+            guard let isRight else { return }
+            runState.recordAnswer(in: process)
             if !isRight { runState.fail("replies", "an ask of \(process) got the reply to another one") }
         case .hired(let wait, let visitor):
             runState.endWait(wait, in: process)
-            if let visitor { watch(visitor, context) }
+            guard let visitor else { return }
+            runState.recordAnswer(in: process)
+            watch(visitor, context)
         case .visitorEnded(let visit, let isNormal):
             guard let visit else { return runState.fail("everything ends", "a link of \(process) has ended twice") }
             runState.endWait(visit, in: process)
@@ -154,7 +159,7 @@ struct Caller: Behavior {
         context.ask(desk, timeout: Self.never) { reply in
             if let stamp { .echo(stamp, reply) } else { .pass(number, along: path, reply) }
         } _: {
-            .answered(wait: wait, isRight: (try? $0.get()) ?? number == number)
+            .answered(wait: wait, isRight: try? $0.get() == number)
         }
     }
 

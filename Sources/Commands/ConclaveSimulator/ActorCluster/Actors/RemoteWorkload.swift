@@ -80,6 +80,12 @@ struct RemoteWorkload: ActorWorkload {
         func launch(_ what: String, _ body: @escaping @Sendable () async throws -> Void) {
             runState.launch(what, on: program.cluster, in: program.process) { try? await body() }
         }
+        func call(_ what: String, _ body: @escaping @Sendable () async throws -> Void) {
+            launch(what) {
+                try await body()
+                runState.recordAnswer(in: program.process)
+            }
+        }
         switch random.number(1...40) {
         case 1...18: program.caller.send(.work(seed: random.next()))
         case 19, 20:
@@ -87,10 +93,13 @@ struct RemoteWorkload: ActorWorkload {
             let stream = deliveries.open(from: program.process)
             launch("a wait for room") { for _ in 0..<6 { try await clerk.sendWhenRoom(deliveries.stamp(stream)) } }
         case 21...26: route.router.send(.note(deliveries.stamp(route.stream)))
-        case 27...29: launch("an ask of a singleton") { _ = try await route.router.ask { .claim($0) } }
+        case 27...29: call("an ask of a singleton") { _ = try await route.router.ask { .claim($0) } }
         case 30: route.router.send(.fail)
-        case 31...34: launch("a registration") { try await register(name, on: program) }
-        case 35...37: launch("a search for a name") { _ = try await find(name, from: program) }
+        case 31...34:
+            launch("a registration") {
+                if try await register(name, on: program) != nil { runState.recordAnswer(in: program.process) }
+            }
+        case 35...37: call("a search for a name") { _ = try await find(name, from: program) }
         default:
             let unregisters = random.oneIn(2)
             launch("the release of a name") { try await release(on: program, unregisters: unregisters) }
@@ -99,9 +108,9 @@ struct RemoteWorkload: ActorWorkload {
 
     // MARK: Names
 
-    @discardableResult
-    private func register(_ name: String, on program: Program) async throws -> Int {
-        guard program.beginUsing(name) else { return 0 }
+    /// Returns the new claim, or nil without a call if another operation of the program uses the name.
+    private func register(_ name: String, on program: Program) async throws -> Int? {
+        guard program.beginUsing(name) else { return nil }
         defer { program.endUsing(name) }
         let number = owners.nextClaim()
         let process = program.process
@@ -173,7 +182,7 @@ struct RemoteWorkload: ActorWorkload {
         defer { first.holders.withLock { $0.last?.name == name ? $0.removeLast() : nil }?.actor.stop() }
         let claim = try await register(name, on: first)
         let found = try await find(name, from: last)
-        try Unsettled.unless(found == claim, "\(last.process) does not find a new name")
+        try Unsettled.unless(claim != nil && found == claim, "\(last.process) does not find a new name")
     }
 }
 

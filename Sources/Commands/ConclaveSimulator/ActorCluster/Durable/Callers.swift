@@ -4,7 +4,7 @@ import Synchronization
 
 /// Runs the calls of the durable workload as tasks on the servers.
 final class Callers: Sendable {
-    /// One attempt of a call, through a server's references.
+    /// One attempt of a call, through a server's references. It throws unless the call is answered.
     typealias Attempt = @Sendable (DurableProgram, _ timeout: Duration) async throws -> Void
 
     /// A call with a request id.
@@ -43,7 +43,16 @@ final class Callers: Sendable {
     }
 
     /// Makes one attempt, and ignores its error.
-    func call(on program: DurableProgram, _ attempt: @escaping Attempt) {
+    func call(on program: DurableProgram, _ attempt: @escaping Attempt) { launch(on: program, counted(attempt)) }
+
+    private func counted(_ attempt: @escaping Attempt) -> Attempt {
+        { [runState] program, timeout in
+            try await attempt(program, timeout)
+            runState.recordAnswer(in: program.process)
+        }
+    }
+
+    private func launch(on program: DurableProgram, _ attempt: @escaping Attempt) {
         let timeout = state.withLock { Self.timeout(&$0.random) }
         runState.launch("an ask of a durable actor", on: program.cluster, in: program.process) {
             try? await attempt(program, timeout)
@@ -59,7 +68,7 @@ final class Callers: Sendable {
 
     /// Retries through other servers, as long as request ids are kept. Also repeats some calls that have succeeded.
     func callAndRetry(on program: DurableProgram, _ attempt: @escaping Attempt) {
-        begin(Request(attempt: attempt, end: runState.simulation.time + retention), on: program)
+        begin(Request(attempt: counted(attempt), end: runState.simulation.time + retention), on: program)
     }
 
     /// Forgets the requests, which refer to the loads that refer to this object.
@@ -75,7 +84,7 @@ final class Callers: Sendable {
 
     private func begin(_ request: Request, on program: DurableProgram) {
         state.withLock { $0.open.append((request, program.process)) }
-        call(on: program) { [self] program, timeout in
+        launch(on: program) { [self] program, timeout in
             guard runState.simulation.time < request.end else { return close(request) }
             let hasFailed = (try? await request.attempt(program, timeout)) == nil
             guard runState.isRunning(program.process) else { return }

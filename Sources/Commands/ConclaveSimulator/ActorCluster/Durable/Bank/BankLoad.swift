@@ -158,6 +158,7 @@ final class BankLoad: Sendable {
             if !hasRequestID { update { (model) throws(Violation) in try model.refuse(id) } }
         } catch let error as ClusterError where error.reason == .limit && !hasRequestID {
             update { (model) throws(Violation) in try model.refuse(id) }
+            throw error
         } catch let error as ClusterError where [.invalid, .incompatible].contains(error.reason) {
             runState.fail("request ids", "payment \(id) was refused: \(error)")
         }

@@ -147,7 +147,12 @@ final class TicketLoad: Sendable {
             if let step = steps.last, let text = page.end { next = TicketQuery.End(step: step, text: text) }
             return TicketQuery.Page(steps: steps, hasMore: page.end != nil)
         }
-        if let next { callers.callOnAnyServer { try await self.page(query, after: next, $0, timeout: $1) } }
+        guard let next else { return }
+        callers.callOnAnyServer { program, timeout in
+            // The old build has no index.
+            guard program.build == .new else { throw CancellationError() }
+            try await self.page(query, after: next, program, timeout: timeout)
+        }
     }
 
     private func check<Answer: Equatable & Sendable>(
