@@ -43,6 +43,7 @@ extension ActorWorkload {
         var options = options
         options.maximumDelayAfterRepair = .seconds(30)
         options.livenessBound = options.settlingBound
+        options.boundsStartAtRepair = true
         // The next fault should often hit while actors move.
         options.operatorDelay = .milliseconds(5) ... .milliseconds(60)
         return try servers.run(plan, ActorLoad(self, servers, runState), options)

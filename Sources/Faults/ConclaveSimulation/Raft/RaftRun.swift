@@ -30,6 +30,8 @@ package struct RaftRunOptions: Sendable {
     package var livenessBound = Duration.seconds(10)
     /// Time allowed for log repairs and operator tasks after the write of `livenessBound`; 60 s by default.
     package var settlingBound = Duration.seconds(60)
+    /// Whether all bounds count from the repair. By default, each starts after the last delay and the previous check.
+    package var boundsStartAtRepair = false
     /// The time between two requests of the operators.
     package var operatorDelay: ClosedRange<Duration> = .milliseconds(50) ... .milliseconds(500)
     /// The number of clients, each with one open call; 4 by default. Every second one uses a session.

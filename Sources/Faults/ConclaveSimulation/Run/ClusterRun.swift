@@ -100,14 +100,18 @@ struct ClusterRun<Cluster: OperatedCluster, Load: RunLoad>: Sendable {
     private func recover() async throws {
         endLongDelays()
         cluster.heal()
+        let repair = simulation.time
         // A fault lasts until all that it has delayed is released.
-        let faultsEnd = simulation.time + remainingDelay
+        let faultsEnd = repair + remainingDelay
+        func deadline(_ bound: Duration) -> Duration {
+            (options.boundsStartAtRepair ? repair : max(faultsEnd, simulation.time)) + bound
+        }
         let soon = options.livenessBound
         let later = options.settlingBound
-        try await require(within: soon, after: faultsEnd) {
+        try await require(by: deadline(soon)) {
             await load.isWritable() ? nil : "no write was acknowledged within \(soon) after the faults healed"
         }
-        try await require(within: later, after: faultsEnd) {
+        try await require(by: deadline(later)) {
             guard cluster.areOperatorsDone else {
                 return "operators were not done within \(later) after the faults healed"
             }
@@ -115,19 +119,16 @@ struct ClusterRun<Cluster: OperatedCluster, Load: RunLoad>: Sendable {
             return damaged.map { "server \($0) was not repaired within \(later)" }
         }
         let goal = cluster.places.compactMap { cluster.server($0)?.status.current.commitIndex }.max() ?? .zero
-        try await require(within: soon, after: faultsEnd) { lag(behind: goal) }
-        try await require(within: later, after: faultsEnd) {
+        try await require(by: deadline(soon)) { lag(behind: goal) }
+        try await require(by: deadline(later)) {
             do { try await load.verify() } catch { return "after the repair: \(error)" }
             return nil
         }
         try await load.probe()
     }
 
-    /// Repeats a check until it returns no finding. The bound counts from `start`, or from now if that is later.
-    private func require(within bound: Duration, after start: Duration, _ check: () async -> String?)
-        async throws(Unsettled)
-    {
-        let end = max(start, simulation.time) + bound
+    /// Repeats a check until it returns no finding.
+    private func require(by end: Duration, _ check: () async -> String?) async throws(Unsettled) {
         while let finding = await check() {
             try Unsettled.unless(simulation.time < end, finding)
             await load.waitForRecovery()

@@ -45,6 +45,16 @@ private let workloads = WorkloadKind.allCases.filter(\.isActorCluster)
         Issue.record("each seed has skipped the fault")
     }
 
+    @Test("the time to recover counts from the repair, and suffices for the longest pause")
+    func recoveryBound() throws {
+        var options = try options(.actors, seconds: 3)
+        options.plan = try FaultPlan(text: "3 s pause 2 30 s")
+        _ = try RaftSimulation.run(seed: 1, options)
+        options.settlingBound = .seconds(10)
+        let failure = try #require(throws: RaftRunFailure.self) { try RaftSimulation.run(seed: 1, options) }
+        #expect(failure.kind == .liveness && failure.time < .seconds(20))
+    }
+
     @Test("the same seed gives the same steps of a workload", arguments: workloads)
     func sameSteps(workload: WorkloadKind) throws {
         var options = try options(workload, seconds: 5)
