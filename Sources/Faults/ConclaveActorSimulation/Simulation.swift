@@ -1,4 +1,5 @@
 internal import Conclave
+internal import ConclaveSystem
 internal import Synchronization
 
 /// Runs unmodified actors on one thread, under virtual time, in an order drawn from a seed.
@@ -43,6 +44,14 @@ public final class Simulation: Sendable {
     package let world: SimulatedWorld
     private let outside: MachineScheduler
     private let machines = Mutex<[SimulatedMachine]>([])
+    private let runs = Mutex(Runs())
+
+    /// The calls of `run` and `advance`, which throw the simulation's failure.
+    private struct Runs {
+        var openCount = 0
+        /// A failure since the last call, which nothing has thrown yet.
+        var lateFailure: SimulationError?
+    }
 
     /// Creates a simulation without machines.
     public init(seed: UInt64, _ configuration: Configuration = Configuration()) {
@@ -94,7 +103,8 @@ public final class Simulation: Sendable {
     /// Runs `body` in two simulations and compares their steps, which exposes real clocks and random numbers.
     ///
     /// - Returns: the result of the first run.
-    /// - Throws: any error from `body` in the first run; `SimulationError.notRepeatable` if the second run differs.
+    /// - Throws: any error from `body` in the first run, or its ``fail(_:)``; `SimulationError.notRepeatable` if the
+    ///   second run differs.
     public static func twice<Value>(
         seed: UInt64,
         _ configuration: Configuration = Configuration(),
@@ -102,9 +112,12 @@ public final class Simulation: Sendable {
     ) throws -> Value {
         let first = Simulation(seed: seed, configuration)
         let value = try body(first)
+        if let failure = first.lateFailure { throw failure }
         let second = Simulation(seed: seed, configuration)
         do { _ = try body(second) } catch { throw SimulationError.notRepeatable }
-        guard first.signature == second.signature else { throw SimulationError.notRepeatable }
+        guard first.signature == second.signature, second.lateFailure == nil else {
+            throw SimulationError.notRepeatable
+        }
         return value
     }
 
@@ -120,7 +133,7 @@ public final class Simulation: Sendable {
         deadline: Duration = .seconds(3600),
         _ body: @escaping @Sendable () async throws -> Value
     ) throws -> Value {
-        try world.onHomeThread {
+        try running {
             let box = ResultBox<Value>()
             let task = Task(executorPreference: outside) {
                 do { box.put(.success(try await body())) } catch { box.put(.failure(error)) }
@@ -148,9 +161,19 @@ public final class Simulation: Sendable {
     /// - Throws: `SimulationError`.
     public func advance(by duration: Duration) throws {
         let end = world.now + duration.nanoseconds
-        world.onHomeThread { while world.step(until: end) {} }
+        running { while world.step(until: end) {} }
         if let failure = world.currentFailure { throw failure }
         world.passTime(to: end)
+    }
+
+    /// The caller must throw the simulation's failure.
+    private func running<Value>(_ body: () throws -> Value) rethrows -> Value {
+        runs.withLock { runs in
+            runs.openCount += 1
+            runs.lateFailure = nil
+        }
+        defer { runs.withLock { $0.openCount -= 1 } }
+        return try world.onHomeThread(body)
     }
 
     /// Runs everything that is ready, without letting time pass.
@@ -194,8 +217,20 @@ public final class Simulation: Sendable {
 
     /// Fails the run: the function that runs the simulation throws `SimulationError.violation` with this message.
     ///
-    /// After the last such function, only `explore` reports the failure. Elsewhere, throw an error instead.
-    public func fail(_ complaint: String) { world.fail(.violation(complaint)) }
+    /// If no such function runs, the next one throws, or the enclosing `explore` or `twice`. None may follow, so
+    /// outside of `explore` the message is then also printed to standard error. End such a test with ``settle()``.
+    public func fail(_ complaint: String) {
+        let failure = SimulationError.violation(complaint)
+        let isFirst = world.locked { $0.failure == nil }
+        world.fail(failure)
+        guard isFirst, !world.isExplored, runs.withLock({ $0.openCount == 0 }) else { return }
+        runs.withLock { $0.lateFailure = failure }
+        // Not in `deinit`, which never runs if an actor holds the simulation.
+        let line = "Simulation(seed: \(seed)) has FAILED: \(complaint)\nThe next run, advance or settle throws this.\n"
+        try? FileDescriptor.standardError.writeAll(Array(line.utf8))
+    }
+
+    package var lateFailure: SimulationError? { runs.withLock { $0.lateFailure } }
 
     /// Creates an independent generator, for example for a client. Other draws do not change its numbers.
     public func makeRandom() -> SimulationRandom { SimulationRandom(seed: world.draw()) }

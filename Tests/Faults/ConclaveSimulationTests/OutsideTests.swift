@@ -102,6 +102,29 @@ import Testing
         try simulation.settle()
     }
 
+    @Test("a failure after the last run is printed, and one that a run throws is not")
+    func lateFailure() async {
+        let result = await #expect(processExitsWith: .success, observing: [\.standardErrorContent]) {
+            let early = Simulation(seed: 1)
+            try? early.run { early.fail("in the run") }
+            let late = Simulation(seed: 2)
+            try late.settle()
+            late.fail("the sum is wrong")
+        }
+        let text = String(decoding: result?.standardErrorContent ?? [], as: UTF8.self)
+        #expect(text.contains("Simulation(seed: 2) has FAILED: the sum is wrong") && !text.contains("in the run"))
+    }
+
+    @Test("twice throws a failure after the last run, but none that its body has caught")
+    func lateFailureInTwice() throws {
+        let error = try #require(throws: SimulationError.self) { try Simulation.twice(seed: 1) { $0.fail("planned") } }
+        #expect("\(error)" == "violation: planned")
+        try Simulation.twice(seed: 1) { simulation in
+            simulation.fail("planned")
+            #expect(throws: SimulationError.self) { try simulation.settle() }
+        }
+    }
+
     @Test("a trap in a simulation prints the seed and how to repeat it")
     func trap() async throws {
         let result = await #expect(processExitsWith: .failure, observing: [\.standardErrorContent]) {

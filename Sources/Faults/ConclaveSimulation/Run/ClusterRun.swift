@@ -27,6 +27,7 @@ struct ClusterRun<Cluster: OperatedCluster, Load: RunLoad>: Sendable {
                 }
             }
             try load.finish()
+            if let failure = simulation.lateFailure { throw failure }
         } catch {
             var failure = RaftRunFailure(error, in: simulation, trace: load.trace)
             // With a trace, the clients' history up to the failure is useful, too.
