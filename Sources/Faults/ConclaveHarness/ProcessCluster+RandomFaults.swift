@@ -84,10 +84,10 @@ extension ProcessCluster {
         if outcome == nil { throw timeout(of: "a leader after the last repair. The cluster has not recovered") }
     }
 
-    private func isKeptDown(_ server: HarnessServer) -> Bool { state.withLock { $0.keptDown.contains(server.id) } }
+    func isKeptDown(_ server: HarnessServer) -> Bool { state.withLock { $0.keptDown.contains(server.id) } }
 
     /// Whether the test has left a majority of the servers, and of the voters, that report their roles.
-    private var canElect: Bool {
+    var canElect: Bool {
         let current = members.filter { !$0.isRemoved }
         return [current, current.filter(\.reports.mayVote)].allSatisfy { group in
             group.count { $0.hasReportedRole && !isKeptDown($0) } > group.count / 2

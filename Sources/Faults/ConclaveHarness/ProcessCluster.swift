@@ -45,7 +45,7 @@ public final class ProcessCluster: Sendable {
         public var overlapsFaults = false
         /// Replaces `patience` in the check of the routes, for tests.
         var routeTimeout: Duration?
-        /// Replaces `patience` in the wait for a leader after random faults, for tests.
+        /// Limits the waits for a leader after random faults, and for all roles at the end, for tests.
         var recoveryTimeout: Duration?
     }
 
@@ -77,9 +77,12 @@ public final class ProcessCluster: Sendable {
         var needsRecovery = false
         /// The servers that the test has ended. Random faults do not restart them.
         var keptDown: Set<NodeID> = []
+        /// The servers that neither led nor followed the leader at the end.
+        var withoutRole: [NodeID] = []
     }
 
-    /// Starts a cluster, runs `body`, and kills all servers. A run that passes prints one line with its faults.
+    /// Starts a cluster, runs `body`, and kills all servers. A run that passes prints one line with its faults,
+    /// and with the servers that had no role at the end.
     ///
     /// `body` begins when all servers have started, and all their links run through the harness. Conclave's nodes have
     /// then had their first election. The links are checked again before the first fault, and after `body`.
@@ -120,6 +123,7 @@ public final class ProcessCluster: Sendable {
             cluster.log.add("the test ends")
             try await cluster.checkRecoveryAtEnd()
             try await cluster.checkRoutesAtEnd()
+            try await cluster.recordServersWithoutRole()
             result = .success(value)
         } catch {
             result = .failure(error)
@@ -189,7 +193,9 @@ public final class ProcessCluster: Sendable {
     var summary: String {
         let counts = state.withLock { $0.faultCounts }.sorted { $0.key < $1.key }.map { "\($0) (\($1))" }
         let faults = counts.isEmpty ? "no fault happened" : "the faults were " + counts.joined(separator: ", ")
-        return "ProcessCluster, seed \(options.seed): \(faults)"
+        let missing = state.withLock { $0.withoutRole }.map { "server \($0.rawValue)" }.joined(separator: ", ")
+        let warning = missing.isEmpty ? "" : "; WITHOUT A ROLE at the end: \(missing)"
+        return "ProcessCluster, seed \(options.seed): \(faults)\(warning)"
     }
 
     // MARK: Looking at the cluster

@@ -344,6 +344,23 @@ struct ProcessClusterTests {
         #expect(error.reason == .timedOut && "\(error)".contains("a leader after the last repair"))
     }
 
+    @Test("a pass names a server that has not rejoined", arguments: [true, false])
+    func rejoining(rejoins: Bool) async throws {
+        var ended: ProcessCluster?
+        try await run { options in
+            options.arguments = { $0.isFirstStart || rejoins ? [] : ["alone"] }
+            options.keepsAllLinks = rejoins
+            options.recoveryTimeout = rejoins ? long : .milliseconds(100)
+        } body: { cluster in
+            ended = cluster
+            for server in cluster.servers { _ = try await cluster.ask(server, "ada", timeout: long) }
+            try await cluster.kill(n3)
+            try await cluster.restart(n3)
+        }
+        let summary = try #require(ended).summary
+        #expect(summary.contains("WITHOUT A ROLE") == !rejoins && summary.hasSuffix("server 3") == !rejoins)
+    }
+
     @Test("no leader is required if the test keeps the majority down", .proves("harness-5"))
     func majorityKeptDown() async throws {
         try await run("leads-once", servers: 1) { cluster in
