@@ -305,21 +305,21 @@ extension ExploredBugTests {
     }
 
     private struct Announcer: Behavior {
-        let news: Topic<Int>
+        let topic: Topic<Int>
 
-        func receive(_ number: consuming Int, _ context: borrowing Context<Int>) { news.publish(number) }
+        func receive(_ number: consuming Int, _ context: borrowing Context<Int>) { topic.publish(number) }
     }
 
     @Test("a subscription that may come after the event is found")
     func lateSubscription() throws {
         let report = try exploreBug { simulation, isFixed in
             let system = try simulation.machine("app") { _ in }.system
-            let news = Topic<Int>()
+            let topic = Topic<Int>()
             let books = try system.spawn("books") { Books() }
             try simulation.run {
-                if isFixed { news.subscribe(books) { .post([$0]) } }
-                try system.spawn("announcer") { Announcer(news: news) }.send(3)
-                if !isFixed { news.subscribe(books) { .post([$0]) } }
+                if isFixed { topic.subscribe(books) { .post([$0]) } }
+                try system.spawn("announcer") { Announcer(topic: topic) }.send(3)
+                if !isFixed { topic.subscribe(books) { .post([$0]) } }
             }
             try simulation.eventually("it is booked", within: .seconds(1)) {
                 simulation.state(of: books, as: Books.self)?.sum == 3

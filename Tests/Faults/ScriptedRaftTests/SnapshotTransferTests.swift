@@ -163,8 +163,8 @@ import Testing
         // In one batch: the piece is being stored when the term of its leader ends.
         let next = Term(cluster.status(away).term.rawValue + message.term.rawValue + 1)
         cluster.deliver(.raft(message), from: leader, to: away)
-        let news = RaftMessage(from: other, to: away, term: next, kind: .termPassed)
-        cluster.deliver(.raft(news), from: other, to: away)
+        let termPassed = RaftMessage(from: other, to: away, term: next, kind: .termPassed)
+        cluster.deliver(.raft(termPassed), from: other, to: away)
         try cluster.settle()
         #expect(cluster.status(away).term == next && cluster.status(away).snapshotIndex == .zero)
         let left = try cluster.disk(away).list().filter { $0.contains("snapshot") }

@@ -53,7 +53,7 @@ extension OperatedCluster {
         host.restore(disk)
         site.watch.forgot(id, talkingOnlyTo: leader.id)
         simulation.note("\(id) has entries up to \(after.last) only, and not up to \(before.last)")
-        awaitNews(of: id, from: leader, upTo: before.last)
+        awaitLossDetection(of: id, from: leader, upTo: before.last)
     }
 
     private func leader(from term: Term) -> RaftStatus? {
@@ -62,7 +62,7 @@ extension OperatedCluster {
     }
 
     /// Checks every 20 ms whether the server has learned of its loss or recovered the entries.
-    private func awaitNews(of id: NodeID, from leader: RaftStatus, upTo last: LogIndex) {
+    private func awaitLossDetection(of id: NodeID, from leader: RaftStatus, upTo last: LogIndex) {
         simulation.world.at(simulation.world.now + 20_000_000) { [weak self] in
             guard let self, let host = host(id) else { return }
             if site.withRecord({ $0.retired.contains(id) }) {
@@ -80,7 +80,7 @@ extension OperatedCluster {
             }
             let status = server(leader.id)?.status.current
             if status?.role == .leader, status?.term == leader.term {
-                return awaitNews(of: id, from: leader, upTo: last)
+                return awaitLossDetection(of: id, from: leader, upTo: last)
             }
             simulation.note("no leader knows what \(id) has lost")
             crash(id, losesPower: false, isFault: false)
