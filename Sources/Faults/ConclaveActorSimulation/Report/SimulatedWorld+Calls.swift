@@ -4,9 +4,9 @@ internal import Conclave
 
 extension SimulatedWorld {
     /// Adds a line such as `test submits add(1) to node-2` to the story of an explored run.
-    package func tellCall(_ verb: String, _ argument: Any, to target: String) {
+    package func tellCall(_ action: String, _ argument: Any, to target: String) {
         guard locked({ $0.recordsStory }) else { return }
-        let text = "\(verb) \(messageText(argument)) to \(target)"
+        let text = "\(action) \(messageText(argument)) to \(target)"
         locked { $0.addToStory(.event(of: $0.explored?.running ?? Participants.test), text) }
     }
 

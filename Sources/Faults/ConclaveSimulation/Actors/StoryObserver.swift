@@ -24,8 +24,8 @@ struct StoryObserver: DurableObserver {
     }
 
     func callEnds(key: String, isAsk: Bool, failure: (any Error)?) {
-        let verb = (failure as? ClusterError)?.reason == .outcomeUnknown ? "may be" : "is"
-        world.endCall(to: key, isAsk: isAsk, loss: failure.map { "\(verb) lost: \($0)" })
+        let certainty = (failure as? ClusterError)?.reason == .outcomeUnknown ? "may be" : "is"
+        world.endCall(to: key, isAsk: isAsk, loss: failure.map { "\(certainty) lost: \($0)" })
     }
 
     func checkpointIsSaved(_ value: Any, by attempt: JobAttempt, kind: String) {

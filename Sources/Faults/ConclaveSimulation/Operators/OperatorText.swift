@@ -6,11 +6,11 @@ enum OperatorText {
     static func text(_ command: AdminCommand) -> String {
         switch command {
         case .transferLeadership(let target): "transfer" + (target.map { " to \($0)" } ?? "")
-        case .change(let steps): steps.map { "\(verb($0)) \($0.id)" }.joined(separator: ", ")
+        case .change(let steps): steps.map { "\(action($0)) \($0.id)" }.joined(separator: ", ")
         }
     }
 
-    private static func verb(_ step: ConfigurationStep) -> String {
+    private static func action(_ step: ConfigurationStep) -> String {
         switch step {
         case .add, .addLearner: "add"
         case .promote: "promote"
