@@ -55,7 +55,7 @@ public final class HistoryRecorder<Model: SequentialModel>: Sendable {
     /// Records a call. Its outcome is unknown until `answered` or `failed`.
     public func invoke(client: Int, key: String, _ call: Model.Call, at time: UInt64) -> OpenCall {
         operations.withLock { operations in
-            precondition(operations.count < capacity, "this history recorder has room for \(capacity) operations")
+            precondition(operations.count < capacity, "this history recorder holds at most \(capacity) operations")
             operations.append(
                 RecordedOperation(client: client, key: key, call: call, invoked: time, outcome: .unknown)
             )

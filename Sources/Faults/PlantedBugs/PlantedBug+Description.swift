@@ -69,7 +69,7 @@ extension PlantedBug {
         case .ownClock: "Timers fire by the owner's own clock."
         case .askFirst: "An ask overtakes a committed send that its owner has not seen yet."
         case .timerFirst: "A due timer overtakes earlier sends."
-        case .sharedRoom: "One key can take all of a router's room."
+        case .sharedRoom: "One key can take all of a router's capacity."
         case .earlyJob: "A job's work begins before its turn is committed."
         case .secondOutcome: "A job stays in the table after its outcome has left."
         case .unfairJobs: "A starter keeps its turn until it has no job left."

@@ -102,7 +102,7 @@ import Testing
         }
     }
 
-    @Test("senders that wait for room lose nothing in a bounded mailbox and a channel")
+    @Test("senders that wait for capacity lose nothing in a bounded mailbox and a channel")
     func boundedQueues() throws {
         try exploreCorrect { simulation in
             let system = try simulation.machine("app") { _ in }.system

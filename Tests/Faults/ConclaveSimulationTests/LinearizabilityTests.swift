@@ -108,7 +108,7 @@ import Testing
         #expect(report.description.contains("1 answered, 1 without effect, 1 with unknown outcome; keys: 3"))
     }
 
-    @Test("each bar of a timeline has room for its label", arguments: [1, 30, 300])
+    @Test("each bar of a timeline has space for its label", arguments: [1, 30, 300])
     func labels(length: Int) throws {
         let value = String(repeating: "W", count: length)
         let history = [operation(0, .write(value), 1...2), operation(0, .read, 3...4, .value(value + "!"))]

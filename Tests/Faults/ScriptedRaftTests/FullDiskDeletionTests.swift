@@ -59,7 +59,7 @@ import Testing
         for _ in 0..<200 where refusal == nil { refusal = try propose(CountingMachine.overwriting, on: leader) }
         #expect(refusal == .diskFull)
         refusal = try propose(255, on: leader)
-        #expect(refusal == nil, "the writes have used up the room for deletions")
+        #expect(refusal == nil, "the writes have used up the space for deletions")
         for _ in 0..<200 where refusal == nil { refusal = try propose(255, on: leader) }
         #expect(refusal == .diskFull)
 

@@ -34,7 +34,7 @@ extension FaultTarget {
             return "\(disk) is full"
         default:
             host.diskFaults.isFull = false
-            return "\(disk) has room"
+            return "\(disk) has free space"
         }
     }
 
