@@ -63,7 +63,7 @@ import Testing
             let scenario = ClusterScenario(
                 seed: seed,
                 options,
-                verdict: seed % 2 == 0 ? "some checker: it complained" : nil
+                verdict: seed % 2 == 0 ? "some checker: it failed" : nil
             )
             #expect(try ClusterScenario(text: scenario.description) == scenario)
         }

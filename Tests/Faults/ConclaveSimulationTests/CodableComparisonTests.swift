@@ -23,7 +23,7 @@ import Testing
         func answer(_ query: Int) -> Int { query }
     }
 
-    /// Returns the complaint. One node restarts from a snapshot.
+    /// Returns the violation. One node restarts from a snapshot.
     private func run<State: Contents>(_ type: State.Type) throws -> String? {
         let simulation = Simulation(seed: 1)
         let cluster = try SimulatedCluster(simulation, nodes: 3) {
@@ -60,7 +60,7 @@ import Testing
         mutating func add(_ number: Int) { lists["all"] = Array(numbers) }
     }
 
-    @Test("a machine that depends on a set's order fails, and the complaint names the part")
+    @Test("a machine that depends on a set's order fails, and the violation names the part")
     func diverging() throws {
         #expect(try run(Popping.self)?.contains(", in `state.free`") == true)
         #expect(try run(Listing.self)?.contains(", in `state.lists[][]`") == true)

@@ -220,7 +220,7 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
                 }
                 await Task.yield()
                 office.machine.crash()
-                if sent.current % 3 != 0 { throw Complaint("a handler runs on a machine that is down") }
+                if sent.current % 3 != 0 { throw CheckFailure("a handler runs on a machine that is down") }
             }
         }
     }
@@ -303,7 +303,7 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
             let stepper = try system.spawn { Stepper() }
             try system.spawn { Ticker() }
             try simulation.advance(by: .milliseconds(1_001))
-            if simulation.state(of: stepper, as: Stepper.self)?.steps != 5 { throw Complaint("too slow") }
+            if simulation.state(of: stepper, as: Stepper.self)?.steps != 5 { throw CheckFailure("too slow") }
         }
     }
 
@@ -327,7 +327,7 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
             _ = try simulation.machine("app") { try $0.system.spawn { Ticker() } }
             try simulation.run {
                 async let start = simulation.time
-                if await start > .milliseconds(1) { throw Complaint("late") }
+                if await start > .milliseconds(1) { throw CheckFailure("late") }
             }
         }
     }
@@ -345,8 +345,8 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
     @Test("a failed actor fails the run, unless the test allows that failure")
     func actorFailures() throws {
         func program(_ simulation: Simulation, allowing allowed: String) throws {
-            simulation.allowFailures { path, error in path == allowed && error is Complaint }
-            try Office(simulation).one.perform { throw Complaint("no paper") }
+            simulation.allowFailures { path, error in path == allowed && error is CheckFailure }
+            try Office(simulation).one.perform { throw CheckFailure("no paper") }
         }
         try Simulation.explore(seeds: 20) { try program($0, allowing: "/one") }
         let failure = try failure { try program($0, allowing: "/two") }
@@ -432,7 +432,7 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
         var runs = 0
         let failure = try failure { _ in
             runs += 1
-            if runs == 3 { throw Complaint("once") }
+            if runs == 3 { throw CheckFailure("once") }
         }
         #expect(failure.description.tells("Run 3 failed: once", "Seed 2 does not repeat this run"))
     }
@@ -444,7 +444,7 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
             let system = try simulation.machine(text) { _ in }.system
             try simulation.run { try system.spawn(text) { Journal() }.send(.add(text)) }
             simulation.note(text)
-            throw Complaint(text)
+            throw CheckFailure(text)
         }
         // The error gets a second line, and the note a space.
         #expect(failure.description.split(separator: "\n").count == 5)
@@ -462,7 +462,7 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
             try simulation.run {
                 for number in 0..<3_000 { office.journal.send(.add(String(repeating: "x", count: number % 11))) }
                 office.journal.send(.add("last"))
-                throw Complaint("the end")
+                throw CheckFailure("the end")
             }
         }
         #expect(failure.description.split(separator: "\n").count == 30)
@@ -474,7 +474,7 @@ private func failure(seeds: Int = 300, _ body: (Simulation) throws -> Void) thro
         let failure = try failure { simulation in
             let office = try Office(simulation)
             office.one.perform {
-                office.one.perform { throw Complaint("no paper") }
+                office.one.perform { throw CheckFailure("no paper") }
                 office.two.perform {}
             }
             for number in 0..<50 { office.journal.send(.add(String(repeating: "x", count: number % 11))) }

@@ -37,7 +37,7 @@ func exploreBug(
     return failure.description
 }
 
-struct Complaint: Error, CustomStringConvertible {
+struct CheckFailure: Error, CustomStringConvertible {
     let description: String
 
     init(_ description: String) { self.description = description }
@@ -66,7 +66,7 @@ extension String {
         mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
             switch message {
             case .post(let amounts): sum += amounts.reduce(0, +)
-            case .audit: if sum != 0 { throw Complaint("off by \(sum)") }
+            case .audit: if sum != 0 { throw CheckFailure("off by \(sum)") }
             }
         }
     }
@@ -148,7 +148,7 @@ extension String {
                 let table = try system.spawn("table") { Table() }
                 async let one = system.spawn("one") { SignUp(table: table, isFixed: isFixed) }.ask { $0 }
                 async let two = system.spawn("two") { SignUp(table: table, isFixed: isFixed) }.ask { $0 }
-                if try await one == two { throw Complaint("the name has two owners") }
+                if try await one == two { throw CheckFailure("the name has two owners") }
             }
         }
         #expect(report.tells("two owners", "has(\"ann\")", "has(\"ann\")", "insert(\"ann\")", "insert(\"ann\")"))
@@ -193,7 +193,7 @@ extension String {
                 alarm.send(.cancel)
             case .timeout(let number):
                 if isFixed, number != round { return }
-                if number != round { throw Complaint("request \(round) was given up for the alarm of \(number)") }
+                if number != round { throw CheckFailure("request \(round) was given up for the alarm of \(number)") }
             }
             next(context)
         }
@@ -298,7 +298,7 @@ extension ExploredBugTests {
             let disk = Disk()
             try simulation.run {
                 _ = try await system.spawn("saver") { Saver(disk: disk, isFixed: isFixed) }.ask { $0 }
-                if disk.saved.withLock({ $0 }) == 0 { throw Complaint("confirmed, but not saved") }
+                if disk.saved.withLock({ $0 }) == 0 { throw CheckFailure("confirmed, but not saved") }
             }
         }
         #expect(report.tells("saver -> test: reply true", "saver is interrupted", "test runs"))

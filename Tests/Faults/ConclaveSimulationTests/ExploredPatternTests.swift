@@ -53,7 +53,7 @@ import Testing
                         await simulation.sleep(for: .milliseconds(10 * ((client + round) % 3)))
                     }
                 }
-                for key in 0..<2 where try await counters.ask(key, { .total($0) }) != 6 { throw Complaint("lost") }
+                for key in 0..<2 where try await counters.ask(key, { .total($0) }) != 6 { throw CheckFailure("lost") }
             }
         }
     }
@@ -61,18 +61,18 @@ import Testing
     @Test("a pool answers every job, although its workers fail")
     func pool() throws {
         try exploreCorrect { simulation in
-            simulation.allowFailures { _, error in error is Complaint }
+            simulation.allowFailures { _, error in error is CheckFailure }
             let system = try simulation.machine("app") { _ in }.system
             let attempts = Totals()
             let pool = try WorkerPool(workers: 2, in: system, options: PoolOptions(retries: 1)) {
                 (job: Int) async throws in
                 if job == 1, attempts.saved.withLock({ $0.updateValue(1, forKey: job) }) == nil {
-                    throw Complaint("once")
+                    throw CheckFailure("once")
                 }
                 return job * 2
             }
             try simulation.run {
-                try await Self.clients { if try await pool.submit($0) != $0 * 2 { throw Complaint("wrong answer") } }
+                try await Self.clients { if try await pool.submit($0) != $0 * 2 { throw CheckFailure("wrong answer") } }
                 try await pool.drain()
             }
         }
@@ -96,8 +96,8 @@ import Testing
                     topic.publish(number)
                     group.broadcast(.add)
                 }
-                if try await agent.get() != 3 { throw Complaint("the agent lost an action") }
-                for counter in counters where try await counter.ask({ .total($0) }) != 6 { throw Complaint("lost") }
+                if try await agent.get() != 3 { throw CheckFailure("the agent lost an action") }
+                for counter in counters where try await counter.ask({ .total($0) }) != 6 { throw CheckFailure("lost") }
             }
         }
     }
@@ -116,7 +116,7 @@ import Testing
                         try await counter.sendWhenRoom(.add)
                     }
                 }
-                if try await counter.ask({ .total($0) }) != 8 { throw Complaint("lost") }
+                if try await counter.ask({ .total($0) }) != 8 { throw CheckFailure("lost") }
             }
         }
     }
@@ -142,7 +142,7 @@ import Testing
             let watcher = try simulation.machine("app") { _ in }.system.spawn { Watcher() }
             for _ in 0..<2 { watcher.send(false) }
             try simulation.advance(by: .seconds(1))
-            if simulation.state(of: watcher, as: Watcher.self)?.ends != 4 { throw Complaint("not 4 ends") }
+            if simulation.state(of: watcher, as: Watcher.self)?.ends != 4 { throw CheckFailure("not 4 ends") }
         }
     }
 

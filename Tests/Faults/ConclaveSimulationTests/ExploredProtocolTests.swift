@@ -25,7 +25,7 @@ import Testing
                 let child = try context.spawn("job") { [isFixed] in OneJob(startsItself: !isFixed) }
                 context.monitor(child) { .ended($0) }
                 if isFixed { child.send(true) }
-            case .ended(let reason): if !reason.isNormal { throw Complaint("the job ended with \(reason)") }
+            case .ended(let reason): if !reason.isNormal { throw CheckFailure("the job ended with \(reason)") }
             }
         }
     }
@@ -66,7 +66,7 @@ import Testing
             try simulation.run {
                 var values: [Int] = []
                 while values.count < 4 { values += try await channel.receive() ?? [] }
-                if values[0] != -values[1] { throw Complaint("the pairs are mixed: \(values)") }
+                if values[0] != -values[1] { throw CheckFailure("the pairs are mixed: \(values)") }
             }
         }
         #expect(report.tells("the pairs are mixed", "producer's task", "sends to a channel", "is interrupted"))

@@ -58,7 +58,7 @@ private struct Waiter: AsyncBehavior {
             let purse = try system.spawn("purse") { Purse() }
             for name in ["ann", "bob"] { try system.spawn(name) { Spender(purse: purse) }.send(70) }
             await simulation.sleep(for: .seconds(1))
-            if try await purse.ask({ .balance($0) }) < 0 { throw Complaint("overdrawn") }
+            if try await purse.ask({ .balance($0) }) < 0 { throw CheckFailure("overdrawn") }
         }
     }
 
@@ -67,7 +67,7 @@ private struct Waiter: AsyncBehavior {
         let first = machine.system
         machine.injectFaults(for: .seconds(60))
         try simulation.advance(by: .seconds(60))
-        if machine.system !== first { throw Complaint("restarted") }
+        if machine.system !== first { throw CheckFailure("restarted") }
     }
 
     @Test("the code in a report runs the body once, with the same story", arguments: [false, true])
@@ -121,7 +121,7 @@ private struct Waiter: AsyncBehavior {
                 try simulation.advance(by: .seconds(5))
                 for amount in [60, 70] { purse.send(.take(amount)) }
                 try simulation.advance(by: .seconds(seconds))
-                throw Complaint("overdrawn")
+                throw CheckFailure("overdrawn")
             }
         }
         #expect(failure.description.tells("more times", "take(60)", "take(70)"), "\(failure)")

@@ -242,25 +242,25 @@ private func snapshot(at index: UInt64, term: UInt64 = 1, voters: [UInt64] = [1,
         let applied = LogIndex(3)
         var checker = ProgressChecker()
         #expect(checker.look(at: start, applied: applied) == nil && checker.look(at: start, applied: applied) == nil)
-        func complains(_ applied: UInt64 = 3, _ change: (inout MadeUpCore) -> Void) -> Bool {
+        func isViolation(_ applied: UInt64 = 3, _ change: (inout MadeUpCore) -> Void) -> Bool {
             var checker = checker
             var core = start
             change(&core)
             return checker.look(at: core, applied: LogIndex(applied))?.hasPrefix("progress: ") == true
         }
-        #expect(!complains { _ in })
-        #expect(complains { $0.hardState = RaftHardState(term: Term(1), vote: two) })
-        #expect(complains { $0.hardState.vote = NodeID(3) })
-        #expect(complains { $0.commitIndex = LogIndex(2) })
-        #expect(complains(2) { _ in })
-        #expect(complains { $0.snapshot = snapshot(at: 1) })
+        #expect(!isViolation { _ in })
+        #expect(isViolation { $0.hardState = RaftHardState(term: Term(1), vote: two) })
+        #expect(isViolation { $0.hardState.vote = NodeID(3) })
+        #expect(isViolation { $0.commitIndex = LogIndex(2) })
+        #expect(isViolation(2) { _ in })
+        #expect(isViolation { $0.snapshot = snapshot(at: 1) })
         checker.restarted(one)
         #expect(checker.look(at: MadeUpCore(1, term: 1), applied: .zero) == nil)
     }
 
     @Test("progress: log start ≤ snapshot ≤ applied ≤ committed ≤ last")
     func marksInOrder() {
-        func complains(_ applied: UInt64, _ change: (inout MadeUpCore) -> Void) -> Bool {
+        func isViolation(_ applied: UInt64, _ change: (inout MadeUpCore) -> Void) -> Bool {
             var core = MadeUpCore(1, log: [1, 1, 1], commit: 5)
             core.logStart = LogPosition(index: LogIndex(3), term: Term(1))
             core.snapshot = snapshot(at: 4)
@@ -268,14 +268,14 @@ private func snapshot(at index: UInt64, term: UInt64 = 1, voters: [UInt64] = [1,
             var checker = ProgressChecker()
             return checker.look(at: core, applied: LogIndex(applied)) != nil
         }
-        #expect(!complains(4) { _ in } && !complains(5) { _ in })
-        #expect(complains(6) { _ in }, "applied what is not committed")
-        #expect(complains(3) { _ in }, "a snapshot of what is not applied")
-        #expect(complains(5) { $0.snapshot = snapshot(at: 2) }, "dropped what is in no snapshot")
-        #expect(complains(5) { $0.commitIndex = LogIndex(7) }, "committed what is not there")
-        #expect(complains(5) { $0.persistedIndex = LogIndex(7) }, "persisted what is not there")
+        #expect(!isViolation(4) { _ in } && !isViolation(5) { _ in })
+        #expect(isViolation(6) { _ in }, "applied what is not committed")
+        #expect(isViolation(3) { _ in }, "a snapshot of what is not applied")
+        #expect(isViolation(5) { $0.snapshot = snapshot(at: 2) }, "dropped what is in no snapshot")
+        #expect(isViolation(5) { $0.commitIndex = LogIndex(7) }, "committed what is not there")
+        #expect(isViolation(5) { $0.persistedIndex = LogIndex(7) }, "persisted what is not there")
         // An installed snapshot may be ahead of the state machine until it is restored.
-        #expect(!complains(1) { $0.snapshot = snapshot(at: 3) })
+        #expect(!isViolation(1) { $0.snapshot = snapshot(at: 3) })
     }
 
     @Test("state-machine safety: servers must apply the same commands in the same order")

@@ -71,7 +71,7 @@ import Testing
             let asked = simulation.time
             world.server(old)?.read(
                 QueryCompletion<RegisterMachine>("key") { [answers, simulation] result in
-                    if case .success = result { answers.note(asked, simulation.time) }
+                    if case .success = result { answers.record(asked, simulation.time) }
                 }
             )
         }
@@ -87,7 +87,7 @@ import Testing
 
     private final class Answers: Sendable {
         private let times = Mutex<[(asked: Duration, answered: Duration)]>([])
-        func note(_ asked: Duration, _ answered: Duration) { times.withLock { $0.append((asked, answered)) } }
+        func record(_ asked: Duration, _ answered: Duration) { times.withLock { $0.append((asked, answered)) } }
         var all: [(asked: Duration, answered: Duration)] { times.withLock { $0 } }
     }
 

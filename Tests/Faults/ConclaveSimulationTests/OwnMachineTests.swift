@@ -167,7 +167,7 @@ private struct ExportFailed: Error {}
         }
     }
 
-    private static func firstComplaint(planting bug: NodeBug?, _ run: (UInt64) throws -> Void) throws -> String? {
+    private static func firstViolation(planting bug: NodeBug?, _ run: (UInt64) throws -> Void) throws -> String? {
         try FaultProbe.using(FaultProbe { bug != nil && $0 as? NodeBug == bug }) {
             for seed: UInt64 in 1...20 {
                 do { try run(seed) } catch SimulationError.violation(let violation) {
@@ -189,7 +189,7 @@ private struct ExportFailed: Error {}
 
     @Test("planted queries that run again are found within 20 seeds")
     func plantedRepeats() throws {
-        let violation = try Self.firstComplaint(planting: .repeatsQueries) { seed in
+        let violation = try Self.firstViolation(planting: .repeatsQueries) { seed in
             try Self.run(seed: seed) { Prepared(onQuery: $0) }
         }
         #expect(violation?.contains("runs again") == true)
@@ -197,7 +197,7 @@ private struct ExportFailed: Error {}
 
     @Test("planted snapshots of the live state are found within 20 seeds")
     func plantedLiveState() throws {
-        let violation = try Self.firstComplaint(planting: .snapshotsLiveState) {
+        let violation = try Self.firstViolation(planting: .snapshotsLiveState) {
             try Self.run(seed: $0) { _ in Lent() }
         }
         #expect(violation?.contains("prepareSnapshot") == true)
@@ -205,13 +205,13 @@ private struct ExportFailed: Error {}
 
     @Test("a struct that shares its state with its snapshot is found", .proves("machine-8"))
     func unprepared() throws {
-        let violation = try Self.firstComplaint(planting: nil) { try Self.run(seed: $0) { _ in Unprepared() } }
+        let violation = try Self.firstViolation(planting: nil) { try Self.run(seed: $0) { _ in Unprepared() } }
         #expect(violation?.contains("prepareSnapshot") == true)
     }
 
     @Test("a struct without a hash that shares its state with its snapshot is found", .proves("machine-8"))
     func unhashed() throws {
-        let violation = try Self.firstComplaint(planting: nil) { try Self.run(seed: $0) { _ in Unhashed() } }
+        let violation = try Self.firstViolation(planting: nil) { try Self.run(seed: $0) { _ in Unhashed() } }
         #expect(violation?.contains("prepareSnapshot") == true)
     }
 

@@ -11,19 +11,19 @@ import Testing
 /// `RaftWatch` passes everything that a server does to the right checkers. `InvariantTests` tests the checkers
 /// themselves.
 @Suite(.admitted(.computing)) struct RaftWatchTests {
-    private final class Complaint: Sendable {
+    private final class LastViolation: Sendable {
         private let text = Mutex<String?>(nil)
         var checker: String? { text.withLock { $0.map { String($0.prefix { $0 != ":" }) } } }
-        func hear(_ violation: String) { text.withLock { $0 = violation } }
+        func record(_ violation: String) { text.withLock { $0 = violation } }
     }
 
-    private let violation = Complaint()
+    private let violation = LastViolation()
     private let watch: RaftWatch
     private let one = NodeID(1)
     private let two = NodeID(2)
     private let three = NodeID(3)
 
-    init() { watch = RaftWatch(faultInjection: FaultInjection(), onViolation: violation.hear) }
+    init() { watch = RaftWatch(faultInjection: FaultInjection(), onViolation: violation.record) }
 
     private func entries(_ terms: [UInt64], payload: UInt8 = 0) -> [LogEntry] {
         terms.enumerated().map { place, term in
