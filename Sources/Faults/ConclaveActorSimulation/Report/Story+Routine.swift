@@ -1,17 +1,17 @@
 // Timers and what they cause would push everything else out of a story.
 
 extension Story {
-    private struct Likeness: Hashable {
+    private struct GroupKey: Hashable {
         let kind: Line.Kind
         let text: String
     }
 
     /// Of each set of equal routine lines, keeps the first and the last `kept`. The first counts all the others.
     static func thinned(_ lines: [Line], keepingLast kept: Int, ignoringNumbers: Bool) -> [Line] {
-        var sets: [Likeness: [Int]] = [:]
+        var sets: [GroupKey: [Int]] = [:]
         for (index, line) in lines.enumerated() where line.isRoutine {
             let text = ignoringNumbers ? line.text.filter { !$0.isNumber } : line.text
-            sets[Likeness(kind: line.kind, text: text), default: []].append(index)
+            sets[GroupKey(kind: line.kind, text: text), default: []].append(index)
         }
         var result: [Line?] = lines
         for indices in sets.values where indices.count > kept + 1 {

@@ -28,7 +28,7 @@ struct HistoryNotes {
     ///   - isComplete: whether the line leaves out no field at all.
     ///   - line: its number.
     mutating func add(_ extras: [String], absent: String?, isComplete: Bool, line: Int) throws(TextError) {
-        if let absent { remark("\(absent) is missing, and is taken as null", line: line) }
+        if let absent { warn("\(absent) is missing, and is taken as null", line: line) }
         if extras.isEmpty || extras.elementsEqual(harmless, by: { $0.utf8.elementsEqual($1.utf8) }) { return }
         if isComplete { harmless = extras }
         for name in extras {
@@ -45,14 +45,14 @@ struct HistoryNotes {
     }
 
     /// `text` is one of a few fixed sentences.
-    mutating func remark(_ text: String, line: Int) {
+    mutating func warn(_ text: String, line: Int) {
         guard let place = remarks.firstIndex(where: { $0.text == text }) else { return remarks.append((text, line, 1)) }
         remarks[place].count += 1
     }
 
     mutating func checkEncoding(of line: TextLine) {
         guard line.bytes.reduce(0, |) >= 0x80, String(validating: line.bytes, as: UTF8.self) == nil else { return }
-        remark("the text is not UTF-8, and its bytes are compared as they are", line: line.number)
+        warn("the text is not UTF-8, and its bytes are compared as they are", line: line.number)
     }
 
     /// Call this after the last line. Throws if an unknown field may be a misspelling.

@@ -44,7 +44,7 @@ struct JepsenHistory {
     /// Throws if the last event is incomplete, or if a log has no event.
     mutating func finish(lastLine: Int, _ notes: inout HistoryNotes) throws(TextError) {
         try readEvents(lines.takeRest(), &notes)
-        if openBrackets > 0 { notes.remark("the list of events is not closed; is the file complete?", line: lastLine) }
+        if openBrackets > 0 { notes.warn("the list of events is not closed; is the file complete?", line: lastLine) }
         guard isLog, history.operations.isEmpty else { return }
         throw firstLine.error(
             "'\(firstLine.text.excerpt)' is neither a header nor an EDN event. As a log, the file ends without any "
@@ -58,7 +58,7 @@ struct JepsenHistory {
             if let event = try JepsenEvent.next(in: &parser) {
                 try add(event, &notes)
             } else {
-                notes.remark("events of the nemesis are ignored", line: line)
+                notes.warn("events of the nemesis are ignored", line: line)
             }
         }
     }
@@ -74,7 +74,7 @@ struct JepsenHistory {
             line: event.line
         )
         if event.hasTrailer, event.kind == .invoke || event.kind == .ok {
-            notes.remark("the text after the value is ignored", line: event.line)
+            notes.warn("the text after the value is ignored", line: event.line)
         }
         if event.kind == .invoke { try invoke(event) } else { try complete(event) }
     }

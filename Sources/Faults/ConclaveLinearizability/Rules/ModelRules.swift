@@ -47,7 +47,7 @@ struct ModelRules<Model: SequentialModel>: SearchRules {
         calls[first] == calls[second] && answers[first] == answers[second]
     }
 
-    func isHopeless(_ operation: Int, from state: Model.State, to after: Model.State, _ frontier: Frontier) -> Bool {
+    func isDeadEnd(_ operation: Int, from state: Model.State, to after: Model.State, _ frontier: Frontier) -> Bool {
         operation != frontier.level && overshoots?(after, frontier.level) == true
     }
 

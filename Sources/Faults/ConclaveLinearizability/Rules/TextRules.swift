@@ -148,10 +148,10 @@ struct TextRules: SearchRules {
         }
     }
 
-    /// A step is hopeless if it leaves the way to an unrepeatable value that a remaining operation reads. The state is
-    /// on that way, so the value's only beginning has been used. A list's step is also hopeless if the list becomes too
-    /// long for the next return.
-    func isHopeless(_ number: Int, from state: TextState, to after: TextState, _ frontier: Frontier) -> Bool {
+    /// A step is a dead end if it leaves the way to an unrepeatable value that a remaining operation reads. The state
+    /// is on that way, so the value's only beginning has been used. A list's step is also a dead end if the list
+    /// becomes too long for the next return.
+    func isDeadEnd(_ number: Int, from state: TextState, to after: TextState, _ frontier: Frontier) -> Bool {
         if isList, number != frontier.level, after.length > listLength(before: frontier.level) { return true }
         guard !state.values.isEmpty, state.length > 0 || isList, after != state else { return false }
         let all = state.values

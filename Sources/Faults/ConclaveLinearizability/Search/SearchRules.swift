@@ -23,7 +23,7 @@ protocol SearchRules {
     /// Whether two answered operations have the same effect and fit the same states.
     func areTwins(_ first: Int, _ second: Int) -> Bool
     /// Whether a step certainly makes a later operation impossible. `frontier` is from before the step.
-    func isHopeless(_ operation: Int, from state: State, to after: State, _ frontier: Frontier) -> Bool
+    func isDeadEnd(_ operation: Int, from state: State, to after: State, _ frontier: Frontier) -> Bool
     /// Forgets what no remaining operation can observe.
     func simplify(_ state: inout State, _ frontier: Frontier)
     /// Finds the groups of unknown operations that may start or continue a chain.
@@ -56,7 +56,7 @@ extension SearchRules {
         // Of two open twins, the one that returns first goes first. Exchanging them in an order changes no answer, and
         // the later return allows every place that the earlier one does.
         for earlier in 0..<index where areTwins(frontier.open[earlier], operation) { return nil }
-        return isHopeless(operation, from: state, to: after, frontier) ? nil : after
+        return isDeadEnd(operation, from: state, to: after, frontier) ? nil : after
     }
 
     /// The state after a member of the group; nil if no order needs one to be next.
@@ -65,7 +65,7 @@ extension SearchRules {
         steps += 2 + frontier.open.count / 16
         // An order stays valid without an unknown operation that has no effect.
         guard let after = step(operation, from: state), after != state else { return nil }
-        return isHopeless(operation, from: state, to: after, frontier) ? nil : after
+        return isDeadEnd(operation, from: state, to: after, frontier) ? nil : after
     }
 
     /// Places all forced operations. `record` receives each one, and `Frontier.arrived` from before it.
