@@ -25,7 +25,7 @@ package struct LeaseTimes: Sendable {
     package var recheck: Nanoseconds { lease / 4 }
     /// 4 s: the wait for a server that may be starting.
     package var shortWait: Nanoseconds { 2 * lease }
-    /// 6 s: the wait for news of a name's next holder.
+    /// 6 s: the wait to learn a name's next holder.
     package var succession: Nanoseconds { 3 * lease }
     /// 10 s: between two counts of waiting jobs and messages.
     package var backlogCount: Nanoseconds { 5 * lease }

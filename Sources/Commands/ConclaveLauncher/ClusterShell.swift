@@ -106,7 +106,7 @@ struct ClusterShell {
         var queue = [event]
         while !queue.isEmpty {
             let next = queue.removeFirst()
-            for news in dataWatch.record(next, plan) { display.announce(news) }
+            for line in dataWatch.record(next, plan) { display.announce(line) }
             for action in launcher.handle(next, at: ContinuousClock.now - startedAt) {
                 if case .exit(let code) = action {
                     display.show(ClusterTable(rows: launcher.rows))
@@ -123,7 +123,7 @@ struct ClusterShell {
     private mutating func perform(_ action: LauncherAction) -> LauncherEvent? {
         switch action {
         case .spawn(let id):
-            for news in dataWatch.prepare(server(id), &plan) { display.announce(news) }
+            for line in dataWatch.prepare(server(id), &plan) { display.announce(line) }
             return dataWatch.exitCode == nil ? spawn(server(id)) : .spawnFailed(id, reason: "its data is gone")
         case .writeProcessID(let id, let pid):
             writeProcessID(pid, of: server(id))

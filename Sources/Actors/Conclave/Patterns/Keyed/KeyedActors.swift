@@ -174,7 +174,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         case .deliverOnce(let key, let message, _):
             context.refuse(consume message, to: "\(key)", .failed(RequestIDUnsupported()))
         case .keys(let reply): reply(keys)
-        case .news(let event, let key, let entry): record(event, of: entry, key, at: now, context)
+        case .childEvent(let event, let key, let entry): record(event, of: entry, key, at: now, context)
         case .checkIdle:
             isIdleTimerSet = false
             performSteps(at: now, context)

@@ -187,7 +187,7 @@ final class KeyedEntry<Key: Hashable & Sendable, ChildMessage>: KeyedChild, @unc
 
     /// Sends a signal, because the parent's mailbox may be full.
     override func tell(_ event: KeyedChildEvent, from cell: ActorCell) {
-        cell.parent?.deliver(MessageSignal(KeyedMessage<Key, ChildMessage>(request: .news(event, key, self))))
+        cell.parent?.deliver(MessageSignal(KeyedMessage<Key, ChildMessage>(request: .childEvent(event, key, self))))
     }
 }
 

@@ -5,7 +5,7 @@ public struct KeyedMessage<Key: Hashable & Sendable, ChildMessage> {
         case deliver(Key, ChildMessage, CapacityTicket? = nil, HandlerWait? = nil)
         /// Only for durable actors.
         case deliverOnce(Key, ChildMessage, RequestID)
-        case news(KeyedChildEvent, Key, KeyedChild)
+        case childEvent(KeyedChildEvent, Key, KeyedChild)
         case checkIdle
         /// Actors that have declined to stop may be asked again.
         case reconsider
@@ -47,7 +47,7 @@ extension KeyedMessage {
         case .deliver(let key, let child, let ticket, _): message(key, child, nil, ticket?.reservation ?? ticket)
         case .deliverOnce(let key, let child, let id): message(key, child, id, nil)
         case .keys(let reply): keys(reply)
-        case .news, .checkIdle, .reconsider: break
+        case .childEvent, .checkIdle, .reconsider: break
         }
     }
 }
