@@ -45,7 +45,7 @@ package struct ByteQueue: ~Copyable {
 
     /// Adds the first `count` bytes of the memory from `reserve` to the queue.
     @inlinable package mutating func commit(_ count: Int) {
-        assert(count >= 0 && tail + count <= capacity, "committed more than there was room for")
+        assert(count >= 0 && tail + count <= capacity, "committed more than there was space for")
         tail += count
     }
 

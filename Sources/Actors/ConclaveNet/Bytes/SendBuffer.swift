@@ -9,7 +9,7 @@ package struct SendBuffer: ~Copyable {
 
     /// - Parameter limitBytes: the default is 64 MB and a frame header, so that the largest frame fits.
     package init(limitBytes: Int = FrameCodec.defaultMaximumSizeBytes + FrameCodec.maximumHeaderSizeBytes) {
-        precondition(limitBytes > 0, "a send buffer needs room for at least one byte")
+        precondition(limitBytes > 0, "a send buffer needs space for at least one byte")
         self.limitBytes = limitBytes
     }
 

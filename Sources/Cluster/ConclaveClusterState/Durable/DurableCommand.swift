@@ -54,7 +54,7 @@ package enum CommitResult: UInt8, Sendable {
     // The following results occur only after the upgrade.
 
     /// A receiver's inbox is full. The turns can run again when it has capacity.
-    case noRoom
+    case noCapacity
     /// A timer is not due by the leader's time, or a send must be delivered before it.
     case outOfOrder
     /// A call is so old that its request id may be forgotten.

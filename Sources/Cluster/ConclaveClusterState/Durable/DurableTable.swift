@@ -235,7 +235,7 @@ package struct DurableTable: Sendable {
             case .refused(let refusal): return refusal
             case .lacking(let receiver):
                 if commit.steps.last == .mayWait { changeInbox(of: actor) { $0.waitsFor = receiver } }
-                return .noRoom
+                return .noCapacity
             }
         }
         guard mayGrow || !grows(commit) else { return .noSpace }

@@ -94,7 +94,7 @@ import Testing
         func turn(_ key: String, _ send: CommitStep) throws -> CommitResult? {
             try log.commit(key, at: 2, .consume(log.inbox(key).mail.first?.id ?? 0), send, send, .mayWait)
         }
-        #expect(try [turn("a", toB), turn("b", toA), turn("b", toA)] == [.noRoom, .appliedInCycle, .cycleFull])
+        #expect(try [turn("a", toB), turn("b", toA), turn("b", toA)] == [.noCapacity, .appliedInCycle, .cycleFull])
     }
 
     /// Uses each new step and record.

@@ -24,7 +24,9 @@ import Testing
             check(rig, "\(repeatCommand(seed: seed))")
             results.formUnion(rig.results)
         }
-        if seeds.count >= 20 { #expect(results.isSuperset(of: [.applied, .stale, .noRoom, .noSpace, .overtakesSend])) }
+        if seeds.count >= 20 {
+            #expect(results.isSuperset(of: [.applied, .stale, .noCapacity, .noSpace, .overtakesSend]))
+        }
     }
 
     @Test("the calls of lost connections do not pile up behind a hung key", .proves("durable-10"))

@@ -9,7 +9,7 @@ extension DurableOwner {
         case .load(let loads, let now):
             read(context) { table in .loaded(loads.map { ($0, LoadedActor($1, for: $2, at: now, from: table)) }) }
         case .readInboxes(let shards): readInboxes(of: shards, context.myself)
-        case .readCapacities(let receivers): read(context) { .rooms($0.capacities(of: receivers)) }
+        case .readCapacities(let receivers): read(context) { .capacities($0.capacities(of: receivers)) }
         case .run(let batch, let needsIsolation): runners.start(batch, needsIsolation: needsIsolation, context)
         case .commit(let batch): commit(batch, context.myself)
         case .check(let check):

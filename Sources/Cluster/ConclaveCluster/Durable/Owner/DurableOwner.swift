@@ -21,7 +21,7 @@ struct DurableOwner: Behavior {
         case calls([RoutedCall])
         case wakes([DurableTable.Wake])
         case loaded([(Gates.Slot, LoadedActor)])
-        case rooms([ActorKey: InboxCapacity])
+        case capacities([ActorKey: InboxCapacity])
         case ran(ActorRef<Void>, RunnerState)
         case runnerEnded(RunnerState, ExitReason)
         case proposed(Int, Result<ClusterAnswer, RaftError>)
@@ -106,7 +106,7 @@ struct DurableOwner: Behavior {
         case .calls(let calls): for (call, epoch) in calls { core.add(call, epoch: epoch) }
         case .wakes(let wakes): core.recordWakes(wakes)
         case .loaded(let actors): for (slot, loaded) in actors { core.loaded(slot, loaded, at: time) }
-        case .rooms(let capacities): core.endWaits(capacities, at: time.now)
+        case .capacities(let capacities): core.endWaits(capacities, at: time.now)
         case .ran(let runner, let runnerState):
             if let result = runners.finished(runner, runnerState) { core.ran(result, at: time.now) }
         case .runnerEnded(let runnerState, let reason):

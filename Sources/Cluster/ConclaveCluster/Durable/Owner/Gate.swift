@@ -45,7 +45,7 @@ struct Gate: Sendable {
         if order.groupCount > 0, !(heldCallCount + startedCount...callCount).contains(order.groupCount) {
             return "a call has run beside a group, or the group has lost a call"
         }
-        if waitsForCapacity, waiting.isEmpty { return "a gate waits for room without a call" }
+        if waitsForCapacity, waiting.isEmpty { return "a gate waits for capacity without a call" }
         return nil
     }
 

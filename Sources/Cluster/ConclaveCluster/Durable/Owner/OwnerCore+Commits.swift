@@ -63,7 +63,7 @@ extension OwnerCore {
             gates[slot].yieldToSends()
             gates.passivate(slot)
         case .tooLate: refuse(slot, .tooOld, .ordinary)
-        case .noRoom, .outOfOrder: postpone(slot, needsCapacity: result == .noRoom, at: now)
+        case .noCapacity, .outOfOrder: postpone(slot, needsCapacity: result == .noCapacity, at: now)
         case .noSpace:
             let text = "the cluster's memory limit is reached or its disks are full. Nothing has changed"
             refuse(slot, ClusterError(.limit, text + ". Delete actors, or give the servers more room"), .obstacle)

@@ -83,7 +83,10 @@ struct CallBudget {
 
         mutating func free(_ charge: Charge, of record: inout Record) {
             add(-1, charge, to: &record)
-            precondition(record.asks >= 0 && record.sends >= 0 && record.offers >= 0, "a call has freed its room twice")
+            precondition(
+                record.asks >= 0 && record.sends >= 0 && record.offers >= 0,
+                "a call has freed its capacity twice"
+            )
             guard record.asks + record.sends + record.offers == 0, let slot = record.slot.take() else { return }
             precondition(record.bytes == 0, "a key without calls has \(record.bytes) bytes")
             freeSlots.append(slot)
@@ -93,7 +96,7 @@ struct CallBudget {
 
         mutating func addReservation(_ count: Int, bytes: Int, to record: inout Record) {
             record.reservations += count
-            precondition(record.reservations >= 0, "an offer has freed its room twice")
+            precondition(record.reservations >= 0, "an offer has freed its capacity twice")
             record.reservedBytes += count * bytes
             reservedBytes += count * bytes
         }
