@@ -64,7 +64,7 @@ extension ActorTree {
         rows[index].state != nil && (selection.showsLibrary || selection.listsCollapsed || !isCollapsed(index))
     }
 
-    /// The troubles take turns, so that many actors with one trouble do not hide an actor with another.
+    /// The problems take turns, so that many actors with one problem do not hide an actor with another.
     private func urgentReports(_ selection: Selection) -> [ActorReport] {
         var lists = urgent.map { $0.map { row($0, selection) } }
         // Right after those that are stuck.
@@ -85,7 +85,7 @@ extension ActorTree {
         }
         for child in branch.children {
             if found.count == limit { return found }
-            if isShown(child, selection), urgency(child).trouble == .healthy { found.append(child) }
+            if isShown(child, selection), urgency(child).problem == .healthy { found.append(child) }
         }
         return found
     }

@@ -3,7 +3,7 @@ import ConclaveCollections
 
 /// A census of a system, with what follows from the previous one. A pure value.
 ///
-/// It adds four bytes to each actor's row. All else is kept only for parents and for actors in trouble.
+/// It adds four bytes to each actor's row. All else is kept only for parents and for actors with a problem.
 struct ActorTree: Scan {
     static let maximumActors = 250_000
     /// A shorter mailbox does not change the order, so that the rows of a healthy system keep their places.
@@ -11,23 +11,23 @@ struct ActorTree: Scan {
     static let stuckAfter = Duration.seconds(1)
 
     /// The worst comes last.
-    enum Trouble: CaseIterable, Comparable {
+    enum Problem: CaseIterable, Comparable {
         case healthy, longMailbox, fullMailbox, failing, stuck
     }
 
     struct Urgency: Comparable {
-        var trouble = Trouble.healthy
+        var problem = Problem.healthy
         /// 0 unless it is long.
         var mailbox = 0
 
-        static func < (a: Self, b: Self) -> Bool { (a.trouble, a.mailbox) < (b.trouble, b.mailbox) }
+        static func < (a: Self, b: Self) -> Bool { (a.problem, a.mailbox) < (b.problem, b.mailbox) }
     }
 
     /// An actor with children. The sums include the actor and all below it.
     struct Branch {
         /// May include actors that have ended.
         var children: Range<Int>
-        /// The children with trouble in or below them, the worst first.
+        /// The children with a problem in or below them, the worst first.
         var urgentChildren: [Int] = []
         var liveCount = 0
         var collapsedCount = 0
@@ -46,7 +46,7 @@ struct ActorTree: Scan {
     private(set) var failures: [Int: RecentFailures.Streak] = [:]
     /// Actors that keep failing, and are not running now.
     private(set) var absent: [RecentFailures.Streak] = []
-    /// For each trouble, the worst first, the actors that have it most.
+    /// For each problem, the worst first, the actors that have it most.
     private(set) var urgent: [[Int]] = []
     private(set) var collapsedCount = 0
     private var typeNames: [ObjectIdentifier: String] = [:]
@@ -111,10 +111,10 @@ struct ActorTree: Scan {
 
     func ownUrgency(_ index: Int) -> Urgency {
         let mailbox = rows[index].mailbox ?? 0
-        var urgency = mailbox >= Self.longMailbox ? Urgency(trouble: .longMailbox, mailbox: mailbox) : Urgency()
-        if rows[index].isFull { urgency.trouble = .fullMailbox }
-        if isFailing(index) { urgency.trouble = .failing }
-        if isStuck(index) { urgency.trouble = .stuck }
+        var urgency = mailbox >= Self.longMailbox ? Urgency(problem: .longMailbox, mailbox: mailbox) : Urgency()
+        if rows[index].isFull { urgency.problem = .fullMailbox }
+        if isFailing(index) { urgency.problem = .failing }
+        if isStuck(index) { urgency.problem = .stuck }
         return urgency
     }
 
@@ -201,7 +201,7 @@ struct ActorTree: Scan {
         var urgentChildren: [(index: Int, urgency: Urgency)] = []
         for child in branch.children where rows[child].state != nil {
             let urgency = urgency(child)
-            if urgency.trouble != .healthy { urgentChildren.append((child, urgency)) }
+            if urgency.problem != .healthy { urgentChildren.append((child, urgency)) }
             branch.urgency = max(branch.urgency, urgency)
             branch.totals.add(totals(child))
             branch.liveCount += 1
@@ -212,18 +212,18 @@ struct ActorTree: Scan {
     }
 
     private mutating func findUrgent() {
-        var found: [Trouble: [Int]] = [:]
+        var found: [Problem: [Int]] = [:]
         for index in rows.indices where rows[index].state != nil {
             if isCollapsed(index) { collapsedCount += 1 }
-            let trouble = ownUrgency(index).trouble
-            if trouble != .healthy { found[trouble, default: []].append(index) }
+            let problem = ownUrgency(index).problem
+            if problem != .healthy { found[problem, default: []].append(index) }
         }
         func rank(_ index: Int) -> (Duration, Int, Int) {
             let busyFor = isStuck(index) ? rows[index].busyFor : nil
             return (busyFor ?? .zero, isFailing(index) ? failures[index]?.count ?? 0 : 0, rows[index].mailbox ?? 0)
         }
-        urgent = Trouble.allCases.reversed().map { trouble in
-            Array((found[trouble] ?? []).sorted { rank($0) > rank($1) }.prefix(Self.urgentRows))
+        urgent = Problem.allCases.reversed().map { problem in
+            Array((found[problem] ?? []).sorted { rank($0) > rank($1) }.prefix(Self.urgentRows))
         }
     }
 }

@@ -14,7 +14,7 @@ struct NodeReporter: Behavior {
         case network(NetworkEvent)
         case client(ClientEvent)
         case report(ServerReport)
-        case trouble(NodeProblem)
+        case problem(NodeProblem)
     }
 
     let id: NodeID
@@ -66,7 +66,7 @@ struct NodeReporter: Behavior {
         case .changed(.quarantineOver): write(.repaired(id: id))
         case .changed(.warning(let text)): StandardStreams.log("server \(id.rawValue): \(text)")
         case .changed(.error(let text)): StandardStreams.log("error: server \(id.rawValue): \(text)")
-        case .trouble(let problem): problem.print(of: id)
+        case .problem(let problem): problem.print(of: id)
         case .changed(.snapshotDamaged(_, let reason)):
             tellOnce(
                 "server \(id.rawValue) cannot read its snapshot for another server and takes a new one: \(reason)"

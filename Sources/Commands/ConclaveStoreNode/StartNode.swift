@@ -97,7 +97,7 @@ private struct ReportingObserver: NodeObserver {
 
     func record(_ event: RaftEvent) {
         reporter.send(.changed(event))
-        if json, case .error(let text) = event { reporter.send(.trouble(NodeProblem(.error, text))) }
+        if json, case .error(let text) = event { reporter.send(.problem(NodeProblem(.error, text))) }
     }
 
     func record(_ event: NetworkEvent) { reporter.send(.network(event)) }

@@ -39,11 +39,11 @@ extension InspectText {
 
     static func summary(_ tree: TreeReport) -> String {
         let totals = tree.totals
-        let troubles = [(totals.failing, "failing"), (totals.full, "with a full mailbox")].compactMap { count, words in
+        let problems = [(totals.failing, "failing"), (totals.full, "with a full mailbox")].compactMap { count, words in
             count.flatMap { $0 > 0 ? "\($0) \(words), " : nil }
         }
         return "\(tree.isTruncated ? "more than " : "")\(totals.actors) actors, \(totals.stuck) stuck, "
-            + troubles.joined() + "\(totals.mailbox)\(totals.isMailboxCapped ? "+" : "") messages waiting, "
+            + problems.joined() + "\(totals.mailbox)\(totals.isMailboxCapped ? "+" : "") messages waiting, "
             + "\(whole(totals.messagesPerSecond)) messages/s\n"
     }
 

@@ -15,7 +15,7 @@ extension ReportPage: HintedReport {
 
 extension ReportPage<KindReport> {
     /// What needs the operator.
-    var troubleHints: String {
+    var problemHints: String {
         let messages =
             rows.contains { $0.setAside > 0 } ? "\nMessages were set aside: conclave inspect set-aside\n" : ""
         return messages + (rows.contains { $0.failingJobs > 0 } ? "\nJobs are failing: conclave inspect jobs\n" : "")

@@ -24,7 +24,7 @@ func runInspect(_ options: InspectOptions, hints: inout String) async throws -> 
         let isReadable = status.value.cluster?.hasMajority == true
         let kinds = isReadable ? try client.ask("/api/kinds", for: ReportPage<KindReport>.self) : nil
         guard options.json else {
-            hints += kinds.map { $0.value.hints + $0.value.troubleHints } ?? ""
+            hints += kinds.map { $0.value.hints + $0.value.problemHints } ?? ""
             return try status.value.checked(InspectText.overview(status.value, tree.value, kinds?.value))
         }
         let parts = [status.json, tree.json, kinds?.json ?? "null"].map { $0.filter { $0 != "\n" } }
