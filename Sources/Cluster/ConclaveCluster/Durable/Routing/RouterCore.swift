@@ -83,13 +83,13 @@ struct RouterCore {
     /// The waiting calls that `add` would send before this one.
     func calls(aheadOf pending: PendingCall) -> [PendingCall] {
         guard !changed.isEmpty, keys.isOpen(pending.slot) else { return [] }
-        return freedCalls(on: hasKeyRoute(pending) ? pending.keyRoute : pending.route)
+        return readyCalls(on: hasKeyRoute(pending) ? pending.keyRoute : pending.route)
     }
 
     /// The calls that the next round of `dispatch` moves.
     var callsToDispatch: [PendingCall] {
         guard !changed.isEmpty else { return dequeued }
-        return Set(changed.lazy.filter { routes[$0]?.hasWaitingCalls == true }).flatMap(freedCalls)
+        return Set(changed.lazy.filter { routes[$0]?.hasWaitingCalls == true }).flatMap(readyCalls)
     }
 
     /// Includes each ask that is not in flight.
@@ -98,7 +98,7 @@ struct RouterCore {
     }
 
     /// The route's waiting calls, if they can leave now.
-    private func freedCalls(on id: RouteID) -> [PendingCall] {
+    private func readyCalls(on id: RouteID) -> [PendingCall] {
         guard let route = routes[id], route.hasWaitingCalls else { return [] }
         let shard = shards[id.shard]
         guard route.isOpen(epoch: shard.epoch), let owner = ownership.membership(epoch: shard.owner),
@@ -253,7 +253,7 @@ struct RouterCore {
         }
         return calls.allSatisfy { id, calls in
             let waiting = calls.filter { !$0.isInFlight }.map(\.call.number).sorted()
-            guard freedCalls(on: id).isEmpty || changed.contains(id) else { return false }
+            guard readyCalls(on: id).isEmpty || changed.contains(id) else { return false }
             return routes[id]?.waiting.sorted() == waiting && routes[id]?.inFlightCount == calls.count - waiting.count
         }
     }
