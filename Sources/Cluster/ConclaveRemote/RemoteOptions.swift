@@ -34,7 +34,7 @@ package struct RemoteOptions: Sendable {
             ((1...1 << 30).contains(openReplyLimit), "the limit on open replies must be 1 to \(1 << 30)"),
             (
                 heartbeat > .zero && heartbeat <= peerTimeout / 2,
-                "the heartbeat must be above 0, and at most half the patience"
+                "the heartbeat must be above 0, and at most half the peer timeout"
             ),
         ]
         if let broken = rules.first(where: { !$0.0 }) { throw RemoteError(typeName: "InvalidOptions", text: broken.1) }

@@ -171,8 +171,8 @@ struct RouterCore {
             if isOverdue == true { overdue.append(id) }
         }
         guard !overdue.isEmpty else { return }
-        let patient = keepAcceptedCalls(of: Set(overdue), at: now)
-        giveUp(overdue.filter { !patient.contains($0) })
+        let keptRoutes = keepAcceptedCalls(of: Set(overdue), at: now)
+        giveUp(overdue.filter { !keptRoutes.contains($0) })
     }
 
     /// - Parameter abandoned: among `callsToExpire`.
@@ -317,13 +317,13 @@ struct RouterCore {
     /// Gives a route of its own to each key that has an accepted call in flight, and returns these routes. Such a call
     /// waits for its former owner as long as the connection lasts, but at most 15 leases.
     private mutating func keepAcceptedCalls(of overdue: Set<RouteID>, at now: Nanoseconds) -> Set<RouteID> {
-        var patient: Set<RouteID> = []
+        var keptRoutes: Set<RouteID> = []
         for pending in pendingCalls.values where pending.isInFlight && pending.sender != .unconfirmed {
             guard overdue.contains(pending.route), let movedAt = routes[pending.route]?.movedAt else { continue }
-            if now < movedAt + times.longWait { patient.insert(pending.keyRoute) }
+            if now < movedAt + times.longWait { keptRoutes.insert(pending.keyRoute) }
         }
-        guard !patient.isSubset(of: keyRoutes) else { return patient }
-        let leaving = pendingCalls.filter { !$1.hasKeyRoute && patient.contains($1.keyRoute) }
+        guard !keptRoutes.isSubset(of: keyRoutes) else { return keptRoutes }
+        let leaving = pendingCalls.filter { !$1.hasKeyRoute && keptRoutes.contains($1.keyRoute) }
         for (number, pending) in leaving {
             if keyRoutes.insert(pending.keyRoute).inserted {
                 routes[pending.keyRoute] = routes[pending.route]?.branch()
@@ -332,7 +332,7 @@ struct RouterCore {
             pendingCalls[number]?.hasKeyRoute = true
         }
         for id in overdue where id.key == nil { _ = routes[id]?.removeWaiting { leaving[$0] != nil } }
-        return patient
+        return keptRoutes
     }
 
     private mutating func removeIdleKeyRoutes() {
