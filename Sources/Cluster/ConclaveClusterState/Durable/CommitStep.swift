@@ -28,7 +28,7 @@ package enum CommitStep: Equatable, Sendable {
     /// The trace of the commit's following sends and timers. Empty for none.
     case trace([UInt8])
     /// Why a turn has failed, for operators.
-    case noteError([UInt8])
+    case recordError([UInt8])
 }
 
 extension CommitStep {
@@ -41,7 +41,7 @@ extension CommitStep {
 
     @inlinable package var changesOwnInbox: Bool {
         switch self {
-        case .save, .send, .remember, .mayWait, .startJob, .cancelJob, .cancelOwnJobs, .trace, .noteError: false
+        case .save, .send, .remember, .mayWait, .startJob, .cancelJob, .cancelOwnJobs, .trace, .recordError: false
         default: true
         }
     }
@@ -73,7 +73,7 @@ extension CommitStep {
         case .startTimer(let name, _, _, let message): 32 + name.count + message.count
         case .remember(let id, let answer, _, _): 32 + id.count + answer.count
         case .cancelTimer(let name), .moveTimer(let name, _): 32 + name.count
-        case .setAside(_, let text), .trace(let text), .noteError(let text): 32 + text.count
+        case .setAside(_, let text), .trace(let text), .recordError(let text): 32 + text.count
         case .startJob(let job):
             64 + job.id.kind.count + job.bytes.count + job.trace.count + job.cancellation.count
         case .cancelJob(let id): 48 + id.kind.count + id.key.count

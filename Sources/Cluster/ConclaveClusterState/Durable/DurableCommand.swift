@@ -383,7 +383,7 @@ extension FieldWriter {
         case .trace(let trace):
             put(byte: 17)
             put(blob: trace)
-        case .noteError(let reason):
+        case .recordError(let reason):
             put(byte: 18)
             put(blob: reason)
         }
@@ -457,7 +457,7 @@ extension FieldReader {
         case 15: try .cancelJob(jobID())
         case 16: .cancelOwnJobs
         case 17: try .trace(blob(atMost: DurableLimit.traceBytes))
-        case 18: try .noteError(blob(atMost: DurableLimit.reasonBytes))
+        case 18: try .recordError(blob(atMost: DurableLimit.reasonBytes))
         default: throw UnreadableClusterData()
         }
     }

@@ -117,7 +117,7 @@ extension DurableTable {
             case .remember(_, let answer, _, _): bytes += overhead + answer.count
             case .startJob(let job): bytes += job.sizeBytes
             case .delete, .cancelTimer, .moveTimer, .postpone, .setAside, .attempt, .mayWait: break
-            case .cancelJob, .cancelOwnJobs, .trace, .noteError: break
+            case .cancelJob, .cancelOwnJobs, .trace, .recordError: break
             }
         }
         return bytes > (isJob ? JobLimit.smallReportBytes : 0)

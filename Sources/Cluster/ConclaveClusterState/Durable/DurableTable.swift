@@ -221,7 +221,7 @@ package struct DurableTable: Sendable {
         var startedKinds: [ClusterName] = []
         for index in commit.steps.indices {
             switch commit.steps[index] {
-            case .save, .noteError: break
+            case .save, .recordError: break
             case .remember(_, _, _, let deadline): if deadline > 0, now >= deadline { return .tooLate }
             case .startJob(let job): if !startedKinds.contains(job.id.kind) { startedKinds.append(job.id.kind) }
             default: changesAnInbox = true
@@ -243,7 +243,7 @@ package struct DurableTable: Sendable {
         for step in commit.steps {
             // A trace must not keep a turn from running in a full cluster.
             if case .trace(let next) = step, mayGrow, map.version.storesTraces { trace = next }
-            if case .noteError(let reason) = step, mayGrow { noteError(reason, of: actor, at: now) }
+            if case .recordError(let reason) = step, mayGrow { recordError(reason, of: actor, at: now) }
             apply(step, to: actor, trace: trace, at: now, ownership, &output)
         }
         if changesAnInbox || !startedKinds.isEmpty { recordTurn(commit, at: now) }
@@ -314,7 +314,7 @@ package struct DurableTable: Sendable {
                 inbox.change(id) { $0.reason = reason }
             }
         case .attempt(let id): recordAttempt(id, of: actor, ownership)
-        case .mayWait, .trace, .noteError: break
+        case .mayWait, .trace, .recordError: break
         case .startJob(let job): jobs.start(job, by: actor, at: now)
         case .cancelJob(let id): intervene(.cancel, inJob: id, at: now)
         case .cancelOwnJobs: jobs.detachJobs(of: actor, cancels: true)

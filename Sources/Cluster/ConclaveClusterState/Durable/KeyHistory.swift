@@ -56,7 +56,7 @@ extension DurableTable {
         for index in commit.steps.indices {
             switch commit.steps[index] {
             case .save: return
-            case .remember, .postpone, .setAside, .attempt, .mayWait, .trace, .noteError: break
+            case .remember, .postpone, .setAside, .attempt, .mayWait, .trace, .recordError: break
             default: hasTurn = true
             }
         }
@@ -69,7 +69,7 @@ extension DurableTable {
         }
     }
 
-    mutating func noteError(_ reason: [UInt8], of actor: ActorKey, at now: Microseconds) {
+    mutating func recordError(_ reason: [UInt8], of actor: ActorKey, at now: Microseconds) {
         guard map.version.keepsKeyHistory, state(of: actor) != nil || inbox(of: actor) != nil else { return }
         forgetError(of: actor)
         if let failures = history.errors[actor.shard], failures.count >= KeyHistory.errorsOfShard {
@@ -96,7 +96,7 @@ extension DurableTable {
             store(state, of: actor)
         } else {
             let time: Microseconds = try from.short()
-            noteError(try from.blob(atMost: DurableLimit.reasonBytes), of: actor, at: time)
+            recordError(try from.blob(atMost: DurableLimit.reasonBytes), of: actor, at: time)
         }
     }
 }

@@ -12,7 +12,7 @@ extension CommitStep {
         switch self {
         case .startJob(let job): .send(job.id, OldJob.startMessage(of: job, by: actor))
         case .cancelJob(let id): .send(id, OldJob.cancelMessage)
-        case .cancelOwnJobs, .trace, .noteError: nil
+        case .cancelOwnJobs, .trace, .recordError: nil
         default: self
         }
     }

@@ -26,7 +26,7 @@ import Testing
         var log = try JobMachine()
         let job = StoredJob(try JobMachine.id("j"), bytes: [1])
         let cases: [(step: CommitStep, counts: Bool)] = [
-            (Self.save, true), (.remember(try ClusterName("1"), answer: [1]), false), (.noteError([1]), false),
+            (Self.save, true), (.remember(try ClusterName("1"), answer: [1]), false), (.recordError([1]), false),
             (.send(try ActorKey(kind: "k", key: "b"), [1]), true), (.postpone(9, failures: 1, pause: 1), false),
             (.consume(9), true), (.setAside(9, reason: [1]), false), (.startJob(job), true), (.attempt(9), false),
         ]
@@ -45,7 +45,7 @@ import Testing
         var log = try JobMachine(hasJobRecords: false)
         for key in ["a", "b"] { try log.commit(key, [Self.save, .consume(9)]) }
         #expect(try turnAt("a", log) == 0 && log.machine.durable.history.beganAt == 0)
-        #expect(try CommitStep.noteError([1]).withOldJobs(of: ActorKey(kind: "k", key: "a")) == nil)
+        #expect(try CommitStep.recordError([1]).withOldJobs(of: ActorKey(kind: "k", key: "a")) == nil)
         log.now += 5
         try log.apply(.upkeep())
         log.now += 5
@@ -59,12 +59,15 @@ import Testing
     @Test("an error outlasts later turns, and leaves with its key")
     func errors() throws {
         var log = try JobMachine()
-        try log.commit("a", [.noteError([1])])
+        try log.commit("a", [.recordError([1])])
         #expect(log.machine.memoryBytes == 0)
-        try log.commit("a", [Self.save, .noteError([1]), .noteError([2]), .send(ActorKey(kind: "k", key: "b"), [1])])
+        try log.commit(
+            "a",
+            [Self.save, .recordError([1]), .recordError([2]), .send(ActorKey(kind: "k", key: "b"), [1])]
+        )
         let item = log.machine.durable.counter
         try log.commit("a", [Self.save])
-        try log.commit("b", [.postpone(item, failures: 1, pause: 0), .noteError([3])])
+        try log.commit("b", [.postpone(item, failures: 1, pause: 0), .recordError([3])])
         #expect(try error("a", log) == [2] && error("b", log) == [3])
         try expectSameAfterSnapshot(log)
         try log.commit("a", [.delete])
@@ -79,7 +82,7 @@ import Testing
         let actors = try (0...KeyHistory.errorsOfShard).map { ActorKey(try ClusterName("\($0)"), in: shard) }
         for actor in actors.dropLast() + [actors[0], actors[actors.count - 1]] {
             table.setState(StoredState(version: 0, bytes: []), of: actor)
-            table.noteError([1], of: actor, at: 1)
+            table.recordError([1], of: actor, at: 1)
         }
         #expect(actors.filter { table.history.lastError(of: $0) == nil } == [actors[1]])
     }

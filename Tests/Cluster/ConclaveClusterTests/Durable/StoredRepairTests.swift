@@ -22,7 +22,7 @@ import Testing
         let first = log.commands.count
         let actors = try ["a", "b"].map { try ActorKey(kind: "k", key: $0) }
         for actor in actors { try log.commit(actor.key.text, [.save(StoredState(version: 0, bytes: [1]))]) }
-        try log.commit("a", [.noteError([2])])
+        try log.commit("a", [.recordError([2])])
         log.now += 500
         let changes: [Repair.Change] = [
             .replace(actors[0], StoredState(version: 0, bytes: [3]), revision: [UInt8]([1]).revision),

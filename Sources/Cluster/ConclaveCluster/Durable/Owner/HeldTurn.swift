@@ -102,11 +102,11 @@ extension HeldTurn {
             steps = [.postpone(item.id, failures: 1, pause: pause.microseconds)]
             warning = "will try a message again: " + reason
         }
-        noteError()
+        recordError()
     }
 
     /// Lets the commit store why the turn has failed.
-    mutating func noteError() { steps.append(.noteError(storedReason)) }
+    mutating func recordError() { steps.append(.recordError(storedReason)) }
 
     var storedReason: [UInt8] { reason.shortened }
 

@@ -152,7 +152,7 @@ extension OwnerCore {
             let mayHaveState = result.activation.map { $0.stored != nil } ?? true
             guard mayHaveState, owned.content.shards.version.keepsKeyHistory, let actor = turns[index].call?.actor
             else { continue }
-            if repeatedErrors.isNew(turns[index].storedReason, of: actor, at: now) { turns[index].noteError() }
+            if repeatedErrors.isNew(turns[index].storedReason, of: actor, at: now) { turns[index].recordError() }
         }
         hold(turns, in: result.gate)
     }
