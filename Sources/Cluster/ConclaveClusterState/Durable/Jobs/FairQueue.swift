@@ -59,7 +59,7 @@ struct FairQueue: Sendable {
     }
 
     /// Does nothing if the starter has no job here.
-    mutating func changeStanding(of starter: ActorKey, _ change: (inout RotationPosition) -> Void) {
+    mutating func changePosition(of starter: ActorKey, _ change: (inout RotationPosition) -> Void) {
         guard let first = first(of: starter), var position = leave(first.job) else { return }
         change(&position)
         enter(first.job, position)

@@ -114,7 +114,7 @@ package struct JobsOfKind: Sendable {
         }
         for other in others.sorted(by: { $0.rank < $1.rank }) {
             counter += 1
-            queues[other.conditions]?.changeStanding(of: starter) { $0.rank = counter }
+            queues[other.conditions]?.changePosition(of: starter) { $0.rank = counter }
         }
     }
 
@@ -123,7 +123,7 @@ package struct JobsOfKind: Sendable {
         running[starter] = count > 0 ? count : nil
         var index = queues.startIndex
         while index != queues.endIndex {
-            queues.values[index].changeStanding(of: starter) { $0.running = count }
+            queues.values[index].changePosition(of: starter) { $0.running = count }
             index = queues.index(after: index)
         }
     }
