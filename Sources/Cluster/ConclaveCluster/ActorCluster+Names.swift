@@ -146,7 +146,7 @@ extension ActorCluster {
     private func change(
         _ name: ClusterName,
         _ timeout: Duration,
-        _ message: @Sendable (NameClaims.Request, Reply<UInt64>) -> NameKeeper.Message
+        _ message: @Sendable (NameClaims.Request, Reply<UInt64>) -> NameRegistrar.Message
     ) async throws -> UInt64 {
         // Relaxed: only the uniqueness of the number matters.
         let request = lastRequest.add(1, ordering: .relaxed).newValue

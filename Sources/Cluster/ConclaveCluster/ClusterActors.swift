@@ -6,8 +6,8 @@ import RaftCore
 /// The actors of one server, below a supervisor named `cluster`. None is restarted: if one fails, all stop.
 struct ClusterActors: Sendable {
     let supervisor: ActorRef<Never>
-    let names: ActorRef<NameKeeper.Message>
-    let groups: ActorRef<GroupKeeper.Message>
+    let names: ActorRef<NameRegistrar.Message>
+    let groups: ActorRef<GroupAnnouncer.Message>
     let membershipActor: ActorRef<MembershipActor.Message>
     let durable: DurableActors
 
@@ -19,10 +19,10 @@ struct ClusterActors: Sendable {
             // Not for their children, which run the program's singletons and durable actors.
             options.standby = .actor
             let names = try context.spawn("names", options: options) {
-                NameKeeper(parts.local, parts.localStatus, parts.replica, parts.mappedNames)
+                NameRegistrar(parts.local, parts.localStatus, parts.replica, parts.mappedNames)
             }
             let groups = try context.spawn("groups", options: options) {
-                GroupKeeper(parts.local, parts.links, parts.groups)
+                GroupAnnouncer(parts.local, parts.links, parts.groups)
             }
             let membershipActor = try context.spawn("steward", options: options) {
                 MembershipActor(parts.local, parts.localStatus, parts.replica, parts.links, names: names)
@@ -51,7 +51,7 @@ struct ClusterActors: Sendable {
 private struct PeerInbox: Behavior {
     /// All of them, so that they last as long as the server runs, even without the `ActorCluster`.
     let parts: ClusterParts
-    let groups: ActorRef<GroupKeeper.Message>
+    let groups: ActorRef<GroupAnnouncer.Message>
     let membershipActor: ActorRef<MembershipActor.Message>
 
     func receive(_ message: consuming PeerMessage, _ context: borrowing Context<PeerMessage>) {

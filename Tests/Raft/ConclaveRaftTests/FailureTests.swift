@@ -108,7 +108,7 @@ struct FailureTests {
         let members = Configuration(voters: [NodeID(1)])
         let status = StatusCache(RaftStatus(id: NodeID(1), configuration: members))
         let files = SnapshotFiles(disk: MemoryDisk(location: "disk"), cluster: ClusterID(high: 1, low: 2))
-        let snapshots = try system.spawn { SnapshotKeeper(files, current: nil) }
+        let snapshots = try system.spawn { SnapshotService(files, current: nil) }
         let applier = try system.spawn("applier") {
             Applier(
                 AppliedState(machine: CountingMachine(), configuration: members),

@@ -451,7 +451,7 @@ struct MachineFailureTests {
         // A query takes as many ticks as its number says.
         let machine = Tally(willAnswer: { status.setTicks(status.ticks + UInt64($0)) })
         let system = ActorSystem.pauseless("applier")
-        let keeper = try system.spawn { SnapshotKeeper(files, current: nil) }
+        let keeper = try system.spawn { SnapshotService(files, current: nil) }
         let applier = try system.spawn {
             let state = AppliedState(machine: machine, configuration: members)
             return Applier(

@@ -99,7 +99,7 @@ struct SnapshotTests {
         let system = ActorSystem("applier", workers: 2)
         let files = log.snapshotFiles
         let status = StatusCache(RaftStatus(id: NodeID(1), configuration: members))
-        let keeper = try system.spawn { SnapshotKeeper(files, current: nil) }
+        let keeper = try system.spawn { SnapshotService(files, current: nil) }
         let applier = try system.spawn {
             Applier(
                 AppliedState(machine: CountingMachine(), configuration: members),

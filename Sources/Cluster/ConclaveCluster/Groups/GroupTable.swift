@@ -39,7 +39,7 @@ struct TypedGroup<Message: Codable & Sendable>: AnyGroup {
     }
 }
 
-/// An actor that may be in a group. Changes on several threads are published in any order, so the keeper looks.
+/// An actor that may be in a group. Changes on several threads are published in any order, so the announcer checks.
 protocol AnyGroupCandidate: Sendable {
     var key: AnyHashable { get }
     /// Nil if the actor is not a member now, or is one of another server.

@@ -39,7 +39,7 @@ struct MembershipActor: Behavior {
     private let localStatus: LocalStatus
     private let replica: LocalReplica
     private let links: PeerLinks
-    private let names: ActorRef<NameKeeper.Message>
+    private let names: ActorRef<NameRegistrar.Message>
     private let basis: Lease.Basis
     private var singletons: Singletons
     private var watch: LeaderWatch
@@ -74,7 +74,7 @@ struct MembershipActor: Behavior {
         _ localStatus: LocalStatus,
         _ replica: LocalReplica,
         _ links: PeerLinks,
-        names: ActorRef<NameKeeper.Message>
+        names: ActorRef<NameRegistrar.Message>
     ) {
         self.local = local
         self.localStatus = localStatus

@@ -38,7 +38,7 @@ final class MappedNames: Sendable {
         }
     }
 
-    // MARK: For the `NameKeeper`
+    // MARK: For the `NameRegistrar`
 
     /// Ignores a reference that is not mapped.
     func add(_ name: ClusterName, token: UInt64, _ address: StoredAddress, _ reference: AnyReference) {

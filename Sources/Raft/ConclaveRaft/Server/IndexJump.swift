@@ -69,7 +69,7 @@ struct IndexJump {
             writeState: { try machine.writeSnapshot($0) },
             release: {}
         )
-        return try SnapshotKeeper.write(job, to: log.snapshotFiles.write(at:), on: SnapshotThread())
+        return try SnapshotService.write(job, to: log.snapshotFiles.write(at:), on: SnapshotThread())
     }
 
     private func report(_ error: any Error) {

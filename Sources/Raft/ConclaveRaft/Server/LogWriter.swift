@@ -54,7 +54,7 @@ struct LogWriter: Behavior {
     struct Snapshots {
         var policy: SnapshotPolicy
         var tail: LogTail
-        var keeper: ActorRef<SnapshotMessage>
+        var service: ActorRef<SnapshotMessage>
         var sender: ActorRef<SnapshotSender.Message>
         var applier: ActorRef<ApplierMessage>
         /// Logs a failure.
@@ -400,7 +400,7 @@ struct LogWriter: Behavior {
 
     private mutating func announce(_ info: SnapshotInfo) {
         snapshotLackedSpaceAt = nil
-        snapshots.keeper.send(.adopted(info))
+        snapshots.service.send(.adopted(info))
         snapshots.sender.send(.adopted(info))
     }
 

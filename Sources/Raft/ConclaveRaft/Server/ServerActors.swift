@@ -45,9 +45,9 @@ struct ServerActors<Machine: StateMachine>: Sendable {
         let outbox = Outbox(transport: transport, identity: identity)
         let isSimulated = configuration.hooks?.writesSnapshotsInline == true
         let thread = SnapshotThread(runsInline: isSimulated)
-        let keeper = try node.spawn("snapshots", options: Self.blocking) {
+        let snapshotService = try node.spawn("snapshots", options: Self.blocking) {
             [files, snapshot, warn, delay = configuration.hooks?.snapshotDelay] in
-            SnapshotKeeper(files, current: snapshot, thread: thread, delay: delay, warn: warn)
+            SnapshotService(files, current: snapshot, thread: thread, delay: delay, warn: warn)
         }
         let sender = try node.spawn("snapshot-sender") { [files, snapshot] in
             SnapshotSender(files, current: snapshot, outbox: outbox)
@@ -60,7 +60,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                 state.take(),
                 fresh: machine,
                 files: files,
-                snapshots: keeper,
+                snapshots: snapshotService,
                 status: status,
                 snapshotThread: thread,
                 overdueLimitTicks: max(1, options.requestTimeout.nanoseconds / options.tick.nanoseconds),
@@ -76,9 +76,9 @@ struct ServerActors<Machine: StateMachine>: Sendable {
             )
         }
         if let onChange { ActorHandle(applier).watch { _ in onChange() } }
-        let writer = try startLogWriter(under: node, outbox, keeper, sender, applier)
-        let consensus = try startConsensus(under: node, outbox, keeper, sender, applier, writer)
-        node.link(keeper)
+        let writer = try startLogWriter(under: node, outbox, snapshotService, sender, applier)
+        let consensus = try startConsensus(under: node, outbox, snapshotService, sender, applier, writer)
+        node.link(snapshotService)
         node.link(sender)
         node.link(applier)
         node.link(writer)
@@ -95,20 +95,20 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                 canApply: Machine.canApply
             )
         )
-        return References(consensus: consensus, writer: writer, applier: applier, snapshots: keeper)
+        return References(consensus: consensus, writer: writer, applier: applier, snapshots: snapshotService)
     }
 
     private func startLogWriter(
         under node: borrowing Context<Never>,
         _ outbox: Outbox,
-        _ keeper: ActorRef<SnapshotMessage>,
+        _ snapshotService: ActorRef<SnapshotMessage>,
         _ sender: ActorRef<SnapshotSender.Message>,
         _ applier: ActorRef<ApplierMessage>
     ) throws -> ActorRef<LogWriterMessage> {
         let snapshots = LogWriter.Snapshots(
             policy: self.options.snapshotPolicy,
             tail: self.options.logTail,
-            keeper: keeper,
+            service: snapshotService,
             sender: sender,
             applier: applier,
             warn: warn
@@ -137,7 +137,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
     private func startConsensus(
         under node: borrowing Context<Never>,
         _ outbox: Outbox,
-        _ keeper: ActorRef<SnapshotMessage>,
+        _ snapshotService: ActorRef<SnapshotMessage>,
         _ sender: ActorRef<SnapshotSender.Message>,
         _ applier: ActorRef<ApplierMessage>,
         _ writer: ActorRef<LogWriterMessage>
@@ -160,7 +160,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                 outbox: outbox,
                 applier: applier,
                 writer: writer,
-                snapshots: keeper,
+                snapshots: snapshotService,
                 snapshotSender: sender,
                 status: status,
                 disk: disk,

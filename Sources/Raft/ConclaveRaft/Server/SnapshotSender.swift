@@ -4,7 +4,7 @@ import RaftCore
 
 /// Reads chunks of snapshots and sends them to peers.
 ///
-/// The `SnapshotKeeper` cannot do this: under steady writes, it spends much of its time on writing the next snapshot.
+/// The `SnapshotService` cannot do this: under steady writes, it spends much of its time on writing the next snapshot.
 struct SnapshotSender: Behavior {
     enum Message: Sendable {
         case send(SnapshotChunkRequest, consensus: ActorRef<ConsensusMessage>)

@@ -4,7 +4,7 @@ import ConclaveRemote
 import RaftCore
 
 /// Announces this server's members of groups to each peer, and joins the members that peers announce.
-struct GroupKeeper: Behavior {
+struct GroupAnnouncer: Behavior {
     enum Message: RoutineMessage, Sendable {
         /// The group already has the members in `joined`, which may have left since.
         case opened(ClusterName, joined: [RemoteAddress])

@@ -28,7 +28,7 @@ extension ActorRef: NamedActor {
 /// Carries out the decisions of `NameClaims`, and ends the named actors with the lease.
 ///
 /// It is separate from the `MembershipActor`, so that a flood of registrations delays no renewal.
-struct NameKeeper: Behavior {
+struct NameRegistrar: Behavior {
     enum Message: RoutineMessage, Sendable {
         case register(NameClaims.Request, ClusterName, StoredAddress, AnyReference, Reply<UInt64>)
         case unregister(NameClaims.Request, ClusterName, Reply<UInt64>)

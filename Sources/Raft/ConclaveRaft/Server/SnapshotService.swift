@@ -40,7 +40,7 @@ struct SnapshotJob: Sendable {
 
 /// Writes and receives snapshot files. Runs on its own thread so that file I/O does not block the log or consensus. I/O
 /// failures are safe: the log is kept, and the snapshot is retried later.
-struct SnapshotKeeper: Behavior {
+struct SnapshotService: Behavior {
     typealias Message = SnapshotMessage
 
     private let files: SnapshotFiles
