@@ -104,13 +104,13 @@ WRITTEN_CALLS = [
 
 
 def calls_of_conclave(binary: str) -> Iterator[str]:
-    """The help text of a verb comes from the parser's own table, so it has every flag."""
-    for verb in re.findall(r"^  ([a-z-]+)  +\S", help_text(binary).partition("--help")[0], re.MULTILINE):
-        table = help_text(binary, verb).split("\n\n")[1]
+    """The help text of a subcommand comes from the parser's own table, so it has every flag."""
+    for subcommand in re.findall(r"^  ([a-z-]+)  +\S", help_text(binary).partition("--help")[0], re.MULTILINE):
+        table = help_text(binary, subcommand).split("\n\n")[1]
         for short, name, value in re.findall(r"^  (?:(-\w), )?(--[\w-]+)( \S+)?  ", table, re.MULTILINE):
             for flag in filter(None, (name, short)):
                 ending = "" if name == "--help" else f"{' 1' if value else ''} --help"
-                yield f"conclave {verb} {flag}{ending}"
+                yield f"conclave {subcommand} {flag}{ending}"
 
 
 def calls_of_others(programs: pathlib.Path) -> Iterator[str]:

@@ -17,7 +17,7 @@ enum ToolRequest: Equatable {
         case .torture: self = .torture(try TortureOptions(arguments))
         case .check: self = .check(try CheckOptions(arguments))
         case .inspect: self = .inspect(try InspectOptions(arguments))
-        default: preconditionFailure("'\(arguments.subcommand.rawValue)' is a verb of the store")
+        default: preconditionFailure("'\(arguments.subcommand.rawValue)' is a subcommand of the store")
         }
     }
 

@@ -94,7 +94,7 @@ package enum StoreCommand {
     private static func missing(_ subcommand: ProgramSubcommand) -> CommandFailure {
         CommandFailure(
             code: .usage,
-            message: "this program has only the verbs of the store. For '\(subcommand.rawValue)', run "
+            message: "this program has only the subcommands of the store. For '\(subcommand.rawValue)', run "
                 + "'swift build -c release --product conclave' and start .build/release/conclave"
         )
     }

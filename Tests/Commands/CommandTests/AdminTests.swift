@@ -14,7 +14,7 @@ import Testing
 @testable import ConclaveProgram
 @testable import ConclaveStoreNode
 
-@Suite("Verbs for operators", .admitted(.realTime), .timeLimit(.minutes(1)))
+@Suite("Subcommands for operators", .admitted(.realTime), .timeLimit(.minutes(1)))
 struct AdminTests {
     /// The objects of a subcommand's `--json` output, by the value of one member.
     private func objects(_ outcome: SubcommandOutcome) throws -> [[String: String]] {
@@ -281,7 +281,7 @@ struct AdminTests {
         #expect(headStart(of: 15) == .milliseconds(100))
     }
 
-    @Test("a verb connects to all servers before it waits for one", arguments: ["status", "snapshot"])
+    @Test("a subcommand connects to all servers before it waits for one", arguments: ["status", "snapshot"])
     func askedTogether(subcommand: String) async throws {
         let cluster = try TestCluster.ofStore(1)
         _ = await cluster.settledLeader()

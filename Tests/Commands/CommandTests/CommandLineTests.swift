@@ -15,7 +15,7 @@ import Testing
 @Suite("The command line", .admitted(.computing))
 struct CommandLineTests {
     @Test(
-        "each verb is parsed with its options",
+        "each subcommand is parsed with its options",
         arguments: [
             (["--help"], .help(nil)),
             (["-h"], .help(nil)),
@@ -152,7 +152,7 @@ struct CommandLineTests {
             ("node --id 1 --peers 1=127.0.0.1:1 --routes 2", "--routes: '2' is not of the form"),
             ("node --id 1 --peers 1=127.0.0.1:1,1=127.0.0.1:2", "lists server 1 twice"),
             ("node --id 1 --peers 1=127.0.0.1:1,2=127.0.0.1:1", "gives port 1 to two servers"),
-            ("-h db health", "options follow the verb"),
+            ("-h db health", "options follow the subcommand"),
             ("node -h db", "pass --host HOST"),
             ("recover --data d -h db", "no option -h HOST"),
             ("client -p 0", "use one from 1 to 65535"),
@@ -196,7 +196,7 @@ struct CommandLineTests {
         }
     }
 
-    @Test("the help of each verb has all its options", arguments: ProgramSubcommand.allCases)
+    @Test("the help of each subcommand has all its options", arguments: ProgramSubcommand.allCases)
     func helpIsComplete(subcommand: ProgramSubcommand) {
         let text = HelpText.text(for: subcommand)
         for option in subcommand.options { #expect(text.contains("  \(option.synopsis)  ")) }
@@ -232,7 +232,7 @@ struct CommandLineTests {
         }
     }
 
-    @Test("completions have all verbs, subcommands and options", arguments: CompletionShell.allCases)
+    @Test("completions have both levels of subcommands, and all options", arguments: CompletionShell.allCases)
     func completions(shell: CompletionShell) throws {
         #expect(try CommandLineRequest(arguments: ["completion", shell.rawValue]) == .completion(shell))
         let words = Set(shell.script.split { " '\n".contains($0) }.map(String.init))

@@ -71,7 +71,7 @@ extension TestCluster<KeyValueMachine> {
         let endpoints = endpoints ?? disks.keys.sorted().map(clientAddress)
         let arguments = words + ["--endpoints", endpoints.joined(separator: ",")]
         return await withCheckedContinuation { continuation in
-            DispatchQueue(label: "verb").async {
+            DispatchQueue(label: "subcommand").async {
                 continuation.resume(returning: SubcommandOutcome.run(arguments, timeouts: timeouts))
             }
         }

@@ -25,7 +25,7 @@ enum CommandLineRequest: Equatable {
         let rest = Array(arguments.dropFirst())
         switch first {
         case "-h" where rest.first.map { ProgramSubcommand(rawValue: $0) == nil } == true:
-            throw UsageError(message: "options follow the verb, as in 'conclave health -h HOST'")
+            throw UsageError(message: "options follow the subcommand, as in 'conclave health -h HOST'")
         case "--help", "-h", "help":
             self = .help(rest.first.flatMap(ProgramSubcommand.init))
         case "--version":
@@ -75,7 +75,7 @@ enum CommandLineRequest: Equatable {
         let hint =
             closestSpelling(to: word, among: known + ["--help", "--version"]).map { "did you mean '\($0)'?" }
             ?? "choose one of: \(known.joined(separator: ", "))"
-        let kind = word.hasPrefix("-") ? "option" : "verb"
+        let kind = word.hasPrefix("-") ? "option" : "subcommand"
         return UsageError(message: "there is no \(kind) '\(word)'; \(hint)")
     }
 

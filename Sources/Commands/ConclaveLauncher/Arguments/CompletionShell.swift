@@ -18,7 +18,8 @@ enum CompletionShell: String, CaseIterable {
         }
     }
 
-    /// For bash and zsh. Sets `choices` from `verb`, the `current` word and its `place`, which is 1 for the subcommand.
+    /// Code for bash and zsh that sets `choices`. It reads `subcommand`, the `current` word and its `place`, which is 1
+    /// for the subcommand.
     private static var choices: String {
         let cases = ProgramSubcommand.allCases.map { subcommand in
             let options = subcommand.options.map(\.name).joined(separator: " ")
@@ -27,7 +28,7 @@ enum CompletionShell: String, CaseIterable {
         }
         return """
                 local flags='' subcommands='' choices=''
-                case $verb in
+                case $subcommand in
             \(cases.joined(separator: "\n"))
                 esac
                 case $place:$current in
@@ -42,7 +43,7 @@ enum CompletionShell: String, CaseIterable {
     private static var bashScript: String {
         """
         _conclave() {
-            local verb=${COMP_WORDS[1]} current=${COMP_WORDS[COMP_CWORD]} place=$COMP_CWORD
+            local subcommand=${COMP_WORDS[1]} current=${COMP_WORDS[COMP_CWORD]} place=$COMP_CWORD
         \(choices)
             COMPREPLY=($(compgen -W "$choices" -- "$current"))
         }
@@ -55,7 +56,7 @@ enum CompletionShell: String, CaseIterable {
         """
         #compdef conclave
         _conclave() {
-            local verb=${words[2]} current=${words[CURRENT]} place=$((CURRENT - 1))
+            local subcommand=${words[2]} current=${words[CURRENT]} place=$((CURRENT - 1))
         \(choices)
             compadd -- ${=choices} || _files
         }

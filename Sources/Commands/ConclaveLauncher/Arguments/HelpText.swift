@@ -10,12 +10,12 @@ enum HelpText {
         return """
             conclave \(conclaveVersion): a replicated key-value store made of actors, for Redis clients (no Lua)
 
-            usage: conclave <verb> [options]
+            usage: conclave <subcommand> [options]
 
             \(subcommands)
 
-            conclave <verb> --help   show the options of a verb
-            conclave --version       print the version
+            conclave <subcommand> --help   show the options of a subcommand
+            conclave --version             print the version
 
             The exit code is 74 if the output cannot be written; 'cluster' and 'node' continue to run.
 

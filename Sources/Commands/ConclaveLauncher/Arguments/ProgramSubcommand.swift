@@ -43,7 +43,7 @@ package enum ProgramSubcommand: String, CaseIterable {
         case .hash: "check whether all servers have the same data"
         case .recover: "start a new cluster from one server's data after a majority is lost"
         case .inspect: "show the actors, servers and durable state of a program that has started an inspector"
-        case .completion: "print the script that completes verbs and options in bash, zsh or fish"
+        case .completion: "print the script that completes subcommands and options in bash, zsh or fish"
         }
     }
 
