@@ -24,7 +24,7 @@ extension DurableRepairs {
             let scanners = record.isScanOpen ? record.activeHosts.map(\.holder) : []
             if scanners.isEmpty || scanners.contains(local.own) { return record.digests }
             guard Duration.nanoseconds(local.now.since(began)) < timeout else {
-                throw ClusterError(.conflict, "another server is still surveying the fields of \(kind). Try again")
+                throw ClusterError(.conflict, "another server is still scanning the fields of \(kind). Try again")
             }
             try await local.system.clock.sleep(for: .nanoseconds(local.times.tick))
         }

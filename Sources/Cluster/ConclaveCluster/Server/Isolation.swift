@@ -7,7 +7,7 @@ import ConclaveClusterState
 /// has workers keeps an `Isolation`. A task calls `IsolatedCoders.run`.
 struct Isolation {
     enum Use {
-        case turns, jobs, inspection, surveys, repairs, indexes, migrations
+        case turns, jobs, inspection, scans, repairs, indexes, migrations
         case typeChecks
 
         /// How many traps the process survives in this use.
@@ -15,7 +15,7 @@ struct Isolation {
             switch self {
             case .turns, .jobs, .inspection, .migrations: 32
             // A scan ends at its first trap.
-            case .surveys: DurableLimit.kinds
+            case .scans: DurableLimit.kinds
             case .repairs: 8
             // All kinds may be checked at once, in the background and for a caller.
             case .typeChecks: 2 * DurableLimit.kinds

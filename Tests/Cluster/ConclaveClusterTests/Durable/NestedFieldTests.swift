@@ -116,7 +116,7 @@ private struct Cart<Element: Line, Build: Version & SendableMetatype>: DurableBe
         #expect(try !hasNote())
     }
 
-    @Test("a nested field that an older version writes after the survey is kept", .proves("durable-19"))
+    @Test("a nested field that an older version writes after the scan is kept", .proves("durable-19"))
     func writtenLater() throws {
         try deploy(Cart<Noted, Second>.self, key: "another")
         try deploy(Cart<Noted, First>.self) { .fill(.list, $0) }

@@ -39,7 +39,7 @@ extension BasketSuites {
             #expect(try world.hasNote())
         }
 
-        @Test("a turn during the survey removes a field that the survey has not met", .proves("migration-1"))
+        @Test("a turn during the scan removes a field that the scan has not met", .proves("migration-1"))
         func earlyTurn() throws {
             let world = try slowWorld()
             try world.deploy(Remarked.self)
@@ -50,7 +50,7 @@ extension BasketSuites {
             #expect(try world.visit(world.rare, as: Remarked.self) == 2)
         }
 
-        @Test("a restart during the survey repeats it, and removed fields are removed", .proves("migration-1"))
+        @Test("a restart during the scan repeats it, and removed fields are removed", .proves("migration-1"))
         func restart() throws {
             let world = try slowWorld()
             for _ in 0..<2 {
@@ -63,7 +63,7 @@ extension BasketSuites {
             #expect(try world.visit(world.rare, as: Remarked.self) == 1 && !world.hasNote())
         }
 
-        @Test("a server that stops leaves its unfinished survey open", .proves("migration-1"))
+        @Test("a server that stops leaves its unfinished scan open", .proves("migration-1"))
         func stop() throws {
             let world = try slowWorld()
             try world.deploy(Remarked.self)
@@ -81,7 +81,7 @@ extension BasketSuites {
             #expect(try world.record().isScanned)
         }
 
-        @Test("after a crash during the survey, no build drops a field that a turn stored", .proves("migration-1"))
+        @Test("after a crash during the scan, no build drops a field that a turn stored", .proves("migration-1"))
         func crash() throws {
             let world = try slowWorld()
             let repairs = try world.cluster().durableRepairs
@@ -99,7 +99,7 @@ extension BasketSuites {
             #expect(try world.hasNote())
         }
 
-        @Test("another server repeats the survey of a server that has crashed", .proves("migration-1"))
+        @Test("another server repeats the scan of a server that has crashed", .proves("migration-1"))
         func takeover() throws {
             let world = try slowWorld(servers: 3)
             try world.restartAll()
@@ -112,7 +112,7 @@ extension BasketSuites {
             #expect(try world.visit(world.rare, as: Remarked.self) == 1 && !world.hasNote())
         }
 
-        @Test("the server that surveys replaces an older state at once")
+        @Test("the server that scans replaces an older state at once")
         func replacement() throws {
             let world = try slowWorld()
             try world.deploy(Remarked.self)
@@ -121,7 +121,7 @@ extension BasketSuites {
             #expect(try world.record().isScanOpen && !world.hasNote())
         }
 
-        @Test("the types that an interrupted survey has met lose their removed fields")
+        @Test("the types that an interrupted scan has met lose their removed fields")
         func removalAfterCrash() throws {
             let world = try slowWorld()
             let repairs = try world.cluster().durableRepairs
@@ -137,7 +137,7 @@ extension BasketSuites {
             #expect(try !world.hasNote())
         }
 
-        @Test("a later build leaves the kind to the server that surveys", .proves("migration-1"))
+        @Test("a later build leaves the kind to the server that scans", .proves("migration-1"))
         func laterBuild() throws {
             let world = try slowWorld(servers: 3, keys: 400)
             try world.restartAll()
@@ -154,7 +154,7 @@ extension BasketSuites {
             #expect(try world.refusal { try world.visit(world.rare, as: Bare.self) }.hasPrefix("incompatible"))
         }
 
-        @Test("the survey later decodes the states that it has skipped")
+        @Test("the scan later decodes the states that it has skipped")
         func secondPass() throws {
             let world = try BasketWorld(keys: 400)
             try world.deploy(Noted.self)

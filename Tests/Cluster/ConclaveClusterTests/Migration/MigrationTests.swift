@@ -118,7 +118,7 @@ extension BasketSuites {
             #expect(try StateCells(stored, of: actor, type: Basket<Remarked>.self, recorded: []).isTyped)
         }
 
-        @Test("a migration waits for the survey of its version")
+        @Test("a migration waits for the scan of its version")
         func scan() throws {
             let world = try BasketWorld(keys: 50) { $0.scanSliceBytes = 1 }
             try world.deploy(Remarked.self)

@@ -114,7 +114,7 @@ struct FieldScanner<Actor: DurableBehavior> {
         }
         guard let slice = found?.map(\.state), !slice.isEmpty else { return true }
         do {
-            let (next, count) = try await access.coders.run(for: .surveys) { [scan] in
+            let (next, count) = try await access.coders.run(for: .scans) { [scan] in
                 var scan = scan
                 let count = scan.add(slice, skips: skips)
                 return (scan, count)
@@ -123,7 +123,7 @@ struct FieldScanner<Actor: DurableBehavior> {
             states.removeFirst(count)
             return true
         } catch {
-            let text = "decoding an older state of \(kind) has trapped or hung. Fields that were not surveyed are kept"
+            let text = "decoding an older state of \(kind) has trapped or hung. Fields that were not scanned are kept"
             if !access.localStatus.isStopped { local.log(.warning, text, printed: true) }
             return false
         }
