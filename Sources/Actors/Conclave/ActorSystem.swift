@@ -25,7 +25,7 @@ public final class ActorSystem: @unchecked Sendable {
     /// At most one open inquiry for each actor. Repeated snapshots therefore add no mail to a busy actor.
     let inquiries = Guarded<[ObjectIdentifier: Inquiry]>([:])
     let openAsks = OpenAsks()
-    /// By the cells of actors that forward messages. A field in each cell would enlarge all actors.
+    /// The checks of actors that forward messages, by their cells. A field in each cell would enlarge all actors.
     let offerChecks = Guarded<[ObjectIdentifier: OfferCheck]>([:])
     /// Limits the warnings of `WaitWatch`.
     let busyWarnings = Guarded(WarningQuota<String>(limit: 100, interval: 60_000_000_000))

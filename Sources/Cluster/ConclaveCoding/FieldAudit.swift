@@ -23,7 +23,7 @@ package final class FieldAudit {
     package internal(set) var canKeepUnknown = true
     /// The fields that have a value, and that the type removes. A turn may retain them.
     package internal(set) var dropped: [String] = []
-    /// Those of them that the ``FieldRule`` does not list.
+    /// The fields in `dropped` that the ``FieldRule`` does not list.
     package internal(set) var unlisted: [String] = []
     /// The fields whose loss the rule refuses.
     package var refused: [String] = []

@@ -4,7 +4,7 @@
 package struct Outline: Sendable {
     private struct Node: Sendable {
         let tag: UInt8
-        /// By the digests of their names. Nil unless the value is a record with fields, and no dictionary.
+        /// The fields, by the digests of their names. Nil unless the value is a record with fields, and no dictionary.
         var fields: [UInt64: Node]?
         var isEnumCase = false
     }

@@ -13,12 +13,12 @@ package struct ShapeSet {
 
     private struct Place {
         let key: UInt64
-        /// As in `ValueScan`.
+        /// The path, in the form that `ValueScan` uses.
         let path: UInt64
         /// Whether the names of its record are data.
         var isDictionary: Bool
         var tags: UInt128 = 0
-        /// By `Variant`.
+        /// A count for each `Variant`.
         var variantCounts = SIMD4<Int32>.zero
         var fieldCount = 0
         /// The number of the last value that has this place.

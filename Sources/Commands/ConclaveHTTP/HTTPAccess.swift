@@ -63,7 +63,7 @@ extension HTTPRequest {
         return path != "/" || headers["sec-fetch-dest"] != "document"
     }
 
-    /// From Basic (RFC 7617) or Bearer (RFC 6750) authentication.
+    /// The password from Basic (RFC 7617) or Bearer (RFC 6750) authentication.
     private var password: [UInt8]? {
         guard let words = headers["authorization"]?.split(separator: " ", maxSplits: 1), words.count == 2 else {
             return nil

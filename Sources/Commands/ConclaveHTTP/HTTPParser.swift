@@ -6,7 +6,7 @@ package struct HTTPRequest: Equatable, Sendable {
     }
 
     package var method: Method
-    /// Without the query.
+    /// The path without the query.
     package var path: String
     /// The bytes after the question mark, still encoded. See `HTTPQuery`.
     package var query: [UInt8] = []
@@ -14,7 +14,7 @@ package struct HTTPRequest: Equatable, Sendable {
     var authority: String?
     /// HTTP/1.0 does not require a Host header. It has neither chunks nor `100 Continue`.
     var needsHost = true
-    /// By name in lower case. Of a repeated header, only the last value is kept.
+    /// The headers, by name in lower case. Of a repeated header, only the last value is kept.
     var headers: [String: String] = [:]
     package var bodyBytes: [UInt8] = []
 

@@ -5,7 +5,7 @@
 #endif
 
 extension HTTPResponse {
-    /// With the present time in a `Date` header.
+    /// This response with the present time in a `Date` header.
     package var dated: Self { dated(secondsSince1970: Int(Date.now.timeIntervalSince1970)) }
 
     /// In the form of RFC 9110, section 5.6.7.

@@ -31,7 +31,7 @@ package struct PublicAddress: Equatable, Sendable, CustomStringConvertible {
 
     package var description: String { origin + prefix + "/" }
 
-    /// As a browser writes it in `Origin`.
+    /// The address as a browser writes it in `Origin`.
     private var origin: String {
         let host = server.host.contains(":") ? "[\(server.host)]" : server.host
         let port = server.port == (isHTTPS ? 443 : 80) ? "" : ":\(server.port)"

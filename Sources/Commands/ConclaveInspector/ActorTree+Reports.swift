@@ -3,7 +3,7 @@ import ConclaveHTTP
 
 extension ActorTree {
     static let urgentRows = 8
-    /// For each actor below the selected one.
+    /// How many children are shown of each actor below the selected one.
     private static let shownChildren = 10
     private static let maximumDepth = 16
     /// A name may be a key of any length.

@@ -10,7 +10,7 @@ package struct HistoryReport: Codable, Equatable, Sendable {
         package let turns: Int
         /// The failures of actors, turns and attempts of jobs.
         package let failures: Int
-        /// From the start of a turn until it is committed. Nil without turns.
+        /// The time from the start of a turn until it is committed. Nil without turns.
         package let meanLatencySeconds: Double?
         package let longestLatencySeconds: Double?
         /// The process's resident memory. Only if the history was requested in this step, and only on Linux.

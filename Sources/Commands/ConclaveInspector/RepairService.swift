@@ -12,7 +12,7 @@ import Synchronization
 
 /// Answers a `RepairQuestion`. Each request does a small part of a transfer, so that it ends within its time limit.
 final class RepairService: Sendable {
-    /// For each step of a repair.
+    /// The timeout of each step of a repair.
     private static let requestTimeout = Duration.seconds(4)
     /// The cluster collects as many.
     private static let importLimit = 4
@@ -26,7 +26,7 @@ final class RepairService: Sendable {
 
     let backups: BackupDownloads
     private let repairs: DurableRepairs
-    /// Those that wait for their next part, the longest idle first.
+    /// The imports that wait for their next part, the longest idle first.
     /// If an import is missing here, `StateImport.resume` reads its progress from the table.
     private let imports = Mutex<[Import]>([])
     /// Each may hold a body and its decoded values.

@@ -143,7 +143,7 @@ package struct ActorReport: Codable, Equatable, Sendable {
     /// Nil until two scans have reached the actor.
     package let messagesPerSecond: Double?
     package let totals: Totals
-    /// Without those that are collapsed.
+    /// The number of children that are not collapsed.
     package let childCount: Int
     package var isLibrary: Bool? = false
     /// Whether it keeps failing, or waits for its restart after a failure.

@@ -26,7 +26,8 @@ package enum ExitCode: Int32, Error, Equatable {
 package struct CommandFailure: Error, Equatable {
     package var code: ExitCode
     package var message: String
-    /// For a caller that treats some failures in a way of their own. The user does not see it, and `==` ignores it.
+    /// The original error, for a caller that treats some failures differently. The user does not see it, and `==`
+    /// ignores it.
     package var cause: (any Error)?
 
     package init(code: ExitCode, message: String, cause: (any Error)? = nil) {

@@ -12,7 +12,7 @@ package struct InputFile {
         isStandardInput = path == "-" && !FileSystem.exists(path)
     }
 
-    /// For messages.
+    /// The file's name in messages.
     package var name: String { isStandardInput ? "standard input" : path.printable }
 
     /// Nil if there is no such file.

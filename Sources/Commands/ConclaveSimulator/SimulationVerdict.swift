@@ -33,7 +33,7 @@ struct SimulationVerdict {
         if hasPlan { for fault in Set(report.skipped) { skipped[fault, default: 0] += 1 } }
     }
 
-    /// For a run without a failure.
+    /// The verdict's text for a run without a failure.
     var text: String {
         guard runs > 0 else { return "verdict: UNDECIDED\n  ?     no seed was finished\n" }
         var text = "verdict: PASSED" + (caveats.isEmpty ? "" : ", but " + caveats.joined(separator: ", and ")) + "\n"

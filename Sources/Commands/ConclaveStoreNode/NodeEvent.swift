@@ -27,7 +27,7 @@ package enum NodeEvent: Equatable, Sendable {
     /// (to be added) or `removed`: `{"event":"standing","id":4,"standing":"learner"}`
     case standing(id: NodeID, MemberStanding)
 
-    /// Without a line end.
+    /// The event as JSON, without a line end.
     var jsonLine: String {
         var line = JSONLine()
         switch self {

@@ -47,7 +47,7 @@ package struct ProposalHeader: Hashable, Sendable {
         self.stamp = stamp
     }
 
-    /// Without a version.
+    /// The largest size of a header without a version.
     package static let maximumSizeBytes = 49
     static let versionSizeBytes = 4
 

@@ -5,7 +5,7 @@ import Synchronization
 /// The right to run a query. All attempts of one call share it, so the query runs once, and only while its caller
 /// waits.
 final class QueryClaim: Sendable {
-    /// From a node to the leader of a term.
+    /// The route from a node to the leader of a term.
     struct Route: Equatable {
         let node: NodeID
         let term: Term

@@ -33,7 +33,7 @@ package struct Configuration: Hashable, Sendable {
         precondition(isSound, "no configuration: \(voters) \(outgoing) \(learners) \(learnersNext) \(records)")
     }
 
-    /// For a server that waits to be added.
+    /// The configuration of a server that waits to be added.
     package static let unknown = Configuration(voters: [])
 
     package var isJoint: Bool { !outgoing.isEmpty }

@@ -14,7 +14,7 @@ package struct ReadRound: RawRepresentable, Hashable, Comparable, Sendable, Cust
     package init(rawValue: UInt64) { self.rawValue = rawValue }
     package init(_ value: UInt64) { self.init(rawValue: value) }
     package static func < (a: Self, b: Self) -> Bool { a.rawValue < b.rawValue }
-    /// Before a leader's first round.
+    /// The value before a leader's first round.
     package static let zero = ReadRound(0)
     package var next: ReadRound { ReadRound(rawValue + 1) }
     package var description: String { "round \(rawValue)" }
@@ -35,7 +35,7 @@ package struct ReplicationSession: RawRepresentable, Hashable, Sendable, CustomS
     package let rawValue: UInt64
     package init(rawValue: UInt64) { self.rawValue = rawValue }
     package init(_ value: UInt64) { self.init(rawValue: value) }
-    /// Before a leader's first session.
+    /// The value before a leader's first session.
     package static let zero = ReplicationSession(0)
     package var next: ReplicationSession { ReplicationSession(rawValue + 1) }
     package var description: String { "session \(rawValue)" }

@@ -7,7 +7,7 @@
 /// The clocks of the operating system.
 @usableFromInline
 package enum SystemClock {
-    /// Since a fixed moment. See `Platform.monotonicClockCountsSleep`.
+    /// The time since a fixed moment. See `Platform.monotonicClockCountsSleep`.
     @inlinable
     package static var monotonicNanoseconds: UInt64 {
         var time = timespec()
@@ -30,7 +30,7 @@ package enum SystemClock {
         #endif
     }
 
-    /// Since 1970.
+    /// The time since 1970.
     package static var timeOfDayMicroseconds: Int64 { microseconds(of: CLOCK_REALTIME) }
 
     /// What all threads of this process have used.

@@ -49,7 +49,7 @@ extension Unicode.Scalar {
         }
     }
 
-    /// As in JSON. Only for scalars below U+10000.
+    /// The scalar's escape sequence in JSON. Only for scalars below U+10000.
     var escape: String {
         switch self {
         case "\n": return "\\n"

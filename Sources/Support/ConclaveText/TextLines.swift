@@ -24,7 +24,7 @@ package struct TextLimits: Sendable {
         self.fileBytes = fileBytes
     }
 
-    /// For plans and scenarios. The faults of a simulated day fit.
+    /// The limits for plans and scenarios. The faults of a simulated day fit.
     package static let faults = TextLimits(lineBytes: 1 << 20, lines: 1_000_000, fileBytes: 32 << 20)
 
     /// Why a file of more than `fileBytes` is refused.

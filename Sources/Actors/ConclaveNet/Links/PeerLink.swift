@@ -427,6 +427,6 @@ package struct PeerLink: Behavior {
 }
 
 extension Backoff {
-    /// For connecting to a peer. It is short, so that a restarted server is found before clients time out.
+    /// The backoff for connecting to a peer. It is short, so that a restarted server is found before clients time out.
     package static let links = Backoff(minimum: .milliseconds(20), maximum: .milliseconds(250), jitter: 0.5)
 }

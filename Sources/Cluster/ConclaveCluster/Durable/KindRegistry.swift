@@ -12,7 +12,7 @@ final class KindRegistry: Sendable {
     let errorsOfKinds = Guarded<[ClusterName: DeclaredErrors]>([:])
     /// The type that this server uses for each kind.
     let stateTypes = Guarded<[ClusterName: any DurableBehavior.Type]>([:])
-    /// By the kinds of actors and of jobs.
+    /// The counters for each kind of actor and of job.
     let counters = Guarded<(turns: [String: WorkCounter], attempts: [String: WorkCounter])>(([:], [:]))
     /// For the casts to durable agents, by kind.
     private let castWarnings = Guarded<[ClusterName: FailureWarnings]>([:])

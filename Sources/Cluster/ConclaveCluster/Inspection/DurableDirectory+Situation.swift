@@ -96,7 +96,7 @@ extension DurableDirectory {
         public let key: String
         /// The kind of the durable actor that has started it.
         public let starterKind: String
-        /// That actor's key.
+        /// The key of the durable actor that has started the job.
         public let starterKey: String
         /// Nil for a job that release 0.3.0 still runs.
         public let startedAt: Date?

@@ -26,14 +26,14 @@ package struct KindReport: Codable, Equatable, Sendable {
 
     package let name: String
     package let isJob: Bool
-    /// Those with stored state.
+    /// The number of keys with stored state.
     package var keys = 0
     package var waiting = 0
     package var timers = 0
     package var setAside = 0
     package var failingJobs = 0
     package var shares: [Share] = []
-    /// Those of the server that answers. Nil if it has none.
+    /// The indexes of the server that answers. Nil if it has none.
     package var indexes: [IndexReport]?
     /// How the type of the server that answers differs from the stored data. Nil if no difference is known.
     package var typeFindings: [TypeFindingReport]?
@@ -161,7 +161,7 @@ package struct FoundKeysReport: Codable, Equatable, Sendable {
 /// How many keys have each value of a field. If it has `next`, it covers only a part of the keys.
 package struct CountReport: Codable, Equatable, Sendable {
     package struct Row: Codable, Equatable, Sendable {
-        /// As a filter names it.
+        /// The value as a filter names it.
         package let value: String
         package let keys: Int
     }

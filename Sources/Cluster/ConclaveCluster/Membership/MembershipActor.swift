@@ -46,7 +46,7 @@ struct MembershipActor: Behavior {
     private var voters: VoterPlan
     private var log: ClusterLog
     private var ticker: Ticker<Message>
-    /// As of the last tick or check.
+    /// Raft's status at the last tick or check.
     private var raft: RaftStatus
     /// The members that `remote` knows.
     private var followed: Configuration?

@@ -282,7 +282,7 @@ extension DurableTable {
     /// Nil while a server of release 0.3.0 is a member, because the history begins only after that.
     var origin: String? { history.beganAt == 0 ? nil : String(history.beganAt.count, radix: 16) }
 
-    /// By the index of their shard.
+    /// The kind's states, by the index of their shard.
     func states(of kind: ClusterName) -> [[ClusterName: StoredState]] {
         (0..<ShardID.count).map { shards[ShardID(kind: kind, index: $0)]?.states ?? [:] }
     }

@@ -8,7 +8,7 @@ struct FieldQuota: Codable, Sendable {
     private static let fieldLimit = 500
 
     private var changes: [String: Int] = [:]
-    /// By a digest of the source and the field.
+    /// Whether a field is listed, by a digest of the source and the field.
     private var listedFields: [String: Bool] = [:]
 
     mutating func admits(_ path: String, from source: Source) -> Bool {

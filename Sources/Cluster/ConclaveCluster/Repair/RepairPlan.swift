@@ -94,7 +94,7 @@ extension DurableRepairs {
             steps.append(Step(action: action.rawValue, key: key.text, name: cut(name), old: cut(old), new: cut(new)))
         }
 
-        /// For a plan with one key.
+        /// Adds the differences to a plan that has only one key.
         mutating func add(_ differences: [JSONDifference], of key: ClusterName) {
             var quota = FieldQuota()
             add(differences, of: key, from: .edit, &quota)

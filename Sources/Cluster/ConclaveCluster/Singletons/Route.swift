@@ -25,7 +25,7 @@ protocol AnyRoute: AnyObject, Sendable {
 enum RouterLimit {
     /// Without an instance, and while the way to a remote one is full.
     static let waiting = 10_000
-    /// For a remote instance. The queue for a peer holds fewer of the smallest messages.
+    /// The limit for a remote instance. The queue for a peer holds fewer of the smallest messages.
     static let remote = 4_000_000
 
     /// The router takes at least the bursts that `instance` would take by itself.

@@ -31,7 +31,7 @@ struct SizeLedger: Sendable {
     private static let whole = ClusterName(bytes: "all".utf8)!
     private static let peakLimit = 3 * DurableLimit.kinds
 
-    /// By kind.
+    /// The largest key of each kind.
     private(set) var largest: [ClusterName: SizedKey] = [:]
     /// Only of the limits that something has neared since the start.
     private var watches: [GrowthLimit: Watch] = [:]

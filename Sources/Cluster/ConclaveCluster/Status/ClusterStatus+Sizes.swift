@@ -53,7 +53,7 @@ extension ClusterStatus.Sizes {
         warnings = ledger.warnings + (process?.warning.map { [$0] } ?? [])
     }
 
-    /// For `ClusterStatus.description`.
+    /// The lines for `ClusterStatus.description`.
     var lines: [String] {
         let limit = stateLimitBytes.map { "of at most \($0)" } ?? "without a limit"
         let largest = largestKeys.sorted { $0.key < $1.key }.map { kind, largest in

@@ -45,9 +45,9 @@ public struct ClusterStatus: Hashable, Sendable {
 
     /// The turns or the attempts of one kind that have ended on this server since its start.
     public struct Count: Hashable, Sendable {
-        /// All of them.
+        /// The number of turns or attempts, including those that failed.
         public let total: Int
-        /// Those that threw, trapped or were refused, and attempts that timed out.
+        /// The number that threw, trapped or were refused, including attempts that timed out.
         public let failed: Int
     }
 

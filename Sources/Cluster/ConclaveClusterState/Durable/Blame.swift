@@ -7,7 +7,7 @@
 package struct Blame {
     /// The processes that have failed while they held the work, and have not rejoined.
     let losses: Int
-    /// Those of them that are known to have ended. The others may only be cut off or paused.
+    /// How many of the `losses` are known to have ended. The others may only be cut off or paused.
     var crashes: Int
 
     package init(losses: Int, crashes: Int = 0) {

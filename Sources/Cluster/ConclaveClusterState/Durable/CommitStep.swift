@@ -65,7 +65,7 @@ extension CommitStep {
         }
     }
 
-    /// At least the encoded size.
+    /// An upper bound of the encoded size.
     package var sizeBytes: Int {
         switch self {
         case .save(let state): 32 + state.bytes.count

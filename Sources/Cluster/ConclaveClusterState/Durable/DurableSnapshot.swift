@@ -5,7 +5,7 @@ import RaftCore
 // table raises the format. See Internals/Formats.md.
 
 extension DurableTable {
-    /// By `ShardMap.version`.
+    /// The snapshot's format for each `ShardMap.version`.
     fileprivate static let formats: [UInt8] = [2, 3, 4, 5, 6]
     /// A chunk ends with the record that reaches this size.
     private static let chunkBytes = 1 << 16

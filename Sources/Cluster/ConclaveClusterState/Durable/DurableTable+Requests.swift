@@ -141,7 +141,7 @@ extension DurableTable {
         }
     }
 
-    /// For a kind that is removed.
+    /// Forgets the request ids of a shard whose kind is removed.
     mutating func forgetRequests(of shard: ShardID) {
         for key in shards[shard]?.requests.keys.sorted() ?? [] {
             changeRequests(of: ActorKey(key, in: shard)) { $0 = RequestLog() }

@@ -37,7 +37,7 @@ package struct Inbox: Sendable {
         set { if newValue != waitsFor { rare.fields.waitsFor = newValue } }
     }
 
-    /// With its places in the table and in its owner's `DueQueue`.
+    /// The inbox's memory, including its places in the table and in its owner's `DueQueue`.
     func memoryBytes(of key: ClusterName) -> Int {
         guard count > 0 else { return 0 }
         return MemoryCost.slot(Self.self, for: key) + DueQueue.memoryBytes(of: key) + rare.memoryBytes + itemBytes

@@ -11,7 +11,7 @@ package struct InboxItem: Equatable, Sendable {
         var trace: [UInt8] = []
     }
 
-    /// From the table's counter. A repeating timer gets a new one each time.
+    /// A number from the table's counter. A repeating timer gets a new one each time.
     package let id: UInt64
     package var message: [UInt8]
     /// Not delivered before this time. 0 for a send that has not failed.

@@ -25,7 +25,7 @@ package struct KeyBelongings: Sendable {
     package let outcomes: [InboxItem]
     package let jobs: [StartedJob]
     package let keptMessages: [InboxItem]
-    /// Those that have outlived an earlier deletion on purpose.
+    /// The jobs that have outlived an earlier deletion on purpose.
     package let keptJobs: [StartedJob]
 
     /// A timer counts by its name, because one that repeats gets a new id each time.

@@ -5,10 +5,10 @@ package struct RepairTable: Sendable {
         let kind: ClusterName
         package var nextLine: UInt64 = 1
         var lastPartAt: Microseconds = 0
-        /// That of its latest part.
+        /// The progress that the import's latest part has stated.
         package var progress: [UInt8] = []
         package private(set) var entries: [ClusterName: ImportPart.Entry] = [:]
-        /// For `RepairLimit.importBytes`.
+        /// The bytes that count towards `RepairLimit.importBytes`.
         private(set) var contentBytes = 0
         /// See `MemoryCost`.
         private(set) var memoryBytes = 0

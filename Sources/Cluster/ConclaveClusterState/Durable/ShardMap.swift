@@ -29,9 +29,9 @@ package struct ShardMap: Equatable, Sendable {
         package var epoch: UInt64 = 0
         /// The table's counter when an owner last failed. An inbox item from before may have been the cause.
         package var suspectThrough: UInt64 = 0
-        /// That owner, until it hosts the kind again.
+        /// The owner that last failed, until it hosts the kind again.
         package var failedServer: NodeID?
-        /// That owner's process. Nil if it failed before the upgrade.
+        /// The process of the owner that last failed. Nil if it failed before the upgrade.
         package var failedOwner: ServerProcess?
     }
 

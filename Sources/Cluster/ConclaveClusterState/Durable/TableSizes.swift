@@ -2,7 +2,7 @@
 package struct TableSizes: Sendable {
     /// What has changed since the machine last took it.
     package struct Changes: Sendable {
-        /// By kind. Nil once it has no state.
+        /// The largest key of each kind. Nil once it has no state.
         package var largest: [(kind: ClusterName, key: SizedKey?)] = []
         /// The new sizes of the states and inboxes that have or had half of their limit.
         package var states: [ActorKey: Int] = [:]

@@ -89,7 +89,7 @@ struct BlockedSenders {
 
     mutating func recordSent(_ sender: WaitingSender) { remove(sender, .sent) }
 
-    /// For a cancelled task. The session must then try the senders that lack `queue`.
+    /// Removes a sender whose task is cancelled. The session must then try the senders that lack `queue`.
     mutating func withdraw(_ sender: WaitingSender) {
         remove(sender, .waiting)
         if sender.kind == .waitingSend, sender.shortage != nil { returnCredit(of: sender.original) }

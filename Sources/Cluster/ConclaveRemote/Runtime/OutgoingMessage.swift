@@ -53,6 +53,6 @@ final class OutgoingMessage: Encoding, @unchecked Sendable {
         )
     }
 
-    /// For an outgoing message that no session has accepted.
+    /// Releases the replies of a message that no session has accepted.
     func releaseReplies() { for reply in replies { reply.release() } }
 }

@@ -28,7 +28,7 @@ final class Session: Sendable {
         var blockedSenders = BlockedSenders()
         /// How often the session has tried to queue a waiting sender's message.
         var waitersTried = 0
-        /// By export number. An original has one proxy for each message type that it was resolved with.
+        /// The proxies, by export number. An original has one proxy for each message type that it was resolved with.
         var proxies: [UInt64: Proxies] = [:]
         var weighted = WeightedOriginals()
         /// Replies that the peer owes.

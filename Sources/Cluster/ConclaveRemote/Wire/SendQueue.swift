@@ -9,7 +9,7 @@ struct SendQueue<Sender: Equatable & Sendable> {
     enum Order {
         case none
         case after(Sender)
-        /// For a record about a sender that is not known.
+        /// The order of a record whose sender is not known.
         case afterAll
     }
 

@@ -78,7 +78,8 @@ private struct ReplyPrinter {
 }
 
 extension RESPReply {
-    /// Without control characters. Only a verbatim text, such as that of `INFO`, or a collection has several lines.
+    /// The reply's text without control characters. Only a verbatim text, such as that of `INFO`, or a collection has
+    /// several lines.
     var terminalText: String {
         switch self {
         case .simple, .failure: text.printable

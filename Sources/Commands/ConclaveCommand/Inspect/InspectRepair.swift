@@ -13,7 +13,7 @@ struct InspectRepair: Equatable {
     ]
 
     let subcommand: RepairSubcommand
-    /// Those after the subcommand.
+    /// The arguments after the subcommand.
     let words: [String]
     let isJob: Bool
     let revision: String?

@@ -17,7 +17,7 @@ struct InspectSearch: Equatable {
 
     private let isCount: Bool
     private let wantsAll: Bool
-    /// Without `after` and `limit`.
+    /// The query without `after` and `limit`.
     private let query: String
 
     /// Nil for all other uses of `inspect`. The caller has checked the number of words.

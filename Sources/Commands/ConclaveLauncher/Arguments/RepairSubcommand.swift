@@ -1,4 +1,4 @@
-/// Those subcommands of `conclave inspect` that repair, export, import, back up or restore.
+/// The subcommands of `conclave inspect` that repair, export, import, back up or restore.
 package enum RepairSubcommand: String, CaseIterable, Sendable {
     case get, send, replace, delete, remove, export, `import`, migrate, backup, restore
 

@@ -9,7 +9,7 @@ struct LauncherAdvice {
     private let lost: Set<NodeID>
     private let path: String
     private let advice = RepairAdvice()
-    /// Those with data of this cluster.
+    /// The directories with data of this cluster.
     private let directories: [ServerDirectory]
     /// They differ from the plan after a recovery, or if the operator has changed them.
     private let members: Configuration

@@ -17,7 +17,7 @@ package final class StoreWorkload: ClusterWorkload {
         /// Both are from a server's latest start.
         var sharedStates: [NodeID: SharedStoreState] = [:]
         var services: [NodeID: KeyValueService] = [:]
-        /// Those that were connected when the faults ended.
+        /// The subscribers that were connected when the faults ended.
         var subscribers: [StoreSubscriber] = []
         var lastNumber: Int64 = 0
         var calls = (made: 0, answered: 0)

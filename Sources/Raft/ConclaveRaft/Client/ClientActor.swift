@@ -33,7 +33,7 @@ struct ClientActor: Behavior {
     private let servers: [any ClientServer]
     private var requests: ClientRequests
     private var waiting: [ClientRequests.ID: Waiting] = [:]
-    /// By their time.
+    /// The alarms, by their time.
     private var alarms: [UInt64: Alarm] = [:]
     private var changes: [ClientRequests.ID: ActorRef<MembershipChange.Message>] = [:]
     /// What this batch has brought, and `requests` does not know yet.

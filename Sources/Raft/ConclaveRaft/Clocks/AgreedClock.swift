@@ -32,7 +32,7 @@ package final class AgreedClock: Sendable {
     /// In microseconds since 1970.
     package var now: Int64 { now(monotonic: monotonic()) }
 
-    /// For a caller that has just read `monotonic`.
+    /// Like `now`, for a caller that has just read `monotonic`.
     package func now(monotonic: Int64) -> Int64 { monotonic + bounds.offset(own: timeOfDay() - monotonic) }
 
     /// The start of a delay that must not end early. `now` lags while all round trips are slow, and this time does not.

@@ -28,7 +28,7 @@ package struct ConsensusTrace: Codable, Equatable, Sendable {
     /// The maximum number of steps between inspections, and of peers counted. The excess is discarded.
     private static let bound = 128
 
-    /// Since the last inspection.
+    /// The steps since the last inspection.
     package var steps: [Step] = []
     /// By the peer's id, since the trace began.
     private var sent: [Int: Traffic] = [:]

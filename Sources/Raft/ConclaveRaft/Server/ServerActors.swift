@@ -35,8 +35,8 @@ struct ServerActors<Machine: StateMachine>: Sendable {
     /// A random number for this start of the server.
     let process: UInt64
 
-    /// For actors that write to the disk. No time limit for stopping: a write that hangs must not overlap with the next
-    /// server on the same files.
+    /// The options of actors that write to the disk. No time limit for stopping: a write that hangs must not overlap
+    /// with the next server on the same files.
     private static var blocking: SpawnOptions { SpawnOptions(shutdown: .infinite, runsOn: .ownThread) }
 
     private var warn: @Sendable (String) -> Void { { [onEvent = configuration.onEvent] in onEvent(.warning($0)) } }

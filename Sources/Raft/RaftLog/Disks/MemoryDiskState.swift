@@ -1,5 +1,5 @@
 extension DiskError.Cause: Error {
-    /// For files that were opened before a crash.
+    /// The error for a file that was opened before a crash.
     static let staleHandle = Self.system(code: 9, message: "Bad file descriptor")
 }
 

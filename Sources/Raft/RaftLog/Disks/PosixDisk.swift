@@ -13,7 +13,8 @@ package final class PosixDisk: Disk {
     /// Whether `open` opens files read-only.
     private let opensReadOnly: Bool
     private let keepsOwner: Bool
-    /// For new files. New data is private. Existing data keeps its mode, because a backup job may depend on it.
+    /// The permissions of new files. New data is private. Existing data keeps its mode, because a backup job may depend
+    /// on it.
     private let permissions: UInt32
 
     /// Opens a directory. With `createIfMissing`, creates it and its parents durably if necessary.

@@ -14,7 +14,8 @@ package struct SnapshotFiles: Sendable {
         try SnapshotWriter(disk, cluster, position, name: SnapshotFormat.temporaryName(position))
     }
 
-    /// For `readAndDiscard`. The name differs from that of a snapshot of the same entry that waits for its adoption.
+    /// Begins a snapshot for `readAndDiscard`. The name differs from that of a snapshot of the same entry that waits
+    /// for its adoption.
     package func writeForDownload(at position: LogPosition) throws(LogError) -> SnapshotWriter {
         try SnapshotWriter(disk, cluster, position, name: SnapshotFormat.fileName(position) + ".download.tmp")
     }

@@ -53,7 +53,7 @@ package struct SnapshotPolicy: Hashable, Sendable {
 
 /// What a log has gained since its last snapshot.
 package struct LogGrowth: Hashable, Sendable {
-    /// On disk. After a restart, this is the whole log.
+    /// The growth on disk. After a restart, this is the whole log.
     package var bytes = 0
     /// The part of `bytes` that fills sectors, as far as it was written since the start.
     package var paddingBytes = 0

@@ -23,7 +23,7 @@ extension ClientConnection {
         return pushes
     }
 
-    /// For PING and QUIT. A subscriber takes their replies as proof that it has all earlier messages.
+    /// Adds the reply to PING or QUIT. A subscriber takes it as proof that it has all earlier messages.
     mutating func addAfterMessages(_ reply: RESPReply) {
         guard state.subscriptions.total > 0 else { return replies.add(reply, state.version) }
         let id = state.id

@@ -33,7 +33,7 @@ package final class KeyValueService: Sendable {
         var lastID: UInt64 = 0
         /// The connections that were admitted and have not closed yet.
         var admittedCount = 0
-        /// By connection ID.
+        /// The clients, by connection ID.
         var connected: [UInt64: ConnectedClient] = [:]
         /// Set when the server stops. Finished when no client is connected.
         var untilNoneIsLeft: AsyncStream<Void>.Continuation?

@@ -15,7 +15,7 @@ package struct KeyValueStore: Sendable {
     package private(set) var time: UnixMilliseconds = 0
     /// How far `time` and all deadlines are ahead of Unix time, in milliseconds. 0 until a `TimeRepair`.
     private(set) var timeShift: Int64 = 0
-    /// From the stamp of the current batch.
+    /// The limit in the stamp of the current batch.
     private var memoryLimitBytes: Int?
     /// What remains for the current batch.
     var work = WorkBudget()
@@ -171,7 +171,7 @@ extension KeyValueStore {
         if emitsKeyEvents { listener?.deliver(.key(event, key)) }
     }
 
-    /// For writes that can add far more bytes than their entry has. The leader cannot check these before it appends.
+    /// Checks a write that can add far more bytes than its entry has. The leader cannot check it before it appends.
     func requireCapacity(forBytes growth: Int) throws(ReplyError) {
         if let memoryLimitBytes, growth > 0, pairs.dataBytes + growth > memoryLimitBytes { throw .outOfMemory }
     }

@@ -2,7 +2,7 @@
 ///
 /// The bytes may share the memory of the whole entry.
 enum StoreEvent: Hashable, Sendable {
-    /// From PUBLISH.
+    /// A message from PUBLISH.
     case message(channel: Bytes, payload: Bytes)
     case key(KeyEvent, Bytes)
 }

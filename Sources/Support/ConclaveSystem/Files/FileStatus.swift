@@ -35,7 +35,7 @@ package struct FileStatus {
     package var group: UInt32 { raw.st_gid }
     package var permissions: UInt32 { UInt32(raw.st_mode & 0o7777) }
 
-    /// Since 1970.
+    /// The time of the last change, since 1970.
     package var modified: Duration {
         #if os(Linux)
             let time = raw.st_mtim

@@ -26,7 +26,7 @@ class KeyedChild: ReplyHolder, @unchecked Sendable {
     private var unreceived: [KeyedParcel] = []
     /// Messages that found the mailbox closed.
     private var refused: [KeyedParcel] = []
-    /// That of the first message.
+    /// The baggage of the first message.
     private var baggage: Baggage?
 
     init(_ baggage: Baggage?, in system: ActorSystem, isUnderLimit: Bool) {

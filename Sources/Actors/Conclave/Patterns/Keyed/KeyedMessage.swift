@@ -56,7 +56,7 @@ extension KeyedMessage {
 @usableFromInline
 package final class RequestID: Sendable {
     package let text: String
-    /// That of the ask. With the reply's remaining time, it tells when the ask began.
+    /// The ask's timeout. With the reply's remaining time, it tells when the ask began.
     package let timeout: Duration
 
     @usableFromInline

@@ -63,7 +63,7 @@ struct KeyedSchedule {
     /// that a message does not have to move its child.
     private var byUse = TimerHeap()
     private var declined: [Child] = []
-    /// By `lastTick`.
+    /// The spared children, ordered by `lastTick`.
     private var spared = TimerHeap()
     /// Children without a place that a running actor waits for. They get one at once, or after a stall.
     private var urgent = Ring<Child>()

@@ -20,7 +20,7 @@ enum PoolMessage: Sendable {
     case drain
     /// The pool must stop after the jobs that it has accepted.
     case endOfMail
-    /// Those jobs have had their time.
+    /// The time for finishing the accepted jobs is over.
     case endOfTime
 }
 
@@ -42,7 +42,7 @@ struct PoolBehavior: Behavior, QueueingBehavior {
     private let startWorker: WorkerStart
     private let workerCount: Int
     private var workers: [ActorRef<PoolWorkerMessage>] = []
-    /// By worker. Each sends `graceOver`.
+    /// The timers, by worker. Each sends `graceOver`.
     private var graceTimers: [Int: ActorTimer] = [:]
     /// When the pool last seemed stuck, until `seemedStuck` confirms the suspicion. Reset when a job ends.
     private var suspectedAt: UInt64?

@@ -9,7 +9,7 @@ struct JobOutbox {
     private let process: ServerProcess
     private let times: LeaseTimes
     private let pace: JobRateLimiter?
-    /// By the claim's token.
+    /// The reports, by their claim's token.
     private var reports: [UInt64: JobReport] = [:]
     /// See `JobBatch.hungAttempts`.
     var hungAttempts: [ClusterName: Int] = [:]

@@ -36,7 +36,7 @@ struct JobRunner: Behavior {
     let registry: KindRegistry
     let jobs: JobRegistry
     var core: JobRunnerCore
-    /// By the claim's token.
+    /// The workers, by their claim's token.
     var workers: [UInt64: Worker] = [:]
     var log: JobLog
     private let kind: ClusterName

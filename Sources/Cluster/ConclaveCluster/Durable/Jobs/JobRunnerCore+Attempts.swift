@@ -4,7 +4,7 @@ import ConclaveClusterState
 extension JobRunnerCore {
     /// How a worker has ended.
     enum Exit {
-        /// With the message for the starter.
+        /// The work has returned this message for the starter.
         case returned([UInt8])
         /// The task was cancelled when the work returned, so the value may be partial.
         case returnedCancelled([UInt8])

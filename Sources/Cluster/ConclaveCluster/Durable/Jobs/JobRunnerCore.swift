@@ -28,7 +28,7 @@ struct JobRunnerCore {
 
     /// Why the core has cancelled a worker.
     enum Cancellation {
-        /// By the job's starter or an operator.
+        /// The job's starter or an operator has cancelled it.
         case request
         case timeout
         /// The server stops or stalls, or has lost the claim.
@@ -37,7 +37,7 @@ struct JobRunnerCore {
 
     /// A claim whose worker runs.
     struct Work {
-        /// As it was at the claim.
+        /// The job's record at the time of the claim.
         let record: JobRecord
         let token: UInt64
         var cancellation: Cancellation?
@@ -65,7 +65,7 @@ struct JobRunnerCore {
     let times: LeaseTimes
     private var effects: [Effect] = []
     var outbox: JobOutbox
-    /// By the claim's token.
+    /// The running claims, by their token.
     var works: [UInt64: Work] = [:]
     var slots: JobSlots
     private(set) var slotsOfCluster = 0

@@ -40,7 +40,7 @@ struct JobCode: Sendable {
 
 /// One claim on this server. Its runner and its worker share it.
 final class RunningClaim: Sendable {
-    /// As it was at the claim.
+    /// The job's record at the time of the claim.
     let record: JobRecord
     let token: UInt64
     let checkpoints: Checkpoints

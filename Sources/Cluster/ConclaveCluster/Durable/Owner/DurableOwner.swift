@@ -31,7 +31,7 @@ struct DurableOwner: Behavior {
         case check
         case tick
         case alarm
-        /// From this actor. The messages that wait before it then share its commits and frames.
+        /// The owner sends this to itself. The messages that wait before it then share its commits and frames.
         case flush
         /// Replies when the other servers' routers have nothing in flight to this one.
         case announceShutdown(Reply<Void>)

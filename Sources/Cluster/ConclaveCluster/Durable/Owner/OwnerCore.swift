@@ -115,7 +115,7 @@ struct OwnerCore {
         place(call, epoch)
     }
 
-    /// That server's router has given up its calls, and has told their callers that the outcome is unknown.
+    /// The router of `server` has given up its calls, and has told their callers that the outcome is unknown.
     mutating func connectionLost(to server: NodeID) {
         var lost = early.map(\.call).filter { $0.origin.server == server }
         early.removeAll { $0.call.origin.server == server }

@@ -25,7 +25,7 @@ struct ReadCheck: Sendable {
 struct PendingCommits {
     private struct Batch {
         var batch: CommitBatch
-        /// For each commit.
+        /// The gate of each commit.
         let gates: [Gates.Slot]
         var isWaitingForRetry = false
         /// An attempt may have been applied.

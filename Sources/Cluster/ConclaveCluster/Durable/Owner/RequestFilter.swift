@@ -9,7 +9,7 @@ struct RequestFilter: Sendable {
     private static let limit = 4096
 
     private var tags: [UInt16]
-    /// As of the copy. The filter still has the ids that have expired since.
+    /// The value at the time of the copy. The filter still has the ids that have expired since.
     let forgottenThrough: Microseconds
 
     /// Nil if the actor has too many ids.

@@ -22,7 +22,7 @@ extension RequestRetention {
         time.logTime.since(age(of: request, at: time))
     }
 
-    /// At least the true age. A process's clock may be slow by up to a tenth.
+    /// An upper bound of the request's age. A process's clock may be slow by up to a tenth.
     private func age(of request: Call.Request, at time: OwnerTime) -> Microseconds {
         let age = Nanoseconds(clamping: time.now.signed - request.askedAt).microseconds
         return age + age / 10

@@ -14,7 +14,7 @@ struct LoadedActor: Sendable {
     let time: LogTime
     /// How many of the waiting calls may run.
     let callCount: Int
-    /// Those of their requests that were done before.
+    /// The requests of these calls that were done before.
     private(set) var done: [ClusterName: RequestLog.Done] = [:]
     private(set) var forgottenThrough: Microseconds = 0
     let hasRequests: Bool

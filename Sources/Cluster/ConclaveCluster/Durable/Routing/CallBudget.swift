@@ -49,7 +49,7 @@ struct CallBudget {
         var share: Share = 0
         var asks = 0
         var sends = 0
-        /// Those that have reached a front. Their bytes are in `reservedBytes`.
+        /// The number of offers that have reached a front. Their bytes are in `reservedBytes`.
         var offers = 0
         var bytes = 0
         /// An offer takes its capacity before it enters a front's mailbox. It counts apart, so it pauses no front.

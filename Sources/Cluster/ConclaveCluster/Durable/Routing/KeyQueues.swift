@@ -21,7 +21,7 @@ struct KeyQueues {
 
     private let windowWeight: Int
     private let weightLimit: Int
-    /// By `CallBudget.Slot`.
+    /// The queues, indexed by `CallBudget.Slot`.
     private var queues: [Queue] = []
     /// The queues that are not idle.
     private var busyCount = 0

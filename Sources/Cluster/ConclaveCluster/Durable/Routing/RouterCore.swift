@@ -356,7 +356,7 @@ struct RouterCore {
         if let pending = pendingCalls.removeValue(forKey: number) { finish(pending, outcome) }
     }
 
-    /// For a call that has passed `keys`.
+    /// Ends a call that has passed `keys`.
     private mutating func finish(_ pending: PendingCall, _ outcome: CallOutcome) {
         keys.finish(pending)
         endings.append(.end(pending, outcome))

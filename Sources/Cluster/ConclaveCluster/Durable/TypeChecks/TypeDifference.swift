@@ -89,7 +89,7 @@ extension TypeDifference {
 }
 
 extension DurableBehavior {
-    /// For a state or a stored message.
+    /// Compares a state or a stored message with this build's type.
     static func differences(in value: StoredValue, fieldsOfVersion: Set<UInt64>, audit: FieldAudit = FieldAudit())
         -> [TypeDifference]
     {

@@ -5,7 +5,7 @@ import ConclaveClusterState
 final class WatchedState: Sendable {
     /// Nil for a key without state.
     let stored: StoredState?
-    /// By the type of the readers. Programs usually have one for a kind.
+    /// The decoded state for each type that its readers use. Programs usually have one for a kind.
     private let values = Guarded<[ObjectIdentifier: any Sendable]>([:])
 
     init(_ stored: StoredState?) { self.stored = stored }

@@ -16,7 +16,7 @@ package struct KeyFilter: Equatable, Sendable {
     let idle: Microseconds?
     /// The field by which a search counts.
     private(set) var counted: StateField?
-    /// That of this server's type, if the type has one of the fields.
+    /// The version of this server's type, if the type has one of the fields.
     private var version: UInt64?
     private var topNames: [[UInt8]] = []
     /// Whether two conditions may be about the same list.
@@ -44,7 +44,7 @@ package struct KeyFilter: Equatable, Sendable {
         needsPairing = self.conditions.mayShareList
     }
 
-    /// Those of the conditions, and then `counted`.
+    /// The fields of the conditions, and then `counted`.
     var fields: [StateField] { conditions.map(\.field) + (counted.map { [$0] } ?? []) }
 
     mutating func count(by path: StatePath) {

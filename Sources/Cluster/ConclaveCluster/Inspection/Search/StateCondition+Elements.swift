@@ -21,7 +21,7 @@ extension [StateCondition] {
         return walk.result(in: state).isMet
     }
 
-    /// For conditions on one field. Without the field's type, the stored values choose among their forms.
+    /// All conditions must be on one field. Without the field's type, the stored values choose among their forms.
     private func canHoldForOneValue(in state: WireValue) -> Bool {
         var common = [SortRange()]
         for condition in self {

@@ -4,7 +4,7 @@ import ConclaveClusterState
 /// Reads a feed up to its first current page. For a large kind, that takes longer than a request may.
 final class FeedCollector: Sendable {
     struct Moment: Sendable {
-        /// By the index of their shard.
+        /// The states, by the index of their shard.
         var shards = [[ClusterName: StoredState]](repeating: [:], count: ShardID.count)
         var deleted: [ClusterName] = []
         var position: String?

@@ -63,7 +63,7 @@ final class OpenExports: Sendable {
 }
 
 extension ClusterError {
-    /// For a page that a proxy has passed to the wrong inspector.
+    /// The error for a page that a proxy has passed to the wrong inspector.
     package static let exportOfOtherServer = ClusterError(
         .conflict,
         "another server has begun this export, or this one has restarted. Export again"

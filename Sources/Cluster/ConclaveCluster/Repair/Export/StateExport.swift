@@ -31,11 +31,11 @@ struct StateExport: Sendable {
     private(set) var last: ActorKey?
 
     private var stage = Stage.new
-    /// By the index of their shard.
+    /// The states, by the index of their shard.
     private var shards = [[ClusterName: StoredState]](repeating: [:], count: ShardID.count)
     /// Keys that the reader of an earlier export must remove.
     private var removed: [ClusterName: StateLine.Removal] = [:]
-    /// Those of `removed` that no page has had.
+    /// The keys in `removed` that no page has had.
     private var waitingRemovals: ArraySlice<RemovedKey> = []
     private var origin: String?
     private var position: String?

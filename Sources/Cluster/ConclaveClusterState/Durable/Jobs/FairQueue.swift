@@ -33,7 +33,7 @@ struct FairQueue: Sendable {
 
     private var entries = SortedSet<Entry>()
     private var rotation = SortedSet<Place>()
-    /// By the number of each starter's first job.
+    /// Each starter's position, by the number of its first job.
     private var positions: [UInt64: RotationPosition] = [:]
 
     var count: Int { entries.count }

@@ -17,7 +17,7 @@ package struct JobReport: Equatable, Sendable {
     package enum Result: Equatable, Sendable {
         /// The attempt continues. It has a new checkpoint, or has outlived its `JobHistory.probation`.
         case running
-        /// With the message for the starter.
+        /// The job has ended with this message for the starter.
         case outcome([UInt8])
         case failed([UInt8], Next)
         /// The job's code has trapped, or the processes that it is blamed for have ended.
@@ -72,7 +72,7 @@ package struct JobReport: Equatable, Sendable {
         ending = fallback.ending
     }
 
-    /// At least the encoded size.
+    /// An upper bound of the encoded size.
     package var sizeBytes: Int {
         switch result {
         case .outcome(let bytes), .failed(let bytes, _), .unreadable(let bytes):
@@ -140,7 +140,7 @@ package struct JobBatch: Equatable, Sendable {
 package enum JobIntervention: Sendable {
     /// Ends a pause, or the delay after a failed attempt.
     case retry
-    /// As `Turn.cancel` does.
+    /// Cancels the job, as `Turn.cancel` does.
     case cancel
 }
 

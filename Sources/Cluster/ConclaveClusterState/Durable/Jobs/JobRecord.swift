@@ -18,7 +18,7 @@ package final class StoredJob: Sendable {
         self.cancellation = cancellation
     }
 
-    /// For `DurableTable.grows`.
+    /// The size that `DurableTable.grows` assumes.
     package var sizeBytes: Int { 1024 + id.kind.count + bytes.count + trace.count + cancellation.count }
 }
 
@@ -34,7 +34,7 @@ extension StoredJob: Equatable {
 package final class StartedJob: Comparable, Sendable {
     @usableFromInline package let stored: StoredJob
     package let starter: ActorKey
-    /// From the table's counter.
+    /// A number from the table's counter.
     package let number: UInt64
     package let startedAt: Microseconds
 
@@ -65,7 +65,7 @@ extension SortedSet<StartedJob> {
 @usableFromInline
 package struct JobClaim: Equatable, Sendable {
     package let holder: ServerProcess
-    /// From the table's counter. Reports name it.
+    /// A number from the table's counter. Reports name it.
     package let token: UInt64
     let grantedAt: Microseconds
     /// `JobRecord.needsSlot` at that time.
@@ -106,7 +106,7 @@ package struct JobRecord: Equatable, Sendable {
         case delayed(until: Microseconds)
         case running(JobClaim)
         case paused
-        /// With the message for the starter.
+        /// The job has ended with this message for the starter.
         case finished([UInt8])
     }
 
@@ -143,7 +143,7 @@ package struct JobRecord: Equatable, Sendable {
     var preference: Preference?
     /// The processes whose build cannot read it. Invariant: ascending.
     package var unreadableFor: [UInt64] = []
-    /// Since the last failure or progress. Invariant: at most `JobLimit.losses`.
+    /// The losses since the last failure or progress. Invariant: at most `JobLimit.losses`.
     package var losses: [JobLoss] = []
     /// Empty before the first.
     package var checkpoint: [UInt8] = []

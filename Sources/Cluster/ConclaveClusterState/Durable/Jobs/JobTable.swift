@@ -31,7 +31,7 @@ package struct JobTable: Sendable {
     /// For each kind with a `JobRateLimiter`, the scheduled time of its last claim. It outlasts the kind's runners and
     /// jobs.
     var pacedAt: [ClusterName: Microseconds] = [:]
-    /// That of the `DurableTable`.
+    /// The version of the `DurableTable`.
     private(set) var version = StoredVersion.v0
     /// By shards, so that after a copy for a snapshot a command copies only those that it changes. None is empty.
     @usableFromInline package private(set) var records: [ShardID: [ClusterName: JobRecord]] = [:]

@@ -26,7 +26,7 @@ struct KeyModel {
     private(set) var lastFlush = 0
     /// What was published and what has expired, in the order of the log.
     private(set) var messages: [Message] = []
-    /// By key. Every write makes a version, even if the value stays the same.
+    /// The versions of each key. Every write makes a version, even if the value stays the same.
     private var versions = Key.all.map { _ in [Version()] }
 
     static func channel(of key: Key) -> String { "__keyspace@0__:\(key)" }

@@ -122,7 +122,7 @@ struct StoreChecker {
 
     // MARK: Clients
 
-    /// For commands that a client is about to send.
+    /// The cursor for commands that a client is about to send.
     var cursor: Cursor { Cursor(readRevision: keys.revision) }
 
     /// Returns a ticket. Returns nil if an equal request is open, because the log could not tell them apart.

@@ -20,7 +20,7 @@ struct PageHub: Behavior {
         case publish
     }
 
-    /// For viewers and for scrapes.
+    /// The limit for viewers and for scrapes.
     private static let maximumClients = PageServer.connectionsOfAKind
     private static let scrapeTimeout = Duration.seconds(2)
     /// How long a frame waits for reports. Late reports go into the next frame.

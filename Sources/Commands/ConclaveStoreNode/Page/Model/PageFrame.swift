@@ -37,7 +37,7 @@ package struct PageFrame: Encodable, Sendable {
     private(set) var isWriting = false
     /// Counts the page's own writes by server and outcome.
     private(set) var writes: [Int: [String: Int]] = [:]
-    /// Since the previous frame.
+    /// The notes since the previous frame.
     private(set) var notes: [Note] = []
     private(set) var reports: [ServerReport] = []
 

@@ -25,12 +25,12 @@ struct ChangePosition: Equatable, Sendable {
 
     var latestStamp: Microseconds { max(since, cursor?.time ?? 0) }
 
-    /// For a reader that needs the states from this stamp on again.
+    /// The position for a reader that needs the states from this stamp on again.
     func rewound(to stamp: Microseconds) -> Self {
         Self(since: since, cursor: Timed(time: stamp, value: ClusterName(bytes: [0])!), lacksCursor: true)
     }
 
-    /// After a page that ends with this change. Further changes may have the same stamp.
+    /// The position after a page that ends with this change. Further changes may have the same stamp.
     func advanced(to place: Timed<ClusterName>) -> Self { Self(since: max(since, place.time.since(1)), cursor: place) }
 }
 

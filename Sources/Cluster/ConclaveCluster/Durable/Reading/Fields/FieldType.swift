@@ -39,7 +39,7 @@ enum FieldType: Sendable {
 
     var isNumber: Bool { self == .integer || self == .decimal || self == .float || self == .double }
 
-    /// For errors.
+    /// The type's name in the text of an error.
     var phrase: String {
         switch self {
         case .text: "text"

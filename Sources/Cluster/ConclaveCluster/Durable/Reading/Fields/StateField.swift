@@ -14,7 +14,7 @@ struct StateField: Sendable {
     }
 
     let path: StatePath
-    /// Those of `path`, and then the name of the only field in each struct that wraps the value.
+    /// The steps of `path`, and then the name of the only field in each struct that wraps the value.
     var steps: [StatePath.Step]
     /// The program's types that stand for the value: an enum, or the wrappers around it.
     var ownTypes: [ObjectIdentifier] = []

@@ -21,7 +21,7 @@ package struct StatePath: Equatable, Sendable {
 
     static let limitBytes = 1000
 
-    /// As the user wrote it.
+    /// The path as the user wrote it.
     let text: String
     /// Invariant: not empty.
     private(set) var steps: [Step] = []

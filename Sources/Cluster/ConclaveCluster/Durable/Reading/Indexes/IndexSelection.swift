@@ -2,7 +2,7 @@ import ConclaveClusterState
 
 /// The entries of an index that a query selects.
 struct IndexSelection: Sendable {
-    /// With the types that were known when the values were read.
+    /// The fields, with the types that were known when the values were read.
     let fields: [StateField]
     /// The joined values of the first fields, one for each of `ranges`.
     let prefixes: [SortKey]

@@ -10,7 +10,7 @@ final class BankLoad: Sendable {
         /// among the ids that an account keeps while memory allows.
         var repeatable: [Int] = []
         var keepsLastIDs = true
-        /// As of the last repair. Nil before the repeating timer is started.
+        /// The number of ticks at the last repair. Nil before the repeating timer is started.
         var tickCount: Int?
     }
 

@@ -39,7 +39,7 @@ struct BankModel {
         let receiver: String
     }
 
-    /// By id.
+    /// The payments, indexed by id.
     private(set) var payments: [Payment] = []
     private(set) var tickCount = 0
     /// How early a timer may fire.

@@ -32,7 +32,7 @@ final class JobWork: Sendable {
         let attempt: JobAttempt
         let cluster: ActorCluster
         let process: SimulatedProcess
-        /// In the ledger.
+        /// The attempt's index in the ledger.
         let place: Int
         let firstStep: Int
         /// 1 to 16.

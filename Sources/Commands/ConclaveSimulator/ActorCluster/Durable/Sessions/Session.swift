@@ -33,7 +33,7 @@ struct Session: DurableBehavior {
 
     struct FailingTimer: Error {}
 
-    /// Since the last deletion.
+    /// The number of turns since the last deletion.
     var turnCount = 0
 
     mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {

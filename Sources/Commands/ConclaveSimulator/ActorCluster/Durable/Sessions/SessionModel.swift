@@ -4,7 +4,7 @@ import ConclaveSimulation
 struct SessionModel {
     struct State {
         var turnCount = 0
-        /// By name. The true time is at least `due` when a timer is due.
+        /// The timers, by name. The true time is at least `due` when a timer is due.
         var timers: [String: (timer: Session.Timer, due: Duration)] = [:]
         fileprivate var lastRun = -1
         /// The latest due time of the timers that have fired.
