@@ -21,30 +21,35 @@ package final class LinkLog: Sendable {
         lines = system.logLines
     }
 
-    package func record(_ event: NetworkEvent) { lines.publish(line(for: event)) }
+    package func record(_ event: NetworkEvent) { publish(event, isSelected: updatePolicy(with: event)) }
 
     /// For a second port to the same peers, whose other events would repeat those of the first port.
     package func recordOnlyTLSFailure(_ event: NetworkEvent) {
         // The policy needs all events to know the state of each link.
-        let line = line(for: event)
+        let isSelected = updatePolicy(with: event)
         switch event {
-        case .linkFailed(_, .encryption, _), .peerConnectionEnded(_?, .encryption): lines.publish(line)
+        case .linkFailed(_, .encryption, _), .peerConnectionEnded(_?, .encryption):
+            publish(event, isSelected: isSelected)
         default: break
         }
     }
 
-    private func line(for event: NetworkEvent) -> LogLine {
+    /// Returns whether the policy selects the event.
+    private func updatePolicy(with event: NetworkEvent) -> Bool {
         let now = clock.now.nanoseconds
-        let entry = policy.withLock { $0.entry(for: event, at: now) }
+        return policy.withLock { $0.entry(for: event, at: now) } != nil
+    }
+
+    private func publish(_ event: NetworkEvent, isSelected: Bool) {
         let level: LogLine.Level =
             switch event {
             case .listener: .warning
-            case _ where entry == nil: .debug
+            case _ where !isSelected: .debug
             case .linked: .info
             case .linkFailed(_, let failure, _) where failure.concernsSecret: .error
             default: .warning
             }
-        return LogLine(level, "\(id): \(text(of: event))", event: "raft", ["node": "\(id)"])
+        lines.publish(LogLine(level, "\(id): \(text(of: event))", event: "raft", ["node": "\(id)"]))
     }
 
     private func text(of event: NetworkEvent) -> String {
