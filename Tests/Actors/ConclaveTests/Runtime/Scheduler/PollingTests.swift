@@ -144,6 +144,7 @@ private func currentThread() -> UInt { UInt(bitPattern: pthread_self().hashValue
                 // After the event, the other worker may take a turn too.
                 guard notified.count == 0 else { return false }
                 busy.note(currentThread())
+                // This is the slow work, not a wait for an event. It is shorter than the watchdog's interval.
                 usleep(10_000)
                 return true
             }
