@@ -43,7 +43,7 @@ final class KindRegistry: Sendable {
     }
 
     /// Logs a cast that has ended with an error.
-    func logCast(to key: String, of kind: ClusterName, _ error: any Error) {
+    func logFailedCast(to key: String, of kind: ClusterName, _ error: any Error) {
         let reason = (error as? ClusterError)?.reason
         let level = castWarnings.withLock { [now = local.now] in
             $0[kind, default: FailureWarnings()].level(

@@ -82,7 +82,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     /// The caller holds the lock, except in the initialiser.
     private func addSlot() {
         let index = workerSlots.count
-        precondition(index < slotLimit, "more seats than the thread budget allows")
+        precondition(index < slotLimit, "more slots than the thread budget allows")
         let slot = WorkerSlot(index: index, scheduler: self)
         workerSlots.append(slot)
         (workers + index).initialize(to: slot.worker)

@@ -35,7 +35,9 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
                 _ = try? encodeDurable(message, limit: ReplyRefuser.limitBytes, context: ReplyRefuser(error))
                 registry.options.hooks?.observer?.callEnds(key: key, isAsk: false, failure: error)
                 local.recordDeadLetter(for: kind.text, of: Actor.Message.self, error)
-                if (message as? any AnyDurableAgentCall)?.isCast == true { registry.logCast(to: key, of: kind, error) }
+                if (message as? any AnyDurableAgentCall)?.isCast == true {
+                    registry.logFailedCast(to: key, of: kind, error)
+                }
                 refused = (message, error)
             }
         } keys: { reply in

@@ -121,14 +121,14 @@ import Testing
             let workerSlots = workerStates.workerSlots
             let all = workerSlots.indices
             if workerStates.awake != workerSlots.count(where: { $0 == .running }) {
-                return "the count of awake seats is wrong"
+                return "the count of awake slots is wrong"
             }
             if workerStates.parked.sorted() != all.filter({ workerSlots[$0] == .parked }) {
                 return "the parked list is wrong"
             }
             if reserved != workerStates.reserving.count { return "a reservation is lost or freed twice" }
             if workerStates.abandonedCount > Self.abandonedLimit { return "too many threads are abandoned" }
-            if workerSlots.count > workerStates.workerCount + Self.budget { return "there are more seats than threads" }
+            if workerSlots.count > workerStates.workerCount + Self.budget { return "there are more slots than threads" }
             if workerStates.awake > workerStates.workerCount + reserved { return "a surplus thread has no reservation" }
             for slot in all {
                 let isKept = [.blocked, .stuck, .abandoned].contains(workerSlots[slot])
@@ -137,7 +137,7 @@ import Testing
                 if isKept, !isReserving { return "a handler keeps a thread without a reservation" }
                 if isReserving, !willRelease { return "nothing will free a reservation" }
                 if (workerSlots[slot] == .absent) != (threads[slot] == .none) {
-                    return "a seat and its thread disagree"
+                    return "a slot and its thread disagree"
                 }
                 if threads[slot] == .waiting, (workerSlots[slot] == .parked) == signalled.contains(slot) {
                     return "a wake-up is lost"
@@ -148,7 +148,7 @@ import Testing
         }
     }
 
-    @Test("the seats stay consistent in every interleaving of workers and the watchdog", arguments: [1, 2])
+    @Test("the slots stay consistent in every interleaving of workers and the watchdog", arguments: [1, 2])
     func interleavings(workers: Int) {
         var violations: Set<String> = []
         var seen: Set<WorkerStates.Occupancy> = []
