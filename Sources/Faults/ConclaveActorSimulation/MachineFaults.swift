@@ -46,7 +46,7 @@ extension SimulatedMachine {
         FaultDriver(in: world, for: duration).start(MachineFaults(of: self, for: duration))
     }
 
-    /// In ppm.
+    /// The drift of the machine's clock, in parts per million.
     package var clockRate: Int { world.locked { $0.clockRate(of: number) } }
 
     fileprivate func beginFault(using random: inout SimulationRandom, for length: Duration) throws -> InjectedFault? {

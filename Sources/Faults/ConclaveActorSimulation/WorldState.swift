@@ -452,7 +452,7 @@ extension WorldState {
         record(kind, machine, detail)
     }
 
-    /// Also adds a line to the story of an explored run.
+    /// Records an event, and adds a line to the story of an explored run.
     mutating func recordEvent(_ kind: SimulationTrace.Kind, machine: Int, _ detail: String) {
         signAndRecord(kind, machine: machine, detail)
         if kind != .note { disturbedAt = clock }

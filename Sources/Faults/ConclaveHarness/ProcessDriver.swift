@@ -4,7 +4,7 @@ package import RaftCore
 /// Applies faults to real processes, for a `ProcessCluster` and for torture. All methods block.
 package protocol ProcessDriver {
     var proxy: FaultProxy { get }
-    /// In the order of their places.
+    /// The servers' processes, in the order of their places.
     var processes: [HarnessServer] { get }
 
     /// Called before each fault. `isHarmful` is false for a repair, and if the fault finds nothing to break.

@@ -43,7 +43,7 @@ struct TimelineLayout {
     private static let gap = 4
 
     private(set) var rows: [(client: Int, y: Int, height: Int)] = []
-    /// By the index of the operation.
+    /// The bar of each operation, by its index.
     private(set) var bars: [Int: (x: Int, y: Int, width: Int, label: TimelineLabel)] = [:]
     private(set) var width = 0
     private(set) var height = TimelineLayout.margin

@@ -4,7 +4,7 @@ import ConclaveText
 import RaftCore
 
 extension Fault: CustomStringConvertible {
-    /// As in a plan. Scenario files keep these words, so that earlier releases can read them.
+    /// The fault as a plan spells it. Scenario files keep these words, so that earlier releases can read them.
     package var description: String {
         switch self {
         case .frames(let faults):
@@ -65,7 +65,7 @@ extension Fault: CustomStringConvertible {
         }
     }
 
-    /// In words that mean the same in all dialects.
+    /// The fault in words that mean the same in all dialects.
     package var unambiguousText: String {
         switch self {
         case .cut(let from, let to): "cut-one-way \(from.word) \(to.word)"
@@ -78,7 +78,7 @@ extension Fault: CustomStringConvertible {
 extension Fault {
     /// Releases gave `cut` and `restart` two meanings. All other words have one.
     package enum Dialect {
-        /// Also for torture and the harness.
+        /// The dialect of plans, which torture and the harness use too.
         case plan
         case page
 

@@ -37,7 +37,7 @@ struct Exploration {
         /// The condition of `eventually` for which these runs wait only briefly.
         let hurriedCondition: String?
         var best: Outcome
-        /// Those of the latest run, even if it has passed.
+        /// The user's moments in the latest run, even if it has passed.
         var userMoments: [ExploredRun.Moment] = []
         var runsLeft = shrinkingLimit.runs
         var stepsLeft: Int
@@ -48,7 +48,7 @@ struct Exploration {
     /// Shrinking takes at most this many runs, and about this many steps in all. A cluster's steps are slower,
     /// and more so if none of them is an empty batch.
     private static let shrinkingLimit = (runs: 1_500, steps: 500_000, clusterSteps: 300_000, fullSteps: 135_000)
-    /// Of these, a cluster gets at most this many after its faults and interruptions have been removed.
+    /// The most runs for reordering that a cluster gets after its faults and interruptions have been removed.
     private static let clusterReorderingRuns = 4
     /// While several faults remain, their removal gets this many times those steps in addition.
     private static let faultStepsFactor = 3

@@ -52,7 +52,7 @@ public struct ExplorationFailure: Error, CustomStringConvertible {
         return "a #require has failed. Swift Testing reports its condition and its line"
     }
 
-    /// For conditions of `sometimes` that have held in no run.
+    /// Creates the failure for conditions of `sometimes` that have held in no run.
     init(missing coverage: Coverage) {
         let violation = "no run has reached " + coverage.unreached.map { "\"\($0)\"" }.joined(separator: ", ")
         seed = coverage.seeds.first

@@ -30,14 +30,14 @@ package struct TracedTurn {
 
 /// What a story remembers of its turns and jobs. It grows with the steps that the story describes.
 struct StoryWork: Sendable {
-    /// By the job's key.
+    /// The name and the starter of each job, by its key.
     private var jobs: [String: (name: String, starter: String?)] = [:]
     private var jobCounts: [String: Int] = [:]
     /// By input, and then by machine: the number of the latest turn.
     private var turns: [String: [String: Int]] = [:]
     private var turnCount = 0
     var attempts = RepeatedAttempts()
-    /// By machine.
+    /// The open calls of each machine.
     var calls: [String: OpenCalls] = [:]
     fileprivate var unconfirmed: Set<Int> = []
     /// For the participant that runs an attempt: the key of the job's starter.

@@ -119,7 +119,7 @@ struct Story: Sendable {
 
     mutating func removeLast() { _ = lines.popLast() }
 
-    /// At most `limit` lines.
+    /// Returns the story in at most `limit` lines.
     ///
     /// Thins out ticks and folds repetitions. As far as needed, it then drops unrelated lines, does the same to lines
     /// that differ only in numbers, and drops those that are far from the faults and the end.

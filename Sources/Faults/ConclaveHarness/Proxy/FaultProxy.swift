@@ -15,7 +15,7 @@ package final class FaultProxy: Sendable {
 
     /// A connection that would add a link beyond this limit is closed.
     private static let maximumLinks = 65_536
-    /// For each port of the proxy. Nine servers have 72 links.
+    /// The limit for each port of the proxy. Nine servers have 72 links.
     private static let maximumConnections = 400
     /// See `hold`.
     static let maximumHeld = 32

@@ -87,7 +87,7 @@ public enum HistoryFile<Model: RecordableModel> {
 }
 
 extension TextLimits {
-    /// For histories in any format.
+    /// The limits for a history file in any format.
     package static let history = TextLimits(lineBytes: 1 << 20, fileBytes: 8 << 30)
 }
 

@@ -8,7 +8,7 @@ struct TextState: Hashable {
 
     /// Indexes in `ObservedValues`.
     var values: Range<Int>
-    /// In bytes; -1 for nil. Of unobserved states, only lists keep their length.
+    /// The value's length in bytes; -1 for nil. Of unobserved states, only lists keep their length.
     var length: Int
 
     var isBlank: Bool { self == .absent || length == 0 && !values.isEmpty }

@@ -27,7 +27,7 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
     private let servers: [NodeID: SimulatedServer<Replica>]
     /// Nil if the cluster is scripted.
     private let programs: SimulatedNodes<Machine>?
-    /// For all attempts of a request.
+    /// The time for all attempts of a request.
     private let timeout: Duration
     typealias Replica = Machine
 

@@ -20,7 +20,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         /// The server stopped on its own since its last start, or failed to start.
         var hasFailed = false
         var starts = 0
-        /// In nanoseconds.
+        /// The time of the latest start, in nanoseconds.
         var startedAt: UInt64 = 0
         /// How long the launcher waits before each restart.
         var backoff = Backoff(minimum: .milliseconds(500), maximum: .seconds(4), quietTime: .seconds(10))

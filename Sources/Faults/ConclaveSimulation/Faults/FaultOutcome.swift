@@ -5,7 +5,7 @@ internal import RaftCore
 /// Whether a fault of a plan took place.
 package enum FaultOutcome: Hashable, Sendable {
     case happened(String)
-    /// With the reason.
+    /// The fault was not applied, for this reason.
     case skipped(String)
 
     /// What an exploration counts for a fault that had some effect. Damage that hit no data has only crashed a server.

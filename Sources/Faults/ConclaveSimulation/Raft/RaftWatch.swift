@@ -270,7 +270,7 @@ final class RaftWatch: Sendable {
         }
     }
 
-    /// For commands that need not be unique.
+    /// Records an applied command that need not be unique.
     func applied(_ command: ArraySlice<UInt8>, at place: Int, by id: NodeID) {
         check { $0.applied.applied(command, at: place, by: id) }
     }

@@ -36,7 +36,7 @@ enum ApplierMessage: Sendable {
 
 /// When a `StateObserver` is called.
 package enum StateOccasion: Sendable {
-    /// After a batch or a restore.
+    /// A batch was applied, or a snapshot restored.
     case applied
     /// `prepareSnapshot` has returned the machine.
     case prepared

@@ -13,7 +13,7 @@ struct CopyBudget {
     private enum Reserve { case closed, awaited, open }
 
     private let limit: MemoryLimit
-    /// For the state and what the copies keep.
+    /// The memory for the state and for the old values that its copies keep.
     private let shareBytes: Int
     private var reserve = Reserve.closed
     /// Whether `waitBeyondShare` has let a command pass, since there last was no copy.

@@ -27,7 +27,8 @@ public struct AgentRules<State: Sendable>: Sendable {
         self.init(onError: onError, copiesForSnapshots: true, validator: validator, errorHandler: errorHandler)
     }
 
-    /// Also sets `copiesForSnapshots`. A call without that argument resolves to the other initialiser, and so copies.
+    /// Creates rules that also set `copiesForSnapshots`. A call without that argument resolves to the other
+    /// initialiser, and so copies.
     @_disfavoredOverload
     public init(
         onError: AgentErrorMode<State> = .fail,

@@ -26,7 +26,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     @exclusivity(unchecked) private(set) final var beganFollowed = false
     /// When the ask began, on the clock of `OpenAsks`. 0 unless `beganFollowed`.
     @exclusivity(unchecked) private(set) final var beginTick: UInt64 = 0
-    /// That of `asked`, which keeps it alive.
+    /// The system of `asked`, which keeps it alive.
     final let system: Unmanaged<ActorSystem>
     /// Retained from `open` until `reset`. Each use of a strong variable would retain the actor again, and its senders
     /// compete for that count.

@@ -28,7 +28,7 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
     @exclusivity(unchecked) private var older: Unmanaged<PipedAsk>?
     /// The asker's, for the handler of the reply.
     @exclusivity(unchecked) private var baggage: Baggage?
-    /// That of the previous use, until this one is settled.
+    /// The answer of the previous use, until this one is settled.
     @exclusivity(unchecked) private var answer: Answer?
 
     private init(from asker: ActorCell, in system: Unmanaged<ActorSystem>) {
@@ -196,7 +196,7 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
             reference.unsafelyUnwrapped._withUnsafeGuaranteedRef(body)
         }
 
-        /// For an ask that holds the mailbox. Returns false if the asker no longer wants the result.
+        /// Records the answer to an ask that holds the mailbox. Returns false if the asker no longer wants the result.
         func recordArrival() -> Bool {
             withAsk { ask in
                 guard ask.isListed else { return false }

@@ -59,6 +59,6 @@ extension ActorCell {
 }
 
 extension Task {
-    /// For a thread that must not wait. A cancellation takes the task's lock, and runs its cancellation handlers.
+    /// Cancels without blocking this thread. A cancellation takes the task's lock, and runs its cancellation handlers.
     func cancelOnOwnQueue() { DispatchQueue(label: "conclave.cancel").async { cancel() } }
 }

@@ -176,7 +176,7 @@ struct CellActivities {
     var monitoring = WaitingLine<ActorWatch>()
     /// Timers of the current incarnation that will still fire.
     var timers = WaitingLine<MessageTimer>()
-    /// Those of `timers` that have a name.
+    /// The entries of `timers` that have a name.
     var namedTimers: [String: MessageTimer] = [:]
     var idleTimer: IdleTimer?
     /// This incarnation's background work that has not delivered its result yet.

@@ -8,7 +8,7 @@ struct MappedMembers {
         case remote(RemoteMapping.Origin)
     }
 
-    /// By the incarnation that made them. Invariant: no dictionary or list is empty.
+    /// The mapped references, by the incarnation that made them. Invariant: no dictionary or list is empty.
     private var members: [Origin: [UInt32: OrderedEntries<ActorCell>]] = [:]
 
     /// Nil unless an actor has made the reference with `mapping`.

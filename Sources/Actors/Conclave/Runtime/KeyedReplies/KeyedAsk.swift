@@ -13,7 +13,7 @@ final class KeyedAsk: TimerEntry, @unchecked Sendable {
         let parent: ObjectIdentifier
         let isStopping: Bool
 
-        /// That of an ask by the calling code. A stopping actor comes first, because its time is limited.
+        /// The origin of an ask by the calling code. A stopping actor comes first, because its time is limited.
         static var ofCaller: Origin? {
             let thread = ThreadState.current
             let own = thread.callingIncarnation?.call { $0.origin(isStopping: $0.life.phase == .ending) } ?? nil
@@ -33,7 +33,7 @@ final class KeyedAsk: TimerEntry, @unchecked Sendable {
 
     /// Relaxed: it becomes `loose` under the lock of `OpenAsks`, and a stale value only delays a stop.
     private let phase = Atomic(Phase.addressed)
-    /// On the clock of `OpenAsks`.
+    /// The time at which the ask began, on the clock of `OpenAsks`.
     let begin: UInt64
     let origin: Origin?
 

@@ -88,7 +88,7 @@ struct OpenAsks: ~Copyable, @unchecked Sendable {
 
     // MARK: Asks of keys and by keys
 
-    /// For an ask by the calling code. Nil if it involves no key.
+    /// Creates the record of an ask by the calling code. Nil if it involves no key.
     ///
     /// - Parameter isAddressed: the request goes to a `KeyedActors`.
     func makeKeyedAsk(at begin: UInt64, isAddressed: Bool) -> KeyedAsk? {

@@ -14,7 +14,7 @@ struct Envelope {
 
     init(baggage: Baggage? = nil) { self.baggage = baggage }
 
-    /// For a message from the calling code.
+    /// Creates the envelope of a message from the calling code.
     @usableFromInline
     init(to cell: ActorCell, wait: HandlerWait? = nil) {
         baggage = cell.packBaggage()

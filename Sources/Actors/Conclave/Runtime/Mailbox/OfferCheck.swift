@@ -15,7 +15,7 @@ extension ActorCell {
         return false
     }
 
-    /// Also refuses a message that would become a dead letter.
+    /// Offers a message, and also refuses it if it would become a dead letter.
     private func offerBeforeEndOfMail(_ message: NodePointer) -> Bool {
         switch bounded.addBeforeEndOfMail(message, for: self) {
         case .accepted: return true

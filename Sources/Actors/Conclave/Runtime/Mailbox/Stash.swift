@@ -79,7 +79,7 @@ public struct StashFull: Error, Hashable {
     public let limit: Int
     private let owner: Owner
 
-    /// For tests of code that handles this error.
+    /// Creates the error, for tests of code that handles it.
     public init(limit: Int) { self.init(limit: limit, owner: nil) }
 
     fileprivate init(limit: Int, owner: ActorCell?) {

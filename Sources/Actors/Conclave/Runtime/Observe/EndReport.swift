@@ -10,7 +10,7 @@ final class EndReport: Sendable {
     /// The shutdown's lines on standard error.
     let printed = ShutdownQuota()
     private let hasShutdownBegun = Atomic<Bool>(false)
-    /// By the ending actor that will report them. The key nil stands for the shutdown.
+    /// Dropped messages, by the ending actor that will report them. The key nil stands for the shutdown.
     private let dropped = Guarded<[ObjectIdentifier?: DroppedMail]>([:])
     /// Changed under the lock of `dropped`, so that most actors can end without taking it.
     private let isAnyDropped = Atomic<Bool>(false)

@@ -16,7 +16,7 @@ package struct ActorHandle: Hashable, Sendable {
     /// The actor whose handler or hook is calling.
     package static var current: ActorHandle? { ActorCell.caller.map { ActorHandle($0) } }
 
-    /// For stopping the actor. No message can be sent through it.
+    /// A reference for stopping the actor. No message can be sent through it.
     package var untyped: ActorRef<Never> { ActorRef(cell) }
 
     /// Whether this stands for a result of `ActorRef.mapping`.

@@ -24,7 +24,7 @@ struct RunQueue: ~Copyable {
 
     var isEmpty: Bool { count(from: loadHead()) <= 0 }
 
-    /// For the owner only. Relaxed: no other thread changes `tail`.
+    /// Only the queue's owner may read this. Relaxed: no other thread changes `tail`.
     var hasCapacity: Bool { tail.load(ordering: .relaxed) &- loadHead().position < Self.capacity }
 
     /// Adds an item. Returns false if the ring is full. Called by the owner only.

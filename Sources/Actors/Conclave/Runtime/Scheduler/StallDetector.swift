@@ -8,7 +8,8 @@ struct StallDetector {
     static let checksPerTimeout: UInt64 = 5
     private static let checksInAWave: UInt64 = 2
 
-    /// By worker. `checks` is how many found this count since the worker was last reported stuck, including the first.
+    /// The last count of batches seen for each worker. `checks` is how many found this count since the worker was last
+    /// reported stuck, including the first.
     private var sightings: [Int: (batches: UInt32, checks: UInt64)] = [:]
 
     /// Checks a worker that is running something. Returns true if it is stuck. Reports it again after the same number
