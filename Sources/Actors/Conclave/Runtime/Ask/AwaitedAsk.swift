@@ -18,8 +18,10 @@ class AwaitedAsk: AskPromise, @unchecked Sendable {
     /// The timeout. Its timer is added only when the task is suspended.
     @exclusivity(unchecked) @usableFromInline final var timeoutBeforeTimer = Duration.zero
 
+    /// Never inlined: after a suspension, the old thread's state would lead to the spare ask of another actor.
+    ///
     /// - Throws: `AskError.selfCall`, or `CancellationError` if the task is already cancelled.
-    @usableFromInline
+    @usableFromInline @inline(never)
     static func begin(asking asked: ActorCell) throws -> AwaitedAsk {
         let target = asked.header.pointee.isMapped ? asked.resolved.header : asked.header
         let mayAwait = target.pointee.runtime.runsHandlersInTasks || target.pointee.keyedRole == .parent
