@@ -52,7 +52,9 @@ private let workloads = WorkloadKind.allCases.filter(\.isActorCluster)
         _ = try RaftSimulation.run(seed: 1, options)
         options.settlingBound = .seconds(10)
         let failure = try #require(throws: RaftRunFailure.self) { try RaftSimulation.run(seed: 1, options) }
-        #expect(failure.kind == .liveness && failure.time < .seconds(20))
+        #expect(failure.kind == .liveness)
+        // A bound that began after the pause could not end before this time.
+        #expect(failure.time < .seconds(3 + 30 + 10))
     }
 
     @Test("the same seed gives the same steps of a workload", arguments: workloads)
