@@ -23,16 +23,18 @@ struct HandlerJob {
         thread.withAskFailure(nil) {
             // Abandoned code may continue inside the job of an actor that was spawning it.
             let outer = (executor: thread.pointee.job.executor, turn: thread.pointee.job.turn)
+            let outerCause = thread.pointee.replies.cause
             thread.pointee.job.executor = .passUnretained(executor)
             thread.pointee.job.turn = executor.incarnation
-            let outerCause = exchange(&thread.pointee.replies.cause, with: executor.cause.take())
+            thread.pointee.replies.cause = executor.cause
             thread.pointee.batch.jobStart = 0
             thread.enterCode()
             job.runSynchronously(on: executor.asUnownedTaskExecutor())
             thread.leaveCode()
             thread.leave()
             thread.pointee.deferredJob.schedule()
-            executor.cause = exchange(&thread.pointee.replies.cause, with: outerCause)
+            executor.cause = thread.pointee.replies.cause
+            thread.pointee.replies.cause = outerCause
             thread.pointee.job.executor = outer.executor
             thread.pointee.job.turn = outer.turn
         }
