@@ -21,6 +21,8 @@ class AskPromise: TimerEntry, @unchecked Sendable {
         static var concluded: UInt8 { 3 }
     }
     private final let phase = Atomic<UInt8>(Phase.open)
+    /// See `finishAccess`. `phase` cannot serve, because its last store would hide an earlier release.
+    private final let accesses = Atomic<UInt8>(0)
     @exclusivity(unchecked) private(set) final var timerShard: UInt8 = 0
     /// The system had keyed actors when the ask began.
     @exclusivity(unchecked) private(set) final var beganFollowed = false
@@ -80,7 +82,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
     final func reset() {
         // Acquiring: other threads have finished with the ask before they released their references.
         atomicMemoryFence(ordering: .acquiring)
-        _ = phase.load(ordering: .acquiring)  // see `finishAccess`
+        _ = accesses.load(ordering: .acquiring)  // see `finishAccess`
         releaseParts()
         place = 0
         beginTick = 0
@@ -101,7 +103,7 @@ class AskPromise: TimerEntry, @unchecked Sendable {
 
     /// Orders the accesses of a thread that may not settle the ask before `reset`. The reference count does that too,
     /// but the thread sanitizer cannot see it.
-    final func finishAccess() { phase.wrappingAdd(0, ordering: .releasing) }
+    final func finishAccess() { accesses.wrappingAdd(1, ordering: .releasing) }
 
     /// The actor that was asked.
     final var asked: ActorCell { askedReference.unsafelyUnwrapped.takeUnretainedValue() }
