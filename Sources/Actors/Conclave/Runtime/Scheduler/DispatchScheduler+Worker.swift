@@ -121,6 +121,7 @@ extension DispatchScheduler {
     }
 
     /// Returns the next item without searching other workers' queues.
+    @inline(__always)
     private func take(_ worker: WorkerPointer, _ batch: UInt32, _ nextSlotRuns: inout Int) -> WorkItem? {
         if batch % Self.sharedQueueInterval == 0 {
             if hasPoller.load(ordering: .relaxed) { admitWaiting(worker) }
