@@ -53,7 +53,7 @@ struct ServerActors<Machine: StateMachine>: Sendable {
             SnapshotSender(files, current: snapshot, outbox: outbox)
         }
         let onChange = configuration.hooks?.onReplicaChange
-        // A server that runs alone renews no lease, so nothing would end its wait before the copy is written.
+        // A server that runs alone renews no lease, so near the limit it would wait until the copy is written.
         let copyLimit = configuration.runsAlone ? nil : options.memoryLimit
         let applier = try node.spawn("applier") { [self] in
             Applier(
