@@ -101,9 +101,7 @@ struct RouterCore {
     private func readyCalls(on id: RouteID) -> [PendingCall] {
         guard let route = routes[id], route.hasWaitingCalls else { return [] }
         let shard = shards[id.shard]
-        guard route.isOpen(epoch: shard.epoch), let owner = ownership.membership(epoch: shard.owner),
-            let index = link(to: owner.holder), !links[index].isClosed
-        else { return [] }
+        guard route.isOpen(epoch: shard.epoch), destination(owner: shard.owner) != nil else { return [] }
         return route.waiting.compactMap { pendingCalls[$0] }
     }
 
@@ -286,10 +284,11 @@ struct RouterCore {
     /// Sends the waiting calls of a route, and then `new`. Returns false if they all must wait.
     private mutating func dispatch(_ id: RouteID, with new: Call?, _ abandoned: Set<UInt64>) -> Bool {
         let shard = shards[id.shard]
-        guard let owner = ownership.membership(epoch: shard.owner), let index = openLink(to: owner.holder),
+        guard let (owner, index) = destination(owner: shard.owner),
             let waiting = routes[id, default: ShardRoute()]
                 .dispatch(newCount: new == nil ? 0 : 1, epoch: shard.epoch, owner: owner)
         else {
+            requestMissingLink(owner: shard.owner)
             if let new { routes[id, default: ShardRoute()].hold(new.number) }
             return false
         }
@@ -307,11 +306,15 @@ struct RouterCore {
         return true
     }
 
-    /// Asks for the link if it is missing.
-    private mutating func openLink(to server: ServerProcess) -> Int? {
-        if let index = link(to: server) { return links[index].isClosed ? nil : index }
+    /// The member with this epoch and the index of its link, if that link is open.
+    private func destination(owner epoch: UInt64) -> (owner: MembershipEntry, link: Int)? {
+        guard let owner = ownership.membership(epoch: epoch), let index = link(to: owner.holder) else { return nil }
+        return links[index].isClosed ? nil : (owner, index)
+    }
+
+    private mutating func requestMissingLink(owner epoch: UInt64) {
+        guard let server = ownership.membership(epoch: epoch)?.holder, link(to: server) == nil else { return }
         if !unlinked.contains(server) { unlinked.append(server) }
-        return nil
     }
 
     /// Gives a route of its own to each key that has an accepted call in flight, and returns these routes. Such a call
