@@ -9,7 +9,7 @@ import ConclaveClusterState
 struct CallBudget {
     /// Names a front.
     typealias Share = Int
-    /// Names a key while it has calls, so that `KeyQueues` needs no lookup. Slots are small numbers, and are reused.
+    /// Names a key while it has calls, so that `KeyQueues` hashes no keys. Slots are small numbers, and are reused.
     typealias Slot = Int32
 
     /// Each limit may be exceeded by one call.
