@@ -73,7 +73,7 @@ public struct DurableAgent<State: DurableAgentState>: Sendable {
         guard agents.offer(.to(key, DurableAgentCall(function))) != nil else { return }
         let error = refusal(of: DurableAgentCall(function))
         cluster.local.recordDeadLetter(for: actor.description, of: DurableAgentCall<State>.self, error)
-        cluster.registry.logFailedCast(to: key, of: actor.kind, error)
+        cluster.registry.failedCasts.log(key: key, of: actor.kind, error)
     }
 
     /// Why `offer` has returned the message.

@@ -36,7 +36,7 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
                 registry.options.hooks?.observer?.callEnds(key: key, isAsk: false, failure: error)
                 local.recordDeadLetter(for: kind.text, of: Actor.Message.self, error)
                 if (message as? any AnyDurableAgentCall)?.isCast == true {
-                    registry.logFailedCast(to: key, of: kind, error)
+                    registry.failedCasts.log(key: key, of: kind, error)
                 }
                 refused = (message, error)
             }

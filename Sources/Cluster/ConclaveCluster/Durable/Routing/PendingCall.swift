@@ -64,7 +64,7 @@ struct PendingCall: Sendable {
         guard replies.isEmpty else { return }
         local.recordDeadLetter(for: call.actor.description, of: type, error)
         if type is any AnyDurableAgentCall.Type {
-            registry.logFailedCast(to: call.actor.key.text, of: call.actor.kind, error)
+            registry.failedCasts.log(key: call.actor.key.text, of: call.actor.kind, error)
         }
     }
 
