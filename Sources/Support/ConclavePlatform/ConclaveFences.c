@@ -31,7 +31,7 @@ void conclave_heavy_fence(void) {
     if (!fence_all_threads()) conclave_full_fence();
 }
 
-void conclave_patient_fence(void) {
+void conclave_global_fence(void) {
     if (fence_all_threads()) return;
     // No processor delays a store, or keeps a load in flight, for 10 ms.
     conclave_full_fence();

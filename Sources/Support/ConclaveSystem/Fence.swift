@@ -1,6 +1,6 @@
 public import ConclavePlatform
 
-/// Pairs of memory fences: `light` with `heavy`, and `free` with `patient`. ConclaveFences.h has their guarantees.
+/// Pairs of memory fences: `light` with `heavy`, and `free` with `global`. ConclaveFences.h has their guarantees.
 @usableFromInline
 package enum Fence {
     /// Returns false if the kernel has no heavy fence.
@@ -16,7 +16,7 @@ package enum Fence {
         conclave_light_fence()
     }
 
-    package static func patient() { conclave_patient_fence() }
+    package static func global() { conclave_global_fence() }
 
     @inlinable package static func free() { conclave_free_fence() }
 }

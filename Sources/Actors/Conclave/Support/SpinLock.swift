@@ -46,7 +46,7 @@ struct SpinLock: ~Copyable, Sendable {
     /// Like `lock`, for threads that take the lock again and again. After a collision the caller stands back, so that
     /// the other thread gets many turns while the memory is in its cache.
     @usableFromInline
-    func lockPatiently() {
+    func lockWithBackoff() {
         conclave_enter_section()
         // Acquiring: see `lock`.
         if state.exchange(State.held, ordering: .acquiring) == State.free { return }

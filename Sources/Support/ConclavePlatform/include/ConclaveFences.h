@@ -23,9 +23,9 @@ static inline void conclave_light_fence(void) {
 }
 
 // A full fence for every thread of the process. Takes at least 10 ms if the kernel has no such fence.
-void conclave_patient_fence(void);
+void conclave_global_fence(void);
 
-// Orders the accesses before it and after it, as seen by a thread that runs conclave_patient_fence. Costs nothing on
+// Orders the accesses before it and after it, as seen by a thread that runs conclave_global_fence. Costs nothing on
 // any platform.
 static inline void conclave_free_fence(void) { atomic_signal_fence(memory_order_seq_cst); }
 

@@ -12,7 +12,7 @@ extension UnsafeMutablePointer where Pointee == ThreadState {
     /// Marks the end of a handler or a hook, or a call into the runtime.
     ///
     /// While an actor's code runs, the runtime on this thread does not touch the actor. So another thread may take the
-    /// actor away: see `ActorCell.abandonCode`. That thread sets `isHeld`, runs the patient fence and reads `runsCode`.
+    /// actor away: see `ActorCell.abandonCode`. That thread sets `isHeld`, runs the global fence and reads `runsCode`.
     /// Either it sees our store, or we see `isHeld` and wait for its decision.
     @inlinable @inline(__always)
     func leaveCode() {

@@ -58,7 +58,7 @@ extension DispatchScheduler {
         _ = Self.canObserveThreads  // prepares the process for the fence
         for (address, running) in suspects where ThreadState.hold(address, running: running) {
             guard let thread = ThreadPointer(bitPattern: address) else { continue }
-            Fence.patient()
+            Fence.global()
             if isInCode(thread) {
                 next = min(next, abandonIfOverdue(thread, now, &found))
             } else {
@@ -153,7 +153,7 @@ extension DispatchScheduler {
                 return false
             }
             lock.unlock()
-            Fence.patient()  // see `wakeNext`
+            Fence.global()  // see `wakeNext`
             lock.lock()
             shareItems(of: slot.worker)
         } else if incarnation.pointee.header.pointee.runsOnOwnThread || thread.pointee.role.isStandby,

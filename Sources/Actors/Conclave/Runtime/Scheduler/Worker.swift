@@ -75,7 +75,7 @@ extension UnsafeMutablePointer where Pointee == WorkerState {
         shareItemsIfReplaced()
     }
 
-    /// A replaced worker may never finish its batch. `giveUp` sets the flag, runs the patient fence and empties the
+    /// A replaced worker may never finish its batch. `giveUp` sets the flag, runs the global fence and empties the
     /// queues. Either `giveUp` sees the caller's item, or the caller sees the flag.
     @inlinable @inline(__always)
     func shareItemsIfReplaced() {
