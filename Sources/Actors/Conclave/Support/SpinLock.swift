@@ -43,14 +43,14 @@ struct SpinLock: ~Copyable, Sendable {
         conclave_leave_section()
     }
 
-    /// Like `lock`, for threads that take the lock again and again. After a collision the caller stands back, so that
+    /// Like `lock`, for threads that take the lock again and again. After a collision the caller backs off, so that
     /// the other thread gets many turns while the memory is in its cache.
     @usableFromInline
     func lockWithBackoff() {
         conclave_enter_section()
         // Acquiring: see `lock`.
         if state.exchange(State.held, ordering: .acquiring) == State.free { return }
-        Pause.standBack()
+        Pause.backOff()
         lockContended()
     }
 
@@ -92,7 +92,7 @@ struct Pause {
 
     /// Spins for about a microsecond, and touches no memory.
     @usableFromInline
-    static func standBack() { for _ in 0..<64 { conclave_cpu_relax() } }
+    static func backOff() { for _ in 0..<64 { conclave_cpu_relax() } }
 
     /// Lets other threads that wait for this processor run first.
     static func offerProcessor() { SystemThread.yield() }

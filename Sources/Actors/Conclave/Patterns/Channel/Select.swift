@@ -34,7 +34,7 @@ func selectAtOnce<Output: Sendable>(_ cases: [SelectCase<Output>], turn: UInt64?
         if let output = cases[position].receiveAtOnce(turn) { return output }
     }
     guard !cases.contains(where: { $0.isDue }), cases.contains(where: { $0.favorsRetry() }) else { return nil }
-    Pause.standBack()
+    Pause.backOff()
     for position in cases.indices {
         if let output = cases[position].receiveAtOnce(turn) { return output }
     }
