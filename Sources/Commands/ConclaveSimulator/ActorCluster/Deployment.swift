@@ -72,7 +72,7 @@ final class Deployment<Program: Sendable>: @unchecked Sendable {
             guard wrongClocks.allSatisfy({ $0 == servers.member(in: place) }) else { return Self.tooManyWrongClocks }
         default: break
         }
-        let (outcome, text) = servers.face(fault)
+        let (outcome, text) = servers.applyFault(fault)
         if let text { runState.record(text) }
         if fault == .repair || fault == .check { restartAll() }
         return outcome
@@ -148,7 +148,7 @@ final class Deployment<Program: Sendable>: @unchecked Sendable {
     private func remove(_ server: NodeID) -> FaultOutcome {
         guard members.count >= max(2, founderCount) else { return .skipped("the cluster is too small") }
         let victim = 2 * wrongClocks.count < members.count - 1 ? server : wrongClocks[0]
-        return servers.face(.remove(place(of: victim))).outcome
+        return servers.applyFault(.remove(place(of: victim))).outcome
     }
 
     /// The clock stays right if wrong ones would not be a minority.
@@ -156,7 +156,7 @@ final class Deployment<Program: Sendable>: @unchecked Sendable {
         guard members.count < WorkloadKind.actors.placeCount(founders: founderCount) else {
             return .skipped("the cluster is too large")
         }
-        let outcome = servers.face(.join(seconds: seconds)).outcome
+        let outcome = servers.applyFault(.join(seconds: seconds)).outcome
         if case .happened = outcome, wrongClocks.isEmpty, members.count >= 3, let newcomer = members.last {
             setClockShift(of: newcomer, seconds: seconds)
         }

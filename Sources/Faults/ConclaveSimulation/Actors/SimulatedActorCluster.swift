@@ -268,11 +268,8 @@ extension SimulatedActorCluster {
     /// The member that a fault in this place would hit now.
     package func member(in place: NodeID) -> NodeID? { id(place) }
 
-    /// Applies a fault, and returns what happened. Operators work only during `run`.
-    package func suffer(_ fault: Fault) -> String? { inject(fault) }
-
-    /// Like `suffer`, and says why a fault is skipped.
-    package func face(_ fault: Fault) -> (outcome: FaultOutcome, text: String?) { attempt(fault) }
+    /// Applies a fault, and returns what happened or why it is skipped. Operators work only during `run`.
+    package func applyFault(_ fault: Fault) -> (outcome: FaultOutcome, text: String?) { attempt(fault) }
 
     package var story: RunStory { world.site.story }
 

@@ -1,8 +1,9 @@
 import Conclave
 import ConclaveCluster
-import ConclaveSimulation
 import ConclaveTestSupport
 import Testing
+
+@testable import ConclaveSimulation
 
 /// Single faults of the engine that all simulated clusters share.
 @Suite(.admitted(.computing)) struct ClusterFaultTests {
@@ -27,7 +28,7 @@ import Testing
         let cluster = try start()
         let status = try #require(cluster.cluster(on: NodeID(1))).status
         let victim = try #require(aim == "leader" ? status.leader : status.singletons.first?.server)
-        #expect(try cluster.suffer(fault("kill \(aim)")) == "server-\(victim.rawValue) is killed")
+        #expect(try cluster.inject(fault("kill \(aim)")) == "server-\(victim.rawValue) is killed")
         #expect(cluster.servers.filter { cluster.cluster(on: $0) == nil } == [victim])
     }
 
@@ -35,29 +36,29 @@ import Testing
     func repair() throws {
         let cluster = try start()
         cluster.kill(NodeID(3))
-        for text in ["fill-disk 1", "blackout", "repair"] { #expect(try cluster.suffer(fault(text)) != nil) }
+        for text in ["fill-disk 1", "blackout", "repair"] { #expect(try cluster.inject(fault(text)) != nil) }
         #expect(cluster.servers.map { cluster.cluster(on: $0) != nil } == [true, true, false])
-        #expect(cluster.suffer(.repair) == nil)
+        #expect(cluster.inject(.repair) == nil)
     }
 
     @Test("a repair does not restart a server that the test has killed after a fault")
     func keptDown() throws {
         let cluster = try start()
-        #expect(try cluster.suffer(fault("kill 1")) != nil)
+        #expect(try cluster.inject(fault("kill 1")) != nil)
         cluster.kill(NodeID(1))
-        #expect(cluster.suffer(.repair) == nil)
+        #expect(cluster.inject(.repair) == nil)
         #expect(cluster.cluster(on: NodeID(1)) == nil)
     }
 
     @Test("only a minority of the logs is damaged, and the cluster repairs them")
     func damage() throws {
         let cluster = try start()
-        let texts = try (0..<5).map { _ in try cluster.isWhole ? cluster.suffer(fault("rot 1")) : nil }
+        let texts = try (0..<5).map { _ in try cluster.isWhole ? cluster.inject(fault("rot 1")) : nil }
         #expect(texts.contains("server-1 crashes and restarts with a damaged log"))
         try simulation.eventually("the log is repaired", within: .seconds(10)) { cluster.isWhole }
-        #expect(try cluster.suffer(fault("rot 2")) == nil)
+        #expect(try cluster.inject(fault("rot 2")) == nil)
     }
 
     @Test("no log is damaged without a majority of other voters", arguments: [1, 2])
-    func smallCluster(servers: Int) throws { #expect(try start(servers: servers).suffer(fault("rot 1")) == nil) }
+    func smallCluster(servers: Int) throws { #expect(try start(servers: servers).inject(fault("rot 1")) == nil) }
 }
