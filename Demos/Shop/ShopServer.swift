@@ -47,7 +47,7 @@ enum Event: Codable {
 struct Audit: Codable {
     var steps: [Order.Step] = []
     var stock = 0
-    /// Of the first customer.
+    /// The first customer's latest orders.
     var latestOrders: [String] = []
     var rows: [[String?]] = []
 }

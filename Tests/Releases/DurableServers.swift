@@ -137,7 +137,7 @@ final class DurableServers: Sendable {
     static let patience = Duration.seconds(120)
 
     let servers: [ActorCluster]
-    /// Of the latest instance of the singleton.
+    /// The token of the singleton's latest instance.
     let token = Mutex<UInt64>(0)
 
     static func main() async throws {

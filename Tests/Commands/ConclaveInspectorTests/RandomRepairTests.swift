@@ -43,7 +43,7 @@ private struct RandomRepairs {
     }
 
     private static let keys = ["a", "b", "c"]
-    /// Of each key that an import adds.
+    /// The total of each key that an import adds.
     private static let importedTotal = 500
 
     let world: RepairWorld

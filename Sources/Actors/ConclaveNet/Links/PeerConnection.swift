@@ -34,7 +34,7 @@ package struct PeerConnection: Behavior {
     private enum State {
         /// Encryption is not off, and the first bytes have not yet shown whether the peer uses it.
         case opening(SecretExchange.Terms, deadline: ActorTimer)
-        /// In the TLS handshake.
+        /// The TLS handshake is in progress.
         case securing(TLSSession, SecretExchange.Terms, deadline: ActorTimer)
         /// Waiting for the peer to prove that it knows the secret.
         case proving(SecretExchange, deadline: ActorTimer)

@@ -45,7 +45,7 @@ package struct PeerLink: Behavior {
         package var onStart: @Sendable (ActorRef<Message>) -> Void = { _ in }
         /// If set, the link connects through this proxy, and names itself with these ids. See `ProxyRoute`.
         package var proxy: (address: SocketAddress, from: UInt64, to: UInt64)?
-        /// For the jitter of `backoff`.
+        /// The source of the jitter of `backoff`.
         package var generator: any RandomNumberGenerator & Sendable = SystemRandomNumberGenerator()
 
         package init(to address: HostAddress, _ greeting: Greeting) {

@@ -20,7 +20,7 @@ struct KeyedParts: Sendable {
         self.states = states
     }
 
-    /// At least the number of `keys`.
+    /// An upper bound on the number of `keys`.
     var count: Int { states.count + inboxes.count + jobs.count }
 
     var keys: [ClusterName] { Array(states.keys) + inboxes.keys.filter { states[$0] == nil } + Array(jobs.keys) }

@@ -25,7 +25,7 @@ final class WaitingSender: @unchecked Sendable {
     /// Has no elements, and ends with the wait.
     let signal = AsyncStream<Never>.makeStream()
     fileprivate(set) var outcome = Outcome.waiting
-    /// In order of arrival.
+    /// The position in the order of arrival.
     fileprivate var number: UInt64 = 0
     /// Nil while it waits for a credit. Otherwise a waiting send has its credit.
     fileprivate var shortage: Shortage?

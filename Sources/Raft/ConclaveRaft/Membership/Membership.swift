@@ -19,7 +19,7 @@ enum MembershipMessage: Sendable {
     case answered(request: UInt64, by: NodeID, AdminError?)
 }
 
-/// A server's standing in its cluster.
+/// A server's membership status in its cluster.
 public enum MemberStanding: String, Hashable, Sendable {
     /// The server has a vote.
     case voter

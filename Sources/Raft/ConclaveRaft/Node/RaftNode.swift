@@ -146,7 +146,7 @@ public enum RaftNodeEvent: Hashable, Sendable {
     ///
     /// The node takes a new one from its intact state. If that fails, the event recurs on retry, at least 5 s later.
     case snapshotDamaged(reason: String)
-    /// The node's standing in the cluster has changed. Also published at the start.
+    /// The node's membership status has changed. Also published at the start.
     case standingChanged(MemberStanding)
     /// A peer refuses this node because its id is tied to different storage.
     ///

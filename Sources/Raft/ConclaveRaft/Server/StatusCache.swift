@@ -8,7 +8,7 @@ public struct RaftStatus: Hashable, Sendable {
     public package(set) var id: NodeID
     /// The current configuration, committed or not.
     package var configuration: Configuration
-    /// The server's standing in the configuration.
+    /// The server's membership status in the configuration.
     public package(set) var standing = MemberStanding.waiting
     /// The voters in the current configuration.
     public var voters: [NodeID] { configuration.voters }

@@ -5,7 +5,7 @@ import Testing
 @Suite("The interval between snapshots", .admitted(.computing)) struct SnapshotPolicyTests {
     /// The sizes of a server that stores orders, with an actor cluster's policy.
     private struct Shop {
-        /// Of one order: as JSON, in the log, in a snapshot and in memory.
+        /// The size of one order: as JSON, in the log, in a snapshot and in memory.
         static let bytes = (json: 1_100, entry: 1_440, stored: 1_440, memory: 1_640)
 
         var policy = SnapshotPolicy()

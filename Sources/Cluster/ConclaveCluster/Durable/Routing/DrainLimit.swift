@@ -3,7 +3,7 @@ import ConclaveClusterState
 
 /// Decides how long a server that stops waits for the calls that it has accepted. A pure value.
 struct DrainLimit {
-    /// For a stop without a time limit.
+    /// The longest stall of a stop without a time limit.
     private static let stallNanoseconds = Nanoseconds(ActorSystem.shutdownTime)
 
     private let lease: Nanoseconds

@@ -4,7 +4,7 @@ import Synchronization
 /// The keys whose handlers do not return for a while, on any server.
 final class HungKeys: Sendable {
     private let now: @Sendable () -> Duration
-    /// By kind and key.
+    /// When each hang ends, by kind and key.
     private let ends = Mutex<[String: [String: Duration]]>([:])
 
     init(_ simulation: Simulation) { now = { [weak simulation] in simulation?.time ?? .zero } }
