@@ -5,7 +5,7 @@ import ConclaveSimulation
 extension CalmCluster {
     /// The value of an attempt that has timed out does not count.
     func probePartialValue() async throws {
-        try await start([Import(number: 0, steps: 1, trouble: .endsQuietly)])
+        try await start([Import(number: 0, steps: 1, failure: .endsQuietly)])
         try await finish(1)
     }
 
@@ -21,7 +21,7 @@ extension CalmCluster {
     /// Each job needs three attempts. Retries that came first would delay the last job by two for each other job.
     func probeRetries() async throws {
         let count = 5 * slots
-        try await start((0..<count).map { Import(number: $0, steps: 3, trouble: .failsAfterProgress) })
+        try await start((0..<count).map { Import(number: $0, steps: 3, failure: .failsAfterProgress) })
         try await finish(count)
         let retries = attempts.prefix { $0.job != count - 1 }.count { $0.number > 1 }
         try Unsettled.unless(retries <= count, "the last of \(count) jobs has waited for \(retries) retries")
@@ -30,7 +30,7 @@ extension CalmCluster {
     /// The third attempt of a job that hangs takes no slot.
     func probeHungJob() async throws {
         let round = JobWork.importTimeout + .seconds(2)
-        try await start([Import(number: 0, steps: 1, trouble: .hangs(for: round * 2.25))])
+        try await start([Import(number: 0, steps: 1, failure: .hangs(for: round * 2.25))])
         await pass(round * 2)
         try Unsettled.unless(attempts.count == 2, "a job that hangs has had \(attempts.count) attempts")
         try await start([Import(number: 1, steps: 1)], by: Self.starters[1])
@@ -42,10 +42,10 @@ extension CalmCluster {
     }
 
     /// After progress or a named delay, a retry takes the only free slot, which is on its last server.
-    func probeBusyServers(_ trouble: Import.Trouble) async throws {
+    func probeBusyServers(_ failure: Import.FailureMode) async throws {
         try await start((1..<slots).map { Import(number: $0, steps: 8) })
         try await wait("a job waits beside an idle server", for: .seconds(1)) { attempts.count == slots - 1 }
-        try await start([Import(number: 0, steps: 2, trouble: trouble)])
+        try await start([Import(number: 0, steps: 2, failure: failure)])
         try await wait("a retry waits for another server", for: .milliseconds(2_500)) { attempts(of: 0).count == 2 }
         try await finish(slots)
     }

@@ -63,7 +63,7 @@ final class JobLoad: Sendable {
         let order: Customer.Order
         switch state.random.number(1...72) {
         case 1...11: order = .charge(number, currency: build == .new && state.random.oneIn(3) ? "JPY" : nil)
-        case 12...14: order = .import(Import(number: number, steps: state.random.number(1...30), trouble: .random))
+        case 12...14: order = .import(Import(number: number, steps: state.random.number(1...30), failure: .random))
         case 15, 16: order = .report(number)
         case 25: order = .ping(number)
         case 17: return .visit(Import(number: number, steps: nil), for: state.random.milliseconds(0...2_000))

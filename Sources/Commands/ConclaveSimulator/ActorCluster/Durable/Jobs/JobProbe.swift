@@ -128,7 +128,7 @@ extension CalmCluster {
 
     /// The retry also gets the checkpoint that the failed attempt has just saved.
     fileprivate func probeNamedDelay(_ delay: Duration) async throws {
-        try await start([Import(number: 0, steps: 2, trouble: .retry(after: delay))])
+        try await start([Import(number: 0, steps: 2, failure: .retry(after: delay))])
         try await finish(1)
         let attempts = attempts
         try Unsettled.unless(attempts.map(\.firstStep) == [0, 1], "attempts began at \(attempts.map(\.firstStep))")

@@ -33,7 +33,7 @@ struct Import: DurableJob {
     static let kind = "import"
     static let stepTime = Duration.milliseconds(500)
 
-    enum Trouble: Codable, Equatable, Sendable {
+    enum FailureMode: Codable, Equatable, Sendable {
         case none
         /// Some attempts fail or hang.
         case random
@@ -50,7 +50,7 @@ struct Import: DurableJob {
     let number: Int
     /// Nil if only a cancellation ends the job.
     let steps: Int?
-    var trouble = Trouble.none
+    var failure = FailureMode.none
 
     func message(for outcome: JobOutcome<String>) -> Customer.Message { .ended(number, outcome) }
 }

@@ -69,7 +69,7 @@ final class JobWork: Sendable {
     var ledger: AttemptLedger { state.withLock { $0.ledger } }
 
     /// - Parameters:
-    ///   - isRepaired: whether random trouble ends and its imports hurry, so that a check need not wait for them.
+    ///   - isRepaired: whether random failures end and their imports hurry, so that a check need not wait for them.
     ///   - brokenServers: where each attempt fails.
     func setService(isRepaired: Bool, brokenServers: Set<NodeID> = []) {
         state.withLock { state in
@@ -135,25 +135,25 @@ final class JobWork: Sendable {
     }
 
     private func runImport(_ job: Import, _ run: Run) async throws {
-        if case .hangs(let time) = job.trouble {
+        if case .hangs(let time) = job.failure {
             await runState.simulation.sleepIgnoringCancellation(for: time)
             throw Unavailable()
         }
-        if job.trouble == .endsQuietly && run.attempt.number == 1
-            || job.trouble == .random && run.luck == 2 && !isRepaired
+        if job.failure == .endsQuietly && run.attempt.number == 1
+            || job.failure == .random && run.luck == 2 && !isRepaired
         {
             try? await run.sleep(for: .seconds(3_600))
             throw QuietEnd()
         }
         var step = run.firstStep
         while step < job.steps ?? .max {
-            if job.trouble == .random, isRepaired { return }
+            if job.failure == .random, isRepaired { return }
             try await run.sleep(for: Import.stepTime)
             guard runState.isRunning(run.process) else { throw Unavailable() }
             step += 1
             let now = runState.simulation.time
             try run.attempt.saveCheckpoint(state.withLock { $0.ledger.save(step: step, of: run.place, at: now) })
-            switch job.trouble {
+            switch job.failure {
             case .retry(let delay) where run.attempt.number == 1: throw JobRetry("busy", after: delay)
             case .failsAfterProgress where step != job.steps: throw Unavailable()
             case .random where run.luck == 1: try await run.sleep(for: .seconds(3_600))
