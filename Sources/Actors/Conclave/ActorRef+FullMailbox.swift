@@ -29,7 +29,8 @@ extension ActorRef {
     ///
     /// - Throws: `SendError.ended` if the actor has ended, ends before there is free space, or is finishing its mail
     ///   before it ends; the message becomes a dead letter. `CancellationError` if the mailbox is bounded and the task
-    ///   is cancelled first, or if the caller is an abandoned handler; the message is lost.
+    ///   is cancelled first, or if the caller is an abandoned handler; the message is lost. A reference to
+    ///   durable actors throws a `ClusterError` if the key or the message is invalid or too large.
     @inlinable
     public func sendWhenRoom(_ message: consuming sending Message) async throws {
         try await cell.sendWhenRoom(Transferred(makeNode(message)))

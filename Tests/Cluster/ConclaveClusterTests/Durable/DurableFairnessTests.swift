@@ -121,6 +121,23 @@ private struct Spinner: DurableBehavior {
         #expect(try world.ask("a") == Array(0..<100))
     }
 
+    @Test("sendWhenRoom throws if its server stops while it waits for its key", .proves("durable-12"))
+    func sendWhenRoomAtStop() throws {
+        let world = try makeWorld()
+        let cluster = try world.cluster(Self.first)
+        let unhosted = try cluster.reference(to: Spinner.self)
+        let error = #expect(throws: SendError.self) {
+            try world.simulation.run {
+                for number in 0..<100 { unhosted.send(number, to: "a") }
+                async let sent: Void = unhosted.sendWhenRoom(.to("a", 100))
+                await world.simulation.sleep(for: .seconds(1))
+                await cluster.stop()
+                try await sent
+            }
+        }
+        #expect(error?.description == SendError.ended(.shutdown).description)
+    }
+
     @Test("a kind whose keys fill the router leaves the others their shares")
     func kindShare() throws {
         let world = try makeWorld()

@@ -124,6 +124,22 @@ import Testing
         #expect(isRefused == [true, true, true, true])
         #expect(world.ledger.now.lines.count { $0.contains("offer refuses a message") } == 1)
     }
+
+    @Test("sendWhenRoom throws for a message that can never arrive", .proves("durable-12"), arguments: [1, 3])
+    func sendNeverArrives(servers: Int) throws {
+        let world = try DurableWorld(servers: servers)
+        let journals = try world.journals()
+        func send(_ step: Journal.Step, to key: String) throws {
+            try world.simulation.run { try await journals.sendWhenRoom(.to(key, .init(steps: [step]))) }
+        }
+        let large = Journal.Step.hook(String(repeating: "x", count: 2 << 20))
+        let sizeError = #expect(throws: ClusterError.self) { try send(large, to: "a") }
+        #expect(sizeError?.reason == .limit)
+        let keyError = #expect(throws: ClusterError.self) { try send(.append(1), to: "") }
+        #expect(keyError?.reason == .invalid)
+        try send(.append(2), to: "a")
+        #expect(try world.ask("a") == [2])
+    }
 }
 
 /// The dead letters that were messages for a `Journal`.

@@ -7,7 +7,7 @@ extension ActorCell {
         if let proxy, !ThreadState.current.isDiscarding { return try await proxy.sendWhenRoom(message, to: self) }
         let forwarding = attachCapacityTicket(to: message.value)
         try await sendWhenRoomHere(message)
-        if let forwarding { for await _ in forwarding {} }
+        if let forwarding { for try await _ in forwarding {} }
     }
 
     private func sendWhenRoomHere(_ message: Transferred<NodePointer>) async throws {

@@ -4,12 +4,14 @@ internal import Synchronization
 
 /// Travels with a forwarded message. Its sender waits until the ticket is released, however that happens.
 @usableFromInline
-final class CapacityTicket: Sendable {
-    private let wait: AsyncStream<Never>.Continuation?
+package final class CapacityTicket: Sendable {
+    typealias Wait = AsyncThrowingStream<Never, any Error>
+
+    private let wait: Wait.Continuation?
     /// The capacity that `offer` has taken, instead of a sender that waits. See `ActorRef.checkOffers`.
     let reservation: (any AnyObject & Sendable)?
 
-    init(_ wait: AsyncStream<Never>.Continuation) {
+    init(_ wait: Wait.Continuation) {
         self.wait = wait
         reservation = nil
     }
@@ -20,6 +22,9 @@ final class CapacityTicket: Sendable {
     }
 
     deinit { wait?.finish() }
+
+    /// Makes `sendWhenRoom` throw, because its message is refused.
+    package func fail(_ error: any Error) { wait?.finish(throwing: error) }
 }
 
 /// A message that a supervisor passes on to a child.
@@ -44,9 +49,9 @@ extension ActorCell {
     ///
     /// A descendant of this actor gets no stream. It might wait for its own mailbox, or for this actor, which forwards
     /// nothing while it waits for its children to stop.
-    func attachCapacityTicket(to message: NodePointer) -> AsyncStream<Never>? {
+    func attachCapacityTicket(to message: NodePointer) -> CapacityTicket.Wait? {
         guard let kind = forwardedKind else { return nil }
-        let (wait, end) = AsyncStream<Never>.makeStream()
+        let (wait, end) = CapacityTicket.Wait.makeStream()
         kind.attach(ticket: CapacityTicket(end), wait: nil, to: message.payload)
         var caller = HandlerTask.current?.actor
         while let cell = caller {

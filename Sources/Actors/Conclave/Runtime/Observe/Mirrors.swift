@@ -16,7 +16,10 @@ extension TimerEntry: Unreflected {}
 extension TimerService: Unreflected {}
 extension Watch: Unreflected {}
 extension MessageWork: Unreflected {}
-extension CapacityTicket: Unreflected {}
+
+extension CapacityTicket: CustomReflectable {
+    @usableFromInline package var customMirror: Mirror { Mirror(self, children: [:]) }
+}
 
 extension DispatchScheduler: CustomReflectable {
     package var customMirror: Mirror { Mirror(self, children: [:]) }

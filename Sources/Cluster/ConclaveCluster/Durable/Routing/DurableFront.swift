@@ -38,6 +38,7 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
                 if (message as? any AnyDurableAgentCall)?.isCast == true {
                     registry.failedCasts.log(key: key, of: kind, error)
                 }
+                (ticket as? CapacityTicket)?.fail(error)
                 refused = (message, error)
             }
         } keys: { reply in

@@ -57,7 +57,9 @@ struct PendingCall: Sendable {
         case .failed(let failure) where failure.reason == .timeout && !replies.isEmpty:
             for reply in replies where reply.isAwaited { reply.fail(AskError.timeout) }
             return
-        case .failed(let failure): error = failure
+        case .failed(let failure):
+            error = failure
+            if failure.reason == .stopped { (ticket as? CapacityTicket)?.fail(SendError.ended(.shutdown)) }
         case .moved: preconditionFailure("a call that was refused must be sent again")
         }
         for reply in replies { reply.fail(error) }
