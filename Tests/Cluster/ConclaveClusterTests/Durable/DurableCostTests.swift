@@ -131,6 +131,10 @@ struct DurableCostTests {
     @Test("a job, with the turns of its start and outcome, stays within its allocations")
     func job() throws {
         let count = try allocations(turns: 2) { chores, key, _ in try await chores.ask(key) { .start($0) } }
-        #expect(count < 1040)
+        #if compiler(>=6.3)
+            #expect(count < 1040)
+        #else
+            #expect(count < 1085)
+        #endif
     }
 }
