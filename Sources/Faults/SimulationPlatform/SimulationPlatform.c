@@ -25,6 +25,7 @@ static _Thread_local int own_slot;
 // Whether this thread has given a job to Swift's global threads since `simulation_take_escape`.
 static _Thread_local int has_escaped;
 static _Thread_local void *alternate_stack;
+static _Thread_local int was_abort_blocked;
 
 // MARK: The notice before a crash
 
@@ -100,6 +101,15 @@ static void install(void) {
     }
 }
 
+// Blocks or unblocks SIGABRT for this thread. Returns whether it was blocked.
+static int mask_abort(int how) {
+    sigset_t only_abort, before;
+    sigemptyset(&only_abort);
+    sigaddset(&only_abort, SIGABRT);
+    pthread_sigmask(how, &only_abort, &before);
+    return sigismember(&before, SIGABRT);
+}
+
 // MARK: The hook of Swift's global executor
 
 // The Swift runtime calls this hook for each job that it gives to the global threads (see its ConcurrencyHooks).
@@ -154,6 +164,8 @@ static void use_hook(int change) {
 int simulation_enter(const char *text) {
     if (own_slot != 0) return 0;
     install();
+    // Dispatch's threads block SIGABRT. With a newer glibc, such as 2.43, `abort` then calls no handler.
+    was_abort_blocked = mask_abort(SIG_UNBLOCK);
     use_hook(1);
     has_escaped = 0;
     own_slot = -1;
@@ -183,6 +195,7 @@ void simulation_leave(void) {
     if (own_slot > 0) __atomic_store_n(&slots[own_slot - 1].state, 0, __ATOMIC_RELEASE);
     own_slot = 0;
     use_hook(-1);
+    if (was_abort_blocked) mask_abort(SIG_BLOCK);
     if (!alternate_stack) return;
     stack_t none = {.ss_flags = SS_DISABLE, .ss_size = ALTERNATE_STACK_BYTES};
     sigaltstack(&none, NULL);
