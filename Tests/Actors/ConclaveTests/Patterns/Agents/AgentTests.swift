@@ -129,7 +129,9 @@ import Testing
     func subscriberInside() async throws {
         let system = ActorSystem("agents")
         let other = Agent(0, in: system)
-        let ended = try system.spawn { Puppet() }
+        // The event must occur inside the action. A bounded mailbox closes before `terminated` returns, so the sender
+        // publishes the dead letter. An unbounded one may still take the message, and its worker publishes it later.
+        let ended = try system.spawn(options: SpawnOptions(mailbox: .bounded(1, overflow: .dropNewest))) { Puppet() }
         ended.stop()
         _ = try await ended.terminated()
         system.onEvent { if case .deadLetter = $0 { other.send { $0 += 1 } } }
