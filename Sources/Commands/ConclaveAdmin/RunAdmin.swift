@@ -233,9 +233,11 @@ func showStatus(_ options: AdminOptions, _ write: (String) -> Void) throws(Comma
     let strangers = ClusterView.errors(among: answers, options, timeoutSeconds: questionSeconds)
     let showsEncryption = options.json || answers.contains { $0.reply.map(encryptionCells)?.first ?? "off" != "off" }
     let showsCatchUp = options.json || answers.contains { $0.reply.map(catchUpCell)?.isEmpty == false }
+    let lastEntry = ["last term", "last index"]
     let columns =
         ["endpoint", "id", "version", "size", "leader", "learner", "term", "index", "applied"]
-        + (showsEncryption ? ["encryption", "encrypted to"] : []) + (showsCatchUp ? ["catching up"] : []) + ["errors"]
+        + (showsEncryption ? ["encryption", "encrypted to"] : []) + lastEntry
+        + (showsCatchUp ? ["catching up"] : []) + ["errors"]
     let rows = answers.map { answer in
         guard let info = answer.reply else {
             return [answer.endpoint] + Array(repeating: "", count: columns.count - 2) + [answer.fault ?? ""]
@@ -246,7 +248,7 @@ func showStatus(_ options: AdminOptions, _ write: (String) -> Void) throws(Comma
             "\(text("role") == "leader")", "\(text("standing") == "learner")",
             text("term"), text("commit_index"), text("applied_index"),
         ]
-        return cells + (showsEncryption ? encryptionCells(of: info) : [])
+        return cells + (showsEncryption ? encryptionCells(of: info) : []) + lastEntryCells(of: info)
             + (showsCatchUp ? [catchUpCell(of: info)] : [])
             + [joined(errors(in: info), strangers[answer.endpoint])]
     }
@@ -258,6 +260,11 @@ func showStatus(_ options: AdminOptions, _ write: (String) -> Void) throws(Comma
 private func encryptionCells(of info: RESPReply) -> [String] {
     let peers = (info.field("encrypted_to")?.elements ?? []).compactMap(\.plainText)
     return [info.field("encryption")?.plainText ?? "off", peers.isEmpty ? "none" : peers.joined(separator: ",")]
+}
+
+/// Releases up to 0.7.0 do not report the term.
+private func lastEntryCells(of info: RESPReply) -> [String] {
+    ["last_term", "last_index"].map { info.field($0)?.plainText ?? "" }
 }
 
 /// Empty for a server that is up to date. Releases up to 0.3.0 do not report this.

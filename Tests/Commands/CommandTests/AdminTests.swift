@@ -30,7 +30,7 @@ struct AdminTests {
         let leader = await cluster.settledLeader()
         let people = await cluster.conclave("status")
         #expect(people.code == .success && people.lines.count == 4)
-        let titles = "ENDPOINT ID VERSION SIZE LEADER LEARNER TERM INDEX APPLIED ERRORS"
+        let titles = "ENDPOINT ID VERSION SIZE LEADER LEARNER TERM INDEX APPLIED LAST TERM LAST INDEX ERRORS"
         #expect(people.lines[0].split(separator: " ").joined(separator: " ") == titles)
         let programs = await cluster.conclave("status", "--json")
         let rows = try objects(programs)
@@ -39,6 +39,7 @@ struct AdminTests {
             #expect(row["endpoint"] == cluster.clientAddress(NodeID(UInt64(row["id"] ?? "0") ?? 0)))
             #expect(row["version"] == conclaveVersion && row["errors"] == nil && row["size"] != nil)
             #expect(UInt64(row["term"] ?? "") ?? 0 >= 1 && UInt64(row["applied"] ?? "") ?? 0 >= 1)
+            #expect(row["last_term"] != nil && row["last_index"] != nil)
         }
         // Foundation decodes a Boolean as a number, so it is printed as 1 or 0.
         let leaders = programs.lines.filter { $0.contains("\"leader\":true") }

@@ -76,7 +76,13 @@ import Testing
     }
 
     /// The directory of a server whose log has `count` entries. The third replaces the incarnation 2 of server 2 by 20.
-    private func makeServer(_ id: UInt64, incarnation: UInt64? = nil, entries count: UInt64, at path: String) throws {
+    private func makeServer(
+        _ id: UInt64,
+        incarnation: UInt64? = nil,
+        entries count: UInt64,
+        term: Term = Term(1),
+        at path: String
+    ) throws {
         try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
         let (log, _) = try WriteAheadLog.open(
             disk: PosixDisk(directory: path, createIfMissing: false),
@@ -94,9 +100,9 @@ import Testing
                 MemberRecord(NodeID($0), incarnation: $1)
             }
             let members = Configuration(voters: records.map(\.id), records: records)
-            return LogEntry(term: Term(1), index: LogIndex(index), kind: .configuration, payload: members.encoded())
+            return LogEntry(term: term, index: LogIndex(index), kind: .configuration, payload: members.encoded())
         }
-        try log.append(hardState: RaftHardState(term: Term(1)), entries: entries)
+        try log.append(hardState: RaftHardState(term: term), entries: entries)
         try log.sync()
     }
 
@@ -107,15 +113,41 @@ import Testing
 
     /// Adds the answer of a running server 2.
     private func refusal(of path: String, incarnation: UInt64, commit: Int64, isDamaged: Bool) -> String {
-        let fields: [String: RESPReply] = [
+        let log = ["last_term": 1, "last_index": commit, "commit_index": commit]
+        return refusal(of: path, incarnation: incarnation, log: log, isDamaged: isDamaged)
+    }
+
+    private func refusal(of path: String, incarnation: UInt64, log: [String: Int64], isDamaged: Bool) -> String {
+        var fields: [String: RESPReply] = [
             "cluster_id": .bulk(text: "\(ClusterID(high: 0, low: 0))"), "node_id": .integer(2),
             "incarnation": .bulk(text: String(incarnation, radix: 16)), "standing": .bulk(text: "voter"),
-            "last_index": .integer(commit), "commit_index": .integer(commit),
         ]
+        for (name, number) in log { fields[name] = .integer(number) }
         var others = OtherServers(of: path)
         let info = RESPReply.map(fields.map { .init(.bulk(text: $0.key), $0.value) })
         others.add(info, isDamaged: isDamaged, of: MemberRecord(NodeID(2), incarnation: 2))
         return refusal(others)
+    }
+
+    @Test("a running server's log is compared by its last term, and then its last index")
+    func runningServer() throws {
+        let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
+        defer { try? FileManager.default.removeItem(atPath: path) }
+        try makeServer(3, entries: 2, term: Term(5), at: "\(path)/node-3")
+        // An intact server 2 would complete a majority.
+        func beside(_ log: [String: Int64]) -> String {
+            refusal(of: "\(path)/node-3", incarnation: 2, log: log, isDamaged: true)
+        }
+        #expect(beside(["last_term": 5, "last_index": 3, "commit_index": 0]).contains("3 of term 5. Recover that"))
+        #expect(beside(["last_term": 6, "last_index": 1]).contains("1 of term 6. Recover that"))
+        #expect(beside(["term": 9, "last_term": 5, "last_index": 2]) == "")
+        #expect(beside(["term": 9, "last_term": 4, "last_index": 9]) == "")
+        // The answers of releases up to 0.7.0.
+        #expect(beside(["term": 5, "last_index": 3, "commit_index": 3]).contains("is newer"))
+        #expect(beside(["term": 5, "last_index": 3]).contains("may be newer"))
+        #expect(beside(["term": 6, "last_index": 1]).contains("may be newer"))
+        #expect(beside(["term": 5, "last_index": 2]) == "")
+        #expect(beside(["term": 4, "last_index": 9]) == "")
     }
 
     @Test("a directory from before a replacement counts the replacement")

@@ -204,8 +204,9 @@ enum HelpText {
 
     private static let recoverNotes = """
         For a cluster that has permanently lost a majority of its servers and therefore cannot elect a leader. Choose
-        the server with the highest index in 'conclave status', and stop it. Its data becomes a new cluster with one
-        member.
+        the server with the newest log: the highest LAST TERM in 'conclave status', and among those the highest LAST
+        INDEX. Stop it. Its data becomes a new cluster with one member. For a stopped server, this command prints both
+        numbers before it asks for confirmation.
 
         Data that only the lost servers had is lost, even if clients were told that it was written. Writes whose outcome
         was unknown may have been applied. The old data is kept, and the command says where.

@@ -17,8 +17,10 @@ struct OtherServers {
     private let lastIndex: LogIndex
     /// For each server with intact data, where it was seen.
     private var intact: [NodeID: String] = [:]
-    /// Where a log was seen that is newer than `own`.
-    private var newer: String?
+    /// The newest log that was seen, if it is newer than `own`.
+    private var newer: (place: String, last: LogPosition)?
+    /// Why a server that does not report its last term has a newer log than `own`, or may have one.
+    private var doubt: String?
 
     init(of path: String) {
         let own = ServerDirectory(path)
@@ -35,11 +37,11 @@ struct OtherServers {
             let isIntact = damaged.allSatisfy { $0.endsBefore(directory.remains) }
             if let id = directory.id, isIntact { intact[id] = "in \(directory.path)" }
         }
-        if let newest = relatives.max(by: { $0.remains.last < $1.remains.last }),
-            newest.remains.last > own.remains.last
-        {
-            newer = "\(newest.path) has entries up to \(newest.remains.last.index.rawValue)"
-        }
+        for relative in relatives { compare(relative.remains.last, at: relative.path) }
+    }
+
+    private mutating func compare(_ last: LogPosition, at place: String) {
+        if last > newer?.last ?? own.remains.last { newer = (place, last) }
     }
 
     /// Asks the members at their client addresses. Only for the store: a program has another protocol there.
@@ -79,9 +81,30 @@ struct OtherServers {
         let isReplacement = commit > lastIndex.rawValue && info.field("standing")?.plainText == "voter"
         // If the server itself is damaged, an intact directory of it is a copy.
         if isRecorded || isReplacement { intact[record.id] = isDamaged ? nil : "at \(record.clientAddress)" }
-        if commit > own.remains.last.index.rawValue {
-            newer = newer ?? "the server at \(record.clientAddress) has entries up to \(commit)"
+        compareLog(in: info, at: "the server at \(record.clientAddress)")
+    }
+
+    /// The commit index cannot show that a log is older, because it returns to the snapshot's index in a restart.
+    private mutating func compareLog(in info: RESPReply, at place: String) {
+        func number(_ name: String) -> UInt64? { info.field(name)?.number.map { UInt64(clamping: $0) } }
+        let index = LogIndex(number("last_index") ?? 0)
+        if let term = number("last_term") { return compare(LogPosition(index: index, term: Term(term)), at: place) }
+        // Releases up to 0.7.0 report only their current term, which no entry exceeds.
+        let bound = LogPosition(index: index, term: Term(number("term") ?? 0))
+        let seen = "\(place) has entries up to \(index.rawValue)"
+        if LogIndex(number("commit_index") ?? 0) > own.remains.last.index {
+            doubt = Self.advice(forNewer: seen)
+        } else if bound > own.remains.last, doubt == nil {
+            doubt = """
+                another log may be newer: \(seen), and its release does not report their term.
+                Stop that server, and run this command on its directory without --yes, which prints the term.
+                Recover the log that ends in the later term. If the terms are equal, recover the longer log.
+                """
         }
+    }
+
+    private static func advice(forNewer log: String) -> String {
+        "another log is newer: \(log). Recover that one instead."
     }
 
     /// Throws if a recovery of this directory would lose writes that other servers still have.
@@ -100,14 +123,16 @@ struct OtherServers {
                     """
             )
         }
-        guard let newer else { return }
+        let certain = newer.map { Self.advice(forNewer: "\($0.place) has entries up to \($0.last.indexAndTerm)") }
+        guard let reason = certain ?? doubt else { return }
         throw CommandFailure(
             code: .usage,
-            message: """
-                \(own.path) has entries up to \(own.remains.last.index.rawValue), but another log is newer: \(newer). \
-                Recover that one instead.
-                \(force)
-                """
+            message: "\(own.path) has entries up to \(own.remains.last.indexAndTerm), but \(reason)\n\(force)"
         )
     }
+}
+
+extension LogPosition {
+    /// For example `57 of term 3`.
+    var indexAndTerm: String { "\(index.rawValue) of term \(term.rawValue)" }
 }

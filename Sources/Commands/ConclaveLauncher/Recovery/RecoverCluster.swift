@@ -74,7 +74,9 @@ package func recoverCluster(
         try others.refuseNeedlessLoss()
     }
     guard options.isConfirmed || ask(survivor.question) else {
-        throw CommandFailure(code: .usage, message: "nothing was changed; answer 'yes' or pass --yes")
+        // Without a terminal, the operator has not seen the question.
+        let log = "\(path) has entries up to \(survivor.last.indexAndTerm)"
+        throw CommandFailure(code: .usage, message: "nothing was changed; answer 'yes' or pass --yes. \(log)")
     }
     let launcher = try LaunchedCluster(of: path, survivor.identity.cluster)
     try data.prepare()
@@ -171,7 +173,7 @@ private struct SurvivingServer {
 
     var identity: LogIdentity { data.identity }
 
-    private var last: LogIndex { data.last }
+    var last: LogPosition { data.last }
 
     private var losses: String {
         let missing = data.missing.map {
@@ -180,7 +182,7 @@ private struct SurvivingServer {
         let end = data.lostEnd.map { "\n\($0). The writes that are missing there are lost." }
         return """
             The data belongs to \(kind.owner).
-            Server \(identity.node.rawValue) has everything up to entry \(last.rawValue).\(missing ?? "")\(end ?? "")
+            Server \(identity.node.rawValue) has everything up to entry \(last.indexAndTerm).\(missing ?? "")\(end ?? "")
             Data that only the other servers had is lost, even if clients were told that it was written. Writes whose outcome was
             unknown may have been applied.
             """
@@ -234,7 +236,7 @@ private struct SurvivingServer {
     /// Waits until all entries are applied, then takes a snapshot.
     private func takeSnapshot(_ server: RaftServer<KeyValueMachine>, _ failure: FailureNote) async throws {
         // The new configuration and the new leader's first entry follow the old entries.
-        while server.status.current.appliedIndex <= last.next {
+        while server.status.current.appliedIndex <= last.index.next {
             if let reason = failure.reason.withLock({ $0 }) {
                 throw CommandFailure(code: .dataError, message: "\(reason)")
             }

@@ -53,7 +53,8 @@ extension RaftStorage {
     /// unknown may be applied. `survivor` keeps its data. After a crash or an error, call it again.
     ///
     /// - Parameters:
-    /// - survivor: the storage of the remaining node with the highest `RaftStatus.lastIndex`.
+    /// - survivor: the storage of the remaining node with the highest `RaftStatus.lastTerm`, and among those the
+    ///   highest `lastIndex`. A longer log that ends in an earlier term may lack acknowledged commands.
     /// - cluster: a name that no cluster has had before, so that the old and the new nodes refuse each other.
     /// - id: the only member of the new cluster.
     /// - Throws: `RaftNodeError` if `survivor` is in use or has no data, if `cluster` is its name, or if this storage

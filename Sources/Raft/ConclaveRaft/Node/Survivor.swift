@@ -26,14 +26,15 @@ package struct Survivor {
         }
         self.identity = identity
         log = try SalvagedLog(disk: disk, identity: identity)
-        guard last > .zero else { throw NoData(location: disk.location, hasLog: true) }
+        guard last.index > .zero else { throw NoData(location: disk.location, hasLog: true) }
     }
 
     package func close() { log.close() }
 
     /// The last entry that is kept.
-    package var last: LogIndex {
-        max(recovered.intactEntries.last?.index ?? .zero, recovered.snapshot?.position.index ?? .zero)
+    package var last: LogPosition {
+        let entry = recovered.intactEntries.last.map { LogPosition(index: $0.index, term: $0.term) }
+        return max(entry ?? .start, recovered.snapshot?.position ?? .start)
     }
 
     /// Entries that the server had, and has lost.

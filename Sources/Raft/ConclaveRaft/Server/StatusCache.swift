@@ -24,7 +24,9 @@ public struct RaftStatus: Hashable, Sendable {
     public package(set) var leader: NodeID?
     /// The last entry of the server's log.
     public package(set) var lastIndex = LogIndex.zero
-    /// The last entry that the server knows to be committed.
+    /// The term of that entry. Of two logs, the one with the higher `(lastTerm, lastIndex)` is newer.
+    public package(set) var lastTerm = Term.zero
+    /// The last entry that the server knows to be committed. After a restart, it may be lower until there is a leader.
     public package(set) var commitIndex = LogIndex.zero
     /// The last entry that the state machine has applied.
     public package(set) var appliedIndex = LogIndex.zero
@@ -81,6 +83,7 @@ public struct RaftStatus: Hashable, Sendable {
         term = core.term
         leader = core.leader
         lastIndex = core.lastIndex
+        lastTerm = core.lastPosition.term
         commitIndex = core.commitIndex
         configuration = core.configuration
         isQuarantined = core.isQuarantined

@@ -47,6 +47,7 @@ package struct ClusterInfo: Sendable {
             RESPReply.Pair(.bulk(text: "leader_address"), .bulk(text: leaderAddress)),
             pair("voters", UInt64(status.configuration.voters.count)),
             pair("learners", UInt64(status.configuration.learners.count)),
+            pair("last_term", status.lastTerm.rawValue),
             pair("last_index", status.lastIndex.rawValue),
             pair("commit_index", status.commitIndex.rawValue),
             pair("applied_index", status.appliedIndex.rawValue),
