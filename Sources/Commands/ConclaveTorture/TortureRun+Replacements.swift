@@ -22,10 +22,10 @@ extension TortureRun {
 
     func finishReplacements() throws {
         while let index = replacements.first {
-            let old = members[index]
-            try require("\(old.name) to be replaced") {
+            let count = replacements.count
+            try require("\(members[index].name) to be replaced") {
                 try continueReplacement()
-                return members[index] !== old
+                return replacements.count < count
             }
         }
     }
@@ -33,6 +33,13 @@ extension TortureRun {
     /// Requests are repeated until the servers show their effect, because a new leader may discard a change.
     func continueReplacement() throws {
         guard let index = replacements.first, let leader = currentLeader.map(member) else { return }
+        switch styles[0] {
+        case .newID: try addThenRemove(at: index, under: leader)
+        case .sameID, .newAddress: try removeThenAdd(at: index, under: leader)
+        }
+    }
+
+    private func addThenRemove(at index: Int, under leader: TortureServer) throws {
         let old = members[index]
         guard let (new, isVoter) = joining else {
             let number = Int(members.ids.max()?.rawValue ?? 0) + 1
@@ -53,6 +60,46 @@ extension TortureRun {
         }
         retire(old)
         members = next
+        endReplacement()
+    }
+
+    private func removeThenAdd(at index: Int, under leader: TortureServer) throws {
+        if let new = joining?.server {
+            return areTheVoters(members, under: leader) ? endReplacement() : add(new, through: leader)
+        }
+        let old = members[index]
+        guard isRemovalCommitted(of: old, under: leader) else {
+            leader.ask(["RAFT.NODE", "REMOVE", old.id.word])
+            return
+        }
+        retire(old)
+        let keepsAddress = styles[0] == .sameID
+        let new = try TortureServer(
+            number: Int(old.id.rawValue),
+            in: directory,
+            joins: leader.plan.clientPort,
+            at: keepsAddress ? old : nil
+        )
+        recordEvent("\(old.name) is removed; an empty one joins at \(keepsAddress ? "the same" : "a new") address")
+        joining = (new, false)
+        members[index] = new
+        // As an operator would, this corrects `--peers` for the founders' next start.
+        cluster.servers = cluster.servers.map { $0.id == new.id ? new.plan : $0 }
+        try new.start(in: cluster)
+        // Clients notice if the server acts on an old configuration while it catches up.
+        clients?.use(members.map(\.address))
+        add(new, through: leader)
+    }
+
+    /// Servers also list a configuration that is not committed. A later write commits it.
+    private func isRemovalCommitted(of old: TortureServer, under leader: TortureServer) -> Bool {
+        let others = members.filter { $0 !== old }
+        return leader !== old && areTheVoters(others, under: leader) && leader.ask(["INCR", "probes"]) != nil
+            && areTheVoters(others, under: leader)
+    }
+
+    private func endReplacement() {
+        styles.append(styles.removeFirst())
         joining = nil
         replacements.removeFirst()
         clients?.use(members.map(\.address))

@@ -22,11 +22,13 @@ final class TortureRun {
     let directory: String
     let proxy: FaultProxy
     let archive: HistoryArchive
-    private(set) var cluster: ClusterPlan
-    /// In the order of their places. A joining server comes last.
+    var cluster: ClusterPlan
+    /// In the order of their places. A joining server with a new id comes last.
     var members: [TortureServer]
     /// The indices of the members that are yet to be replaced.
     var replacements: [Int] = []
+    /// The first is for the current or next replacement, and then moves to the end.
+    var styles: [ReplacementStyle] = []
     /// The new server of the first of `replacements`.
     var joining: (server: TortureServer, isVoter: Bool)?
     var wrongClock: (server: TortureServer, seconds: Int)?
@@ -96,6 +98,7 @@ final class TortureRun {
     /// - Parameter written: replaces the seed's plan.
     func run(seed: UInt64, written: [PlanLine]?) {
         defer { shutDown(members) }
+        styles = options.replacementStyles(seed: seed)
         guard attempt({ try awaitHealth() }) else { return }
         let clients = TortureClients(
             count: options.clients,

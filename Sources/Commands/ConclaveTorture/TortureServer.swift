@@ -18,9 +18,11 @@ final class TortureServer {
     /// What the process has reported. The run takes them every few milliseconds.
     private final class Events: Sendable { let list = Mutex<[NodeEvent]>([]) }
 
-    /// - Parameter joins: the client port of a member, unless this server is a founder.
-    init(number: Int, in directory: String, joins: UInt16? = nil) throws {
-        process = try HarnessServer(id: NodeID(UInt64(number)))
+    /// - Parameters:
+    ///   - joins: the client port of a member, unless this server is a founder.
+    ///   - predecessor: a server with this number that has ended. This server takes its ports.
+    init(number: Int, in directory: String, joins: UInt16? = nil, at predecessor: TortureServer? = nil) throws {
+        process = try predecessor?.process ?? HarnessServer(id: NodeID(UInt64(number)))
         plan = ServerPlan(
             id: NodeID(UInt64(number)),
             clientPort: process.clientPort,

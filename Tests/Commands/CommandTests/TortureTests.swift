@@ -45,6 +45,19 @@ struct TortureTests {
         #expect(plan.map(\.fault) == faults)
     }
 
+    @Test("seeds also reuse ids, and a written plan does so only on request")
+    func replacementStyles() throws {
+        let firsts = (UInt64(0)..<3).map { TortureOptions().replacementStyles(seed: $0)[0] }
+        #expect(firsts == ReplacementStyle.allCases)
+        var options = TortureOptions(seed: 1, planFile: "plan")
+        #expect(options.replacementStyles(seed: 1) == [.newID])
+        options.replacements = [.newAddress, .sameID]
+        #expect(options.replacementStyles(seed: 1) == [.newAddress, .sameID])
+        let words = options.command(seed: 1).split(separator: " ").dropFirst().map(String.init)
+        #expect(try ParsedArguments(words) == .tool(.torture(options)))
+        #expect(throws: UsageError.self) { try ParsedArguments(["torture", "--replacements", "other"]) }
+    }
+
     @Test("a crash counts even if a kill has ended its backtrace")
     func hiddenCrash() throws {
         let directory = FileManager.default.temporaryDirectory.appending(path: "conclave-\(UUID())").path

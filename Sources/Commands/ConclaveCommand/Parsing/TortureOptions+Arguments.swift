@@ -21,6 +21,7 @@ extension TortureOptions {
         }
         encryption = try LinkEncryption(arguments)
         outputDirectory = arguments.values["--output"] ?? outputDirectory
+        replacements = try arguments.list("--replacements")?.map(Self.style)
         planFile = arguments.values["--plan"]
         guard planFile == nil || !arguments.has("--faults") else {
             throw UsageError(message: "--plan and --faults both choose the faults; pass only one", subcommand: .torture)
@@ -32,5 +33,11 @@ extension TortureOptions {
             throw UsageError(message: "--faults: there is no '\(unknown)'; choose from: \(known)", subcommand: .torture)
         }
         faults = TortureKind.allCases.filter { names.contains($0.rawValue) }
+    }
+
+    private static func style(named name: String) throws(UsageError) -> ReplacementStyle {
+        if let style = ReplacementStyle(rawValue: name.folded) { return style }
+        let known = ReplacementStyle.allCases.map(\.rawValue).joined(separator: ", ")
+        throw UsageError(message: "--replacements: there is no '\(name)'; choose from: \(known)", subcommand: .torture)
     }
 }

@@ -66,6 +66,11 @@ enum ToolSubcommands {
             help: "inject these faults, in lines such as '2 s kill leader'"
         ),
         OptionSpec(
+            name: "--replacements",
+            placeholder: "LIST",
+            help: "how to replace servers (default: all styles; with --plan: new-id)"
+        ),
+        OptionSpec(
             name: "--allowed-gap",
             placeholder: "N",
             help: "seconds that writes may fail while no fault is active (default 3)"
@@ -90,8 +95,14 @@ enum ToolSubcommands {
           slow         delay all messages to and from some servers
           thin         limit the bandwidth to and from some servers, and write a large value
           disk         kill a server, leave a torn write or a flipped bit in its log, and restart it
-          membership   add a new server and remove an old one; sometimes kill the leader meanwhile
+          membership   replace a server by an empty one; sometimes kill the leader meanwhile
           clock        give one server a wrong time of day, and let it lead; the machine's clock stays
+
+        Replacements use the styles of --replacements in turn:
+
+          new-id       add a server with a new id, and then remove the old one
+          same-id      remove the server, and then add one with its id and its address
+          new-address  remove the server, and then add one with its id at another address
 
         The same seed and options repeat the plan, but not the timing of the processes. A run ends at the first
         violation. Ctrl-C ends the current fault and judges what was recorded; a second Ctrl-C skips the final checks.
