@@ -12,6 +12,11 @@ are_steps_done=false
 # The steps that the last run has passed or left out, and those that this run leaves out. One is in each line.
 passed_steps=""
 omitted_steps=""
+omitted_builds=""
+# Whether the run continues after a failed step. A failed build always ends it.
+keeps_going=false
+# See `keep_results`.
+results_file=""
 
 # Empties the folder for the steps' logs. From here on, the shell prints the last line when it exits.
 begin_steps() {
@@ -33,7 +38,7 @@ end_steps() {
 # Prints the names of a function's steps in their order, and runs none.
 # shellcheck disable=SC2317  # FUNCTION calls the replacements.
 list_steps() (
-    build_step() { echo "$1"; }
+    run_step() { echo "$2"; }
     in_background() { "$@"; }
     await_background() { :; }
     two_at_a_time() { "$1" && "$2"; }
@@ -57,24 +62,114 @@ omit_steps_before() {
     echo "skipped: checks before '$1': they have passed in an earlier run" >"$step_logs/from.step"
 }
 
-# usage: step NAME COMMAND...
-step() { grep -qxF -- "$1" <<<"$omitted_steps" || build_step "$@"; }
+# usage: omit_steps_except NAMES FUNCTION
+# NAMES has one step in each line. The builds before the last of them still run.
+omit_steps_except() {
+    local names last
+    names=$(list_steps "$2")
+    last=$(grep -nxF -- "$1" <<<"$names" | tail -n 1)
+    omitted_builds=$(sed "1,${last%%:*}d" <<<"$names")
+    omitted_steps=$(grep -vxF -- "$1" <<<"$names") || return 0
+    # A later run can still continue the one before this.
+    grep -vxF -- "$1" <<<"$passed_steps" >"$step_logs/passed" || true
+    echo "skipped: all other checks: --only leaves them out" >"$step_logs/only.step"
+}
 
-# A step that is never left out, because later steps must not use an outdated build.
-build_step() {
-    local name=$1 start=$SECONDS TIMEFORMAT='%0R %1U %1S'
-    shift
+# usage: step NAME COMMAND...
+step() { grep -qxF -- "$1" <<<"$omitted_steps" || run_step "$keeps_going" "$@"; }
+
+# A step that runs if any later step does, because those must not use an outdated build.
+build_step() { grep -qxF -- "$1" <<<"$omitted_builds" || run_step false "$@"; }
+
+# usage: run_step CONTINUES_AFTER_FAILURE NAME COMMAND...
+run_step() {
+    local continues=$1 name=$2 start=$SECONDS TIMEFORMAT='%0R %1U %1S'
+    shift 2
     # Does not start another step after one has failed in the background.
-    [[ ! -e $step_logs/failed ]] || exit 1
+    [[ ! -e $step_logs/stopped ]] || exit 1
     echo "== $name: $*"
     if ! { time "$@" 2>&1 | tee -a "$step_logs/$name.step"; } 2>"$step_logs/$name.time"; then
         echo "$name" >>"$step_logs/failed"
-        exit 1
+        $continues || touch "$step_logs/stopped"
+        record_result "$name" failed
+        $continues || exit 1
+        echo "== $name: failed after $((SECONDS - start)) s"
+        return 0
     fi
+    record_result "$name" "$(result_of_success "$step_logs/$name.step")"
     NAME=$name awk '{ printf "%7d %9.0f  %s\n", $1, $2 + $3, ENVIRON["NAME"] }' "$step_logs/$name.time" \
         >>"$step_logs/seconds"
     echo "$name" >>"$step_logs/passed"
     echo "== $name: done in $((SECONDS - start)) s"
+}
+
+# usage: keep_results FILE
+# From here on, each step appends a line to FILE: the commit, the result and the step's name, separated by tabs.
+keep_results() {
+    results_file=$1
+    checked_commit=$(clean_commit)
+}
+
+# Prints the hash of HEAD, or "uncommitted" if the files differ from it. New files count only where builds read them.
+clean_commit() {
+    local changes
+    if changes=$(git --no-optional-locks status --porcelain --untracked-files=no 2>/dev/null &&
+        git ls-files --others --exclude-standard --exclude=__pycache__ Sources Tests Demos Scripts) &&
+        [[ -z $changes ]] && git rev-parse --quiet --verify HEAD; then
+        return
+    fi
+    echo uncommitted
+}
+
+# usage: result_of_success LOG
+result_of_success() {
+    if grep -q '^missing: ' "$1"; then
+        echo incomplete
+    elif grep -q '^skipped: ' "$1"; then
+        echo "passed with skips"
+    else
+        echo passed
+    fi
+}
+
+# usage: record_result NAME RESULT
+record_result() {
+    [[ -n $results_file ]] || return 0
+    local commit=$checked_commit
+    # A build may contain a change that is undone later, so no further result of this run counts.
+    [[ $(clean_commit) == "$commit" ]] || touch "$step_logs/changed"
+    [[ ! -e $step_logs/changed ]] || commit=uncommitted
+    printf '%s\t%s\t%s\n' "$commit" "$2" "$1" >>"$results_file"
+}
+
+# usage: results_at_head FILE FUNCTION
+# Prints the last result at HEAD, a tab and the name of each step.
+results_at_head() {
+    list_steps "$2" | FILE=$1 COMMIT=$(git rev-parse HEAD) awk -F '\t' '
+        BEGIN {
+            while ((getline <ENVIRON["FILE"]) > 0) {
+                if ($1 != ENVIRON["COMMIT"]) continue
+                results[$3] = $2 (($3 in failed) && $2 != "failed" ? ", failed before" : "")
+                if ($2 == "failed") failed[$3] = 1
+            }
+        }
+        { print ($0 in results ? results[$0] : "not run") "\t" $0 }'
+}
+
+# usage: pending_steps FILE FUNCTION
+pending_steps() { results_at_head "$@" | awk -F '\t' '$1 !~ /^passed/ { print $2 }'; }
+
+# usage: show_status FILE FUNCTION
+# Prints each step that has no plain pass at HEAD. Fails if one is pending.
+show_status() {
+    [[ $(clean_commit) != uncommitted ]] || echo "The files differ from HEAD. Runs count only after a commit."
+    results_at_head "$@" | COMMIT=$(git rev-parse --short HEAD) awk -F '\t' '
+        $1 != "passed" { print $1 ": " $2 }
+        $1 ~ /^passed/ { passed++ }
+        END {
+            printf "== %d of %d steps have passed at %s\n", passed, NR, ENVIRON["COMMIT"]
+            exit passed != NR
+        }'
 }
 
 # usage: in_background FUNCTION [ARGUMENT...]
@@ -153,7 +248,7 @@ sum_up() {
         sort -k 2 -n -r "$step_logs/seconds"
     fi
     skipped=$(reported 'skipped|missing')
-    if ! $are_steps_done || ((status != 0)); then
+    if ! $are_steps_done || ((status != 0)) || [[ -n $failed ]]; then
         echo "== failed after $SECONDS s${failed:+: $failed}${skipped:+. Skipped: $skipped}"
         exit $((status == 0 ? 1 : status))
     elif [[ -n ${CI:-} && -n $(reported missing) ]]; then
