@@ -145,7 +145,7 @@ private struct OpenedServer: Sendable {
 extension RaftStatus {
     /// A server with other data may run under a member's id, and must not answer the calls for that member.
     package func admitsActors(of peer: Handshake) -> Bool {
-        configuration.record(of: peer.node)?.incarnation ?? peer.incarnation == peer.incarnation
+        configuration.listing(of: peer.node).allows(peer.incarnation)
     }
 }
 

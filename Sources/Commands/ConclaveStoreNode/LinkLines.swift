@@ -56,7 +56,10 @@ struct LinkLines {
         switch refusal {
         case .wrongSecret, .secretMissing: "\(refusal) with --cluster-secret-file"
         case .incarnation:
-            "\(refusal). But if that server is healthy, this one has another cluster's data: move its directory away"
+            """
+            this id belonged to another data directory. If that server has lost its data, its log says what to do. If \
+            it is healthy, this one is behind and will catch up, or has another cluster's data
+            """
         case .encryptionMissing: "\(refusal) with --encryption"
         default: "\(refusal)"
         }

@@ -29,7 +29,9 @@ extension PlantedBug {
         case .countsOldAcknowledgements: faultInjection.changeMessage = Self.claimCurrentSession
         case .ignoresEarlierTerms: faultInjection.changeMessage = Self.ignoreEarlierTerms
         case .mixesClusters: faultInjection.omitsIdentity = true
-        case .admitsWipedServers: faultInjection.admitsWipedServers = true
+        case .admitsWipedServers:
+            faultInjection.admitsWipedServers = true
+            faultInjection.changeMessage = Self.ignoreDirectories
         case .appliesByChance: faultInjection.forgetsEffect = { id, place in id == NodeID(2) && place % 100 == 99 }
         case .believesInFewerVoters:
             faultInjection.firstConfiguration = { id, beginning in
@@ -115,6 +117,10 @@ extension PlantedBug {
         heard.term = core.term
         heard.kind = .appendAccepted(match: match, readRound: round, session: session)
         return heard
+    }
+
+    @Sendable private static func ignoreDirectories(_ message: RaftMessage, _ core: RaftCore) -> RaftMessage? {
+        RaftMessage(from: message.from, to: message.to, term: message.term, kind: message.kind)
     }
 
     @Sendable private static func ignoreEarlierTerms(_ message: RaftMessage, _ core: RaftCore) -> RaftMessage? {

@@ -26,7 +26,7 @@ extension RaftCore {
     }
 
     /// Whether a leader that is in contact has committed more than this server knows of.
-    var isBehindLeader: Bool {
+    package var isBehindLeader: Bool {
         guard let follower = state.follower, let leader = follower.leader else { return false }
         return follower.goal.latest > commitIndex && now - leader.heardAt < UInt64(timing.electionTicks.upperBound)
     }

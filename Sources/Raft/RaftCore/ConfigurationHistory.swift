@@ -1,6 +1,6 @@
 /// The configuration in force at the start of the log, followed by those in the log.
 ///
-/// The last one is in force (rule P3). A follower may have several that it does not know to be committed.
+/// The last one is in force (rule P3).
 package struct ConfigurationHistory: Sendable {
     private struct Record {
         let index: LogIndex
@@ -27,19 +27,13 @@ package struct ConfigurationHistory: Sendable {
         return record.configuration
     }
 
-    /// Whether `id` has a vote in the last configuration known to be committed, or in a later one.
-    func mayBeVoter(_ id: NodeID, committed: LogIndex) -> Bool {
-        for record in records.reversed() {
-            if record.configuration.isVoter(id) { return true }
-            if record.index <= committed { return false }
-        }
-        return false
-    }
+    func contains(where isWanted: (Configuration) -> Bool) -> Bool { records.contains { isWanted($0.configuration) } }
 
-    /// The last configuration known to be committed, and all later ones.
+    /// The last configuration known to be committed, and the next one if there is any.
+    ///
+    /// A restart resets the commit index. But each configuration proves that its predecessor is committed (rule P2).
     func sinceCommitted(_ committed: LogIndex) -> [Configuration] {
-        let first = records.lastIndex { $0.index <= committed } ?? 0
-        return records[first...].map(\.configuration)
+        records.suffix(currentIndex <= committed ? 1 : 2).map(\.configuration)
     }
 
     mutating func append(_ configuration: Configuration, at index: LogIndex) {

@@ -1,4 +1,4 @@
-/// A member's addresses and data directory. The core stores records in the configuration but does not use them.
+/// A member's addresses and data directory. The core does not use the addresses.
 package struct MemberRecord: Hashable, Sendable {
     package let id: NodeID
     /// `host:port` for the other servers. Empty if unknown. At most 255 bytes of UTF-8.

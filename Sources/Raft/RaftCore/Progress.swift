@@ -29,7 +29,16 @@ struct Progress: Sendable {
     /// session do not count (rule P12): the peer may have restarted and lost entries since (rule P34).
     var session: ReplicationSession
     /// Empty for a learner, and for a server that is being removed.
-    var votes: VotingHalves
+    private(set) var votes: VotingHalves
+    /// The data directory that messages go to. A server that is being removed keeps its listing.
+    private(set) var listing = Listing.unrecorded
+    /// The data directory that has answered, which all other fields describe. Nil until that is known.
+    private(set) var incarnation: UInt64?
+    private(set) var hasAccepted = false
+    /// The current round of catching up: what was committed when it began (dissertation §4.2.1).
+    private var round: (goal: LogIndex, beganAt: UInt64)
+    /// The peer has all entries that were committed at this tick.
+    private var caughtUpAsOf: UInt64?
     private(set) var state = State.probe
     /// The peer's durable log agrees with ours up to here. Decreases only if the peer may have lost entries (rule P34).
     private(set) var match = LogIndex.zero
@@ -59,7 +68,7 @@ struct Progress: Sendable {
     init(
         id: NodeID,
         session: ReplicationSession,
-        votes: VotingHalves,
+        votes: VotingHalves = [],
         next: LogIndex,
         heardAt: UInt64,
         limits: RaftLimits
@@ -67,6 +76,8 @@ struct Progress: Sendable {
         self.id = id
         self.session = session
         self.votes = votes
+        // A new leader's commit index may be too low.
+        round = (next - 1, heardAt)
         self.next = next
         self.heardAt = heardAt
         inflight = InflightWindow(messages: limits.inflightMessages, bytes: limits.inflightBytes)
@@ -110,6 +121,7 @@ struct Progress: Sendable {
 
     /// The logs agree up to `index`. Returns whether `match` grew. Late answers change nothing (rule P11).
     mutating func accepted(_ index: LogIndex) -> Bool {
+        hasAccepted = true
         let grew = index > match
         if grew {
             match = index
@@ -157,6 +169,7 @@ struct Progress: Sendable {
     /// earlier ones again: a disk that lost its last writes may hold older versions of them.
     mutating func lost(from index: LogIndex) {
         match = .zero
+        caughtUpAsOf = nil
         acknowledged = .zero
         acknowledgedTerm = .zero
         becomeProbe()
@@ -186,6 +199,32 @@ struct Progress: Sendable {
         probeSent = false
         inflight.removeAll()
     }
+}
+
+// MARK: - Membership
+
+extension Progress {
+    mutating func follow(_ configuration: Configuration) {
+        votes = VotingHalves(of: id, in: configuration)
+        guard configuration.members.contains(id) else { return }
+        listing = configuration.listing(of: id)
+        if let incarnation { answered(by: incarnation) }
+    }
+
+    /// The leader relies on a founder from its first answer on, also before the configuration records it (rule P28).
+    mutating func answered(by incarnation: UInt64) {
+        self.incarnation = incarnation
+        if listing == .founder { listing = .recorded(incarnation: incarnation) }
+    }
+
+    /// Begins the next round of catching up, if the peer has finished the last one.
+    mutating func advanceRound(committed: LogIndex, now: UInt64) {
+        guard match >= round.goal else { return }
+        caughtUpAsOf = round.beganAt
+        round = (committed, now)
+    }
+
+    func isCaughtUp(within ticks: UInt64, now: UInt64) -> Bool { caughtUpAsOf.map { now - $0 <= ticks } ?? false }
 }
 
 // MARK: - Snapshots

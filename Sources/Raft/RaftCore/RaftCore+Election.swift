@@ -86,7 +86,7 @@ extension RaftCore {
     /// logs too short to win that vote (dissertation §4.2.2).
     var mayCampaign: Bool {
         !awaitsFounding && !isQuarantined && !isDiskStalled && !configuration.voters.isEmpty
-            && configurations.mayBeVoter(id, committed: commitIndex)
+            && directory.isNamed(by: configuration.listing(of: id)) && openConfigurations.contains(where: hasVote)
     }
 
     /// Asks the voters whether they would elect this server. No term changes, so a working leader is safe (rule P16).

@@ -17,7 +17,10 @@
 
 extension RaftCore {
     /// Whether this server has neither entries nor a snapshot, and has not lost any (rule P34).
-    package var hasNoLog: Bool { lastIndex == .zero && !isQuarantined }
+    var hasNoLog: Bool { lastIndex == .zero && !isQuarantined }
+
+    /// Whether this server may tell other founders that its log is empty.
+    package var isEmptyFounder: Bool { hasNoLog && !directory.isJoiner }
 
     /// All founders have said that their logs are empty. This server may take part in elections.
     package mutating func foundersAgreed() { awaitsFounding = false }

@@ -21,16 +21,18 @@ extension RaftCore {
         guard configurations.currentIndex <= commitIndex, !configuration.isJoint else { throw .changeInProgress }
         let changed: Configuration
         do { changed = try configuration.changed(by: steps) } catch { throw .invalid(error) }
-        for case .promote(let id) in steps where !hasCaughtUp(id) { throw .notCaughtUp(id) }
+        for case .promote(let id) in steps { try checkPromotion(of: id) }
         return changed
     }
 
-    /// Whether the learner can be promoted without delaying commits.
-    private func hasCaughtUp(_ id: NodeID) -> Bool {
-        guard let place = place(of: id) else { return false }
-        // Not the last index: on a distant link, the entries in flight alone can exceed the limit.
-        let lag = commitIndex - min(leading.peers[place].match, commitIndex)
-        return leading.peers[place].isReplicating && isHeard(leading.peers[place]) && lag <= limits.promotionLagEntries
+    /// A learner can be promoted without delaying commits if it has all that was committed shortly before. Under load
+    /// it may never have the latest commit, so it may be behind by two of the longest round trips.
+    private func checkPromotion(of id: NodeID) throws(ChangeRefusal) {
+        guard let peer = peers.first(where: { $0.id == id }), peer.isReplicating, isHeard(peer),
+            peer.match >= commitIndex || peer.isCaughtUp(within: UInt64(timing.electionTicks.upperBound), now: now)
+        else { throw .notCaughtUp(id) }
+        // A stored vote is only an id. If one entry recorded and promoted, two directories could both win it.
+        guard peer.incarnation == nil || configuration.listing(of: id) != .unrecorded else { throw .notRecorded(id) }
     }
 
     private mutating func append(_ configuration: Configuration) -> LogIndex {
@@ -99,7 +101,7 @@ extension RaftCore {
             followConfiguration()
             leading.reads.leaseSince = nil
             finishRoundIfConfirmed()
-        case .follower: break
+        case .follower: checkWasAdded()
         case .candidate, .preCandidate: preconditionFailure("\(id) campaigns in \(term) and its log changes")
         }
     }
@@ -108,25 +110,22 @@ extension RaftCore {
     mutating func followConfiguration() {
         let configuration = configuration
         leading.electorate = Electorate(configuration, own: id)
-        for place in peers.indices {
-            leading.peers[place].votes = VotingHalves(of: leading.peers[place].id, in: configuration)
-        }
+        leading.peers.removeAll { !configuration.listing(of: $0.id).allows($0.incarnation) }
+        for place in peers.indices { leading.peers[place].follow(configuration) }
         for member in configuration.members where member != id && place(of: member) == nil {
-            let session = leading.lastSession.next
-            leading.lastSession = session
-            leading.peers.append(
-                Progress(
-                    id: member,
-                    session: session,
-                    votes: VotingHalves(of: member, in: configuration),
-                    next: log.lastIndex.next,
-                    heardAt: now,
-                    limits: limits
-                )
-            )
+            let progress = newProgress(of: member)
+            leading.peers.append(progress)
         }
         leading.peers.sort { $0.id < $1.id }
         if let transfer = leading.transfer, !configuration.isVoter(transfer.target) { abortTransfer() }
+    }
+
+    mutating func newProgress(of member: NodeID) -> Progress {
+        let session = leading.lastSession.next
+        leading.lastSession = session
+        var progress = Progress(id: member, session: session, next: log.lastIndex.next, heardAt: now, limits: limits)
+        progress.follow(configuration)
+        return progress
     }
 
     /// The recently active voter with the most complete log.

@@ -82,6 +82,15 @@ extension RaftCore {
     /// Records that a peer answered, and returns its place. Nil if the answer is from an earlier session (rule P12).
     mutating func hear(_ peer: NodeID, in session: ReplicationSession) -> Int? {
         guard role == .leader, let place = place(of: peer), leading.peers[place].session == session else { return nil }
+        if let sender = lastSender {
+            guard leading.peers[place].incarnation ?? sender == sender else {
+                // Another directory now runs at the address of an unrecorded learner.
+                let progress = newProgress(of: peer)
+                leading.peers[place] = progress
+                return nil
+            }
+            leading.peers[place].answered(by: sender)
+        }
         leading.peers[place].heardAt = now
         return place
     }
@@ -103,6 +112,7 @@ extension RaftCore {
             return
         }
         let grew = leading.peers[place].accepted(match)
+        leading.peers[place].advanceRound(committed: commitIndex, now: now)
         resendChunkIfOverdue(toPeerAt: place)
         if leading.peers[place].next <= log.lastIndex { replicationDue = true }
         confirm(round, byPeerAt: place)
@@ -195,6 +205,7 @@ extension RaftCore {
         // Entries after `proven` may be from another leader (rule P6).
         commitIndex = max(commitIndex, min(append.leaderCommit, proven))
         checkQuarantine()
+        checkWasAdded()
         accept(upTo: proven, append, from: sender)
     }
 

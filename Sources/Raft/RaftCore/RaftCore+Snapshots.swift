@@ -30,6 +30,7 @@ extension RaftCore {
                     term: term,
                     session: leading.peers[place].session,
                     to: leading.peers[place].id,
+                    receiver: leading.peers[place].listing,
                     snapshot: transfer.snapshot,
                     offset: offset,
                     sizeBytes: chunkBytes,

@@ -53,6 +53,18 @@ package struct RaftCore: Sendable {
     /// This server has no data and must not found a cluster by itself (rule P28).
     package internal(set) var awaitsFounding: Bool
 
+    // Data directories (rule P43).
+
+    /// If this is a joiner's, the caller must store that before the writes of any output.
+    package internal(set) var directory: DataDirectory
+    /// False while a joiner's log ends before the entry that has added it.
+    var wasAdded: Bool
+    var newerPeers = NewerPeers()
+    /// The `sender` of the message that `step` is handling.
+    var lastSender: UInt64?
+    /// The last term whose leader has taken this joiner for a founder.
+    var mistakenTerm = Term.zero
+
     // Role and elections.
 
     /// Only `enter` changes the role.
@@ -92,6 +104,7 @@ package struct RaftCore: Sendable {
     ///     late answers from before do not match new read requests.
     package init(
         id: NodeID,
+        directory: DataDirectory = DataDirectory(incarnation: 0, isJoiner: false),
         configuration: Configuration,
         timing: RaftTiming = RaftTiming(),
         limits: RaftLimits = RaftLimits(),
@@ -101,6 +114,8 @@ package struct RaftCore: Sendable {
     ) {
         do { try restored.check() } catch { preconditionFailure("\(id) cannot start: \(error)") }
         self.id = id
+        self.directory = directory
+        wasAdded = !directory.isJoiner
         self.timing = timing
         self.limits = limits
         random = SplitMix64(seed: seed)
@@ -126,6 +141,7 @@ package struct RaftCore: Sendable {
             let found = Quarantine(bound: end)
             quarantine = quarantine?.joined(with: found) ?? found
         }
+        checkWasAdded()
         // Campaign at once, because no other server could lead.
         if isOnlyVoter { timeoutAt = now }
         // This server may have granted a lease before the restart.
@@ -179,7 +195,8 @@ extension RaftCore {
 
     /// The sender need not be in this server's configuration, which may be outdated (dissertation §4.1).
     package mutating func step(_ message: RaftMessage) {
-        guard message.to == id, message.from != id else { return }
+        guard message.to == id, message.from != id, checkDirectories(of: message) else { return }
+        lastSender = message.sender
         if awaitsFounding, !endsWaitForFounding(message) { return }
         guard admit(message) else { return }
         let from = message.from
@@ -333,19 +350,19 @@ extension RaftCore {
 
     package var configurationIndex: LogIndex { configurations.currentIndex }
 
-    /// The last configuration known to be committed, and all later ones.
+    /// The last configuration known to be committed, and the next one if there is any.
     package var openConfigurations: [Configuration] { configurations.sinceCommitted(commitIndex) }
 
     /// Whether this server is known to have been removed from the cluster (rule P26).
     package var isRemoved: Bool {
         if knowsItWasRemoved { return true }
-        // A new server catches up through configurations from before it was added.
-        if isBehindLeader { return false }
-        return !configuration.voters.isEmpty && configurationIndex <= commitIndex
-            && !configuration.isVoter(id) && !configuration.learners.contains(id)
+        guard wasAdded, !isBehindLeader, !configuration.voters.isEmpty, configurationIndex <= commitIndex else {
+            return false
+        }
+        return !configuration.members.contains(id) || !configuration.listing(of: id).allows(directory.incarnation)
     }
 
-    var isOnlyVoter: Bool { openConfigurations.allSatisfy { $0.voters == [id] && !$0.isJoint } }
+    var isOnlyVoter: Bool { openConfigurations.allSatisfy { $0.voters == [id] && !$0.isJoint && isNamed(in: $0) } }
 
     /// Whether this server may have lost entries that it acknowledged (rule P34).
     package var isQuarantined: Bool { quarantine != nil }
@@ -399,12 +416,12 @@ extension RaftCore {
 extension RaftCore {
     /// Sends in parallel with disk writes.
     mutating func send(_ kind: RaftMessage.Kind, to peer: NodeID) {
-        output.messages.append(RaftMessage(from: id, to: peer, term: term, kind: kind))
+        output.messages.append(message(kind, to: peer))
     }
 
     /// Sends when everything decided so far is durable.
     mutating func sendAfterPersist(_ kind: RaftMessage.Kind, to peer: NodeID) {
-        output.messagesAfterPersist.append(RaftMessage(from: id, to: peer, term: term, kind: kind))
+        output.messagesAfterPersist.append(message(kind, to: peer))
     }
 
     mutating func broadcast(_ kind: RaftMessage.Kind, afterPersist: Bool) {

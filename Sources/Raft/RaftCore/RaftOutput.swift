@@ -142,6 +142,8 @@ package enum ChangeRefusal: Error, Hashable, Sendable {
     case transferring(to: NodeID)
     /// As a voter, the learner would delay commits until it has caught up.
     case notCaughtUp(NodeID)
+    /// The learner has caught up, but the configuration does not record its data directory yet (rule P43).
+    case notRecorded(NodeID)
     case invalid(ConfigurationError)
 }
 

@@ -66,8 +66,6 @@ package struct RaftLimits: Hashable, Sendable {
     package var uncommittedBytes: Int
     /// Bytes in one chunk of a snapshot.
     package var snapshotChunkBytes: Int
-    /// A learner that lacks more entries than this is not promoted.
-    package var promotionLagEntries: Int
     /// Memory for old entries that a peer needs after its snapshot: the lower bound plus the bytes of the snapshot that
     /// the peer has stored, up to the upper bound. If the peer falls further behind, it needs another snapshot.
     package var keptLogBytes: ClosedRange<Int>
@@ -93,7 +91,6 @@ package struct RaftLimits: Hashable, Sendable {
         pendingReads: Int = 65_536,
         uncommittedBytes: Int = 64 << 20,
         snapshotChunkBytes: Int = 256 << 10,
-        promotionLagEntries: Int = 1024,
         keptLogBytes: ClosedRange<Int> = (256 << 20)...(2 << 30)
     ) {
         self.entriesPerMessage = entriesPerMessage
@@ -106,12 +103,11 @@ package struct RaftLimits: Hashable, Sendable {
         self.pendingReads = pendingReads
         self.uncommittedBytes = uncommittedBytes
         self.snapshotChunkBytes = snapshotChunkBytes
-        self.promotionLagEntries = promotionLagEntries
         self.keptLogBytes = keptLogBytes
         let bounds = [
             entriesPerMessage, bytesPerMessage, inflightMessages, inflightBytes, committedPerOutput, unappliedEntries,
             unappliedBytes, pendingReads,
-            uncommittedBytes, snapshotChunkBytes, promotionLagEntries, keptLogBytes.lowerBound,
+            uncommittedBytes, snapshotChunkBytes, keptLogBytes.lowerBound,
         ]
         precondition(bounds.allSatisfy { $0 >= 1 }, "a bound below 1 would stop the server")
     }

@@ -53,6 +53,7 @@ package struct SnapshotChunkRequest: Hashable, Sendable {
     package let term: Term
     let session: ReplicationSession
     package let to: NodeID
+    let receiver: Listing
     /// Must stay readable while `RaftCore.snapshotsUnderWay` contains it, even if there are newer snapshots. Otherwise
     /// a transfer that takes longer than the next snapshot would never finish.
     package let snapshot: SnapshotMetadata
@@ -65,7 +66,9 @@ package struct SnapshotChunkRequest: Hashable, Sendable {
     package func message(bytes: [UInt8], isLast: Bool) -> RaftMessage? {
         if bytes.isEmpty, isAhead { return nil }
         let chunk = SnapshotChunk(snapshot: snapshot, offset: offset, bytes: bytes, isLast: isLast, session: session)
-        return RaftMessage(from: from, to: to, term: term, kind: .installSnapshot(chunk))
+        var message = RaftMessage(from: from, to: to, term: term, kind: .installSnapshot(chunk))
+        message.receiver = receiver
+        return message
     }
 }
 

@@ -8,10 +8,13 @@ extension WriteAheadLog {
 
     /// Whether a file with this name is part of a server's data. The lock is not.
     package static func isDataFile(_ name: String) -> Bool {
-        SpareSegments.isSpare(name) || SnapshotFormat.parse(name) != nil || isEndMark(name)
-            || ClusterMark(name: name) != nil
+        SpareSegments.isSpare(name) || SnapshotFormat.parse(name) != nil || isEndMark(name) || isMembershipMark(name)
             || SegmentHeader.id(fromFileName: name.hasSuffix(".tmp") ? String(name.dropLast(4)) : name) != nil
             || [IdentityFile.name, LossFile.name].contains { name == $0 || name == $0 + ".tmp" }
+    }
+
+    private static func isMembershipMark(_ name: String) -> Bool {
+        ClusterMark(name: name) != nil || JoinerMark.isMark(name)
     }
 
     package static func isEndMark(_ name: String) -> Bool { EndMark(name: name) != nil }
@@ -29,7 +32,7 @@ extension WriteAheadLog {
     /// Whether a directory with these names once had a log, and has none now.
     package static func hasLostItsLog(_ names: [String]) -> Bool {
         !names.contains { SegmentHeader.id(fromFileName: $0) != nil }
-            && names.contains { isDataFile($0) && ClusterMark(name: $0) == nil && $0 != SegmentHeader.temporaryName(1) }
+            && names.contains { isDataFile($0) && !isMembershipMark($0) && $0 != SegmentHeader.temporaryName(1) }
     }
 
     /// Says what a restart would not find. Nil if all files that the log needs are in place. Changes nothing.

@@ -1,3 +1,4 @@
+import ConclaveNet
 import ConclaveTestSupport
 import RaftCore
 import Testing
@@ -31,8 +32,9 @@ struct ClusterIdentityTests {
                 hardState: RaftHardState(term: Term(1)),
                 entries: voters.isEmpty ? [] : [entry]
             )
-            let core = RaftCore(id: id, configuration: .unknown, restored: restored, seed: 1)
-            state = ClusterIdentity(stored: identity, incarnation: base + number, core)
+            let directory = DataDirectory(incarnation: base + number, isJoiner: false)
+            let core = RaftCore(id: id, directory: directory, configuration: .unknown, restored: restored, seed: 1)
+            state = ClusterIdentity(stored: identity, core)
         }
 
         mutating func hear(_ other: Server, leading term: UInt64? = nil) -> ClusterIdentity.Verdict {
@@ -50,7 +52,6 @@ struct ClusterIdentityTests {
             #expect(stranger.hear(leader, leading: 2) == .reportForeignLeader)
             #expect(stranger.hear(leader, leading: 2) == .drop)
             #expect(leader.hear(stranger) == .drop)
-            #expect(!leader.state.mayRecord(stranger.id, incarnation: 204))
         }
     }
 
@@ -60,12 +61,9 @@ struct ClusterIdentityTests {
         var second = Server(2, identity: 8, learners: [4], base: 200)
         var joining = Server(4, voters: [])
         #expect(second.hear(joining) == .accept)
-        #expect(!second.state.mayRecord(joining.id, incarnation: 104))
         #expect(joining.hear(first, leading: 2) == .accept)
         #expect(joining.hear(second, leading: 3) == .reportForeignLeader)
         #expect(first.hear(joining) == .accept)
-        #expect(first.state.mayRecord(joining.id, incarnation: 104))
-        #expect(!first.state.mayRecord(joining.id, incarnation: 105))
     }
 
     @Test("a member that has missed the identity takes it from a leader it never met")
@@ -121,14 +119,28 @@ struct ClusterIdentityTests {
         #expect(verdicts == [false, true])
     }
 
+    @Test("P43: any directory may connect to a follower, which dials only the named one")
+    func handshakes() {
+        let follower = Server(3, identity: 7).state
+        #expect(!follower.refuses(NodeID(2), incarnation: 202, isInbound: true))
+        #expect(follower.refuses(NodeID(2), incarnation: 202, isInbound: false))
+        #expect(!follower.refuses(NodeID(2), incarnation: 102, isInbound: false))
+        #expect(!Server(4, identity: 7).state.refuses(NodeID(2), incarnation: 202, isInbound: false))
+    }
+
+    @Test("P43: a recorded server is told to leave only by a leader")
+    func outdated() {
+        var recorded = Server(2, identity: 7).state
+        #expect(recorded.interpretRefusal(by: NodeID(3), incarnation: 103, isInbound: true) == .outdated)
+        #expect(recorded.interpretRefusal(by: NodeID(3), incarnation: 103, isInbound: false) == .incarnation)
+    }
+
     @Test("an added server of an older release counts only if its log shares no entry")
     func olderRelease() {
         var leader = Server(1, identity: 7, learners: [4]).state
         #expect(leader.receive(nil, from: NodeID(4), .mayShareEntries) == .drop)
-        #expect(!leader.mayRecord(NodeID(4), incarnation: 204))
         #expect(leader.receive(nil, from: NodeID(4), .sharesNoEntry) == .accept)
         #expect(leader.receive(nil, from: NodeID(4), .mayShareEntries) == .accept)
-        #expect(leader.mayRecord(NodeID(4), incarnation: 304))
     }
 
     @Test("a founder that was tried alone is told once that the others wait for it")
@@ -157,5 +169,11 @@ struct ClusterIdentityTests {
                 }
             }
         }
+    }
+}
+
+extension ClusterIdentity {
+    fileprivate mutating func isAtFault(refusedBy peer: NodeID, incarnation: UInt64) -> Bool {
+        interpretRefusal(by: peer, incarnation: incarnation, isInbound: true) == .incarnation
     }
 }

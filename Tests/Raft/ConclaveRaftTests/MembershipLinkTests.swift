@@ -32,23 +32,26 @@ struct MembershipLinkTests {
 
     /// The membership of server 1, which tries an address for 10 ticks.
     private func membership(at port: UInt16, operatorRecords: [MemberRecord] = []) -> Membership {
-        var state = ClusterIdentity(stored: nil, incarnation: 1, leader())
-        _ = state.receive(nil, from: n2, .sharesNoEntry)
-        let identity = SharedIdentity(state)
+        let identity = SharedIdentity(ClusterIdentity(stored: nil, leader()))
         return Membership(
             own: record(n1, port, incarnation: 1),
             operatorRecords: operatorRecords,
             process: 1,
             timeout: 10,
-            outbox: Outbox(transport: links, identity: identity),
-            incarnations: KnownIncarnations(.unknown)
+            outbox: Outbox(transport: links, identity: identity)
         )
     }
 
     /// Server 1, the leader of its own cluster, with server 2 as a learner.
-    private func leader() -> RaftCore {
-        let members = Configuration(voters: [n1], learners: [n2], records: [record(n1, 8001), record(n2, 8002)])
-        var core = RaftCore(id: n1, configuration: members, seed: 1)
+    private func leader(recording incarnation: UInt64? = nil) -> RaftCore {
+        let records = [record(n1, 8001), record(n2, 8002, incarnation: incarnation)]
+        let members = Configuration(voters: [n1], learners: [n2], records: records)
+        var core = RaftCore(
+            id: n1,
+            directory: DataDirectory(incarnation: 1, isJoiner: false),
+            configuration: members,
+            seed: 1
+        )
         core.checkTimeouts()
         perform(&core)
         return core
@@ -58,9 +61,18 @@ struct MembershipLinkTests {
         while core.hasOutput { if let ticket = core.takeOutput().ticket { core.persisted(ticket) } }
     }
 
+    /// A directory with the id 2 acknowledges the leader's log.
+    private func accept(by incarnation: UInt64, _ core: inout RaftCore) {
+        let session = core.peerStatus[0].session
+        let kind = RaftMessage.Kind.appendAccepted(match: core.lastIndex, readRound: .zero, session: session)
+        var message = RaftMessage(from: n2, to: n1, term: core.term, kind: kind)
+        message.sender = incarnation
+        core.step(message)
+    }
+
     @Test("a member that has moved is recorded at its new address, despite its old link")
     func moved() {
-        var core = leader()
+        var core = leader(recording: 7)
         var membership = membership(at: 8001)
         membership.follow(core)
         membership.receive(.linkUp(n2, incarnation: 7), &core, deadline: 0)
@@ -80,6 +92,7 @@ struct MembershipLinkTests {
             membership.follow(core)
             membership.receive(.linkUp(n2, incarnation: 7), &core, deadline: 0)
             membership.receive(.introduced(record(n2, 8002, incarnation: 7)), &core, deadline: 0)
+            accept(by: 7, &core)
             membership.linkDown(n2, hasMoved: false, core)
             if comesBack { membership.receive(.linkUp(n2, incarnation: 8), &core, deadline: 0) }
             membership.timePassed(&core, now: 1)
@@ -88,28 +101,41 @@ struct MembershipLinkTests {
         }
     }
 
-    @Test("P28: a member that was met is refused with another data directory")
-    func metBefore() {
-        let two = NodeID(2)
-        let members = [n1, n2, n3]
-        let known = KnownIncarnations(Configuration(voters: members))
-        #expect(known.admit(two, 7) && !known.admit(two, 8) && known.admit(two, 7))
-        // The incarnation in the log takes precedence, as on all servers.
-        known.follow(Configuration(voters: members, records: [record(n2, 8002, incarnation: 8)]))
-        #expect(!known.admit(two, 7) && known.admit(two, 8))
-        // A server that is added again is a new member. Before that it is a non-member, which may have any incarnation.
-        known.follow(Configuration(voters: [n1, n3]))
-        #expect(known.admit(two, 9) && known.admit(two, 10))
-        known.follow(Configuration(voters: members))
-        #expect(known.admit(two, 11) && !known.admit(two, 12))
+    @Test("P43: a removed server that still runs does not take the place of its successor")
+    func addedElsewhere() {
+        var core = leader(recording: 7)
+        var membership = membership(at: 8001)
+        membership.receive(.linkUp(n2, incarnation: 7), &core, deadline: 0)
+        membership.receive(.introduced(record(n2, 8002, incarnation: 7)), &core, deadline: 0)
+        for step in [ConfigurationStep.remove(n2), .add(record(n2, 9002))] {
+            _ = core.change([step])
+            perform(&core)
+            membership.follow(core)
+        }
+        // The old link carries a last message.
+        accept(by: 7, &core)
+        membership.timePassed(&core, now: 1)
+        perform(&core)
+        #expect(links[n2] == 9002 && core.configuration.record(of: n2) == record(n2, 9002))
+
+        membership.linkDown(n2, hasMoved: true, core)
+        membership.receive(.linkUp(n2, incarnation: 8), &core, deadline: 0)
+        membership.receive(.introduced(record(n2, 9002, incarnation: 8)), &core, deadline: 0)
+        for _ in 0..<2 { accept(by: 8, &core) }
+        membership.timePassed(&core, now: 2)
+        membership.receive(.introduced(record(n2, 8002, incarnation: 7)), &core, deadline: 0)
+        #expect(links[n2] == 9002 && core.configuration.record(of: n2) == record(n2, 9002, incarnation: 8))
     }
 
-    @Test("P28: a founder may restart with an empty directory before the founding")
-    func metBeforeFounding() {
-        let two = NodeID(2)
-        let known = KnownIncarnations(Configuration(voters: [n1, n2, n3]))
-        #expect(known.admit(two, 7, isBound: false) && known.admit(two, 8, isBound: false))
-        #expect(!known.admit(two, 7) && known.admit(two, 8))
+    @Test("a server that was removed while it was down is no longer dialled")
+    func removedWhileDown() {
+        var core = leader(recording: 7)
+        var membership = membership(at: 8001)
+        membership.receive(.introduced(record(n2, 8002, incarnation: 7)), &core, deadline: 0)
+        _ = core.change([.remove(n2)])
+        perform(&core)
+        membership.follow(core)
+        #expect(links[n2] == nil)
     }
 
     @Test("a non-member that has moved stays linked, one with a broken link is removed")

@@ -16,7 +16,7 @@ struct NetworkRefusalTests {
         func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID) {}
         func linkUp(_ peer: NodeID, incarnation: UInt64) {}
         func linkDown(_ peer: NodeID, _ reason: LinkFailure) {}
-        func refusal(of handshake: Handshake) -> Handshake.Refusal? { isShut ? .incarnation : nil }
+        func refusal(of handshake: Handshake, isInbound: Bool) -> Handshake.Refusal? { isShut ? .incarnation : nil }
     }
 
     private struct Presence: Behavior {

@@ -78,10 +78,14 @@ extension TestCluster<CountingMachine> {
     }
 
     /// The number of commands that a server would have after a power failure. It may have applied more.
-    func durableCommands(of id: NodeID) throws -> Int {
+    func durableCommands(of id: NodeID) throws -> Int { try durableLog(of: id).entries.count { $0.kind == .command } }
+
+    func storedTerm(of id: NodeID) throws -> Term { try durableLog(of: id).hardState.term }
+
+    private func durableLog(of id: NodeID) throws -> Recovered {
         guard let disk = disks[id]?.copy() else { preconditionFailure("no server \(id)") }
         disk.crash { _ in false }
-        return try openLog(of: id, on: disk).recovered.entries.count { $0.kind == .command }
+        return try openLog(of: id, on: disk).recovered
     }
 
     /// Stores a term on the disk of a stopped server.

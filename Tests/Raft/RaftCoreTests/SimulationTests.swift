@@ -50,8 +50,22 @@ import Testing
         print("\(servers) servers, \(histories) histories: \(met)")
     }
 
-    private static func live(seed: UInt64, servers: Int) -> Checker {
-        var simulation = Simulation(seed: seed, servers: servers)
+    @Test("P43: a cluster that reuses ids stays safe while old disks get all messages", arguments: [2, 3])
+    func survivesFaultsWithReusedIDs(servers: Int) {
+        var replacements = 0
+        for seed in Self.seeds {
+            let committed = Self.live(seed: seed, servers: servers, reusesIDs: true).committed
+            let configurations = committed.filter { $0.kind == .configuration }.map(\.payload)
+                .compactMap(Configuration.init(decoding:))
+            replacements += configurations.count { configuration in
+                configuration.records.contains { configuration.isVoter($0.id) && $0.incarnation != $0.id.rawValue }
+            }
+        }
+        #expect(replacements >= Self.seeds.count / 2)
+    }
+
+    private static func live(seed: UInt64, servers: Int, reusesIDs: Bool = false) -> Checker {
+        var simulation = Simulation(seed: seed, servers: servers, reusesIDs: reusesIDs)
         do {
             try simulation.runFaults(steps: steps)
             if try simulation.runPeace() == nil {

@@ -65,7 +65,7 @@ package struct Checker: Sendable {
 
     mutating func started(_ server: Server) {
         guard let core = server.core else { return }
-        seen[core.id] = Seen(
+        seen[server.id] = Seen(
             hardState: core.hardState,
             commit: core.commitIndex,
             snapshot: core.snapshot?.last.index ?? .zero
@@ -82,7 +82,7 @@ package struct Checker: Sendable {
     /// Called after each input. Indexes never decrease, and log start ≤ snapshot ≤ applied ≤ committed ≤ last.
     mutating func check(_ server: Server, among servers: [Server]) throws(Violation) {
         guard let core = server.core else { return }
-        let before = seen[core.id] ?? Seen()
+        let before = seen[server.id] ?? Seen()
         if core.term < before.hardState.term { throw Violation("\(core.id): term went back to \(core.term)") }
         if core.term == before.hardState.term, let vote = before.hardState.vote, core.hardState.vote != vote {
             throw Violation("\(core.id): changed its vote for \(vote) in \(core.term)")
@@ -105,16 +105,20 @@ package struct Checker: Sendable {
         }
         highestCommit = max(highestCommit, core.commitIndex)
         if core.role == .leader && core.commitIndex > before.commit { try checkDurable(core, among: servers) }
-        seen[core.id]?.hardState = core.hardState
-        seen[core.id]?.commit = core.commitIndex
-        seen[core.id]?.snapshot = snapshot
+        seen[server.id]?.hardState = core.hardState
+        seen[server.id]?.commit = core.commitIndex
+        seen[server.id]?.snapshot = snapshot
     }
 
     /// A leader commits only what a quorum of its configuration has on disk.
     private func checkDurable(_ core: RaftCore, among servers: [Server]) throws(Violation) {
         guard let term = core.term(at: core.commitIndex) else { return }
         let position = LogPosition(index: core.commitIndex, term: term)
-        let holders = servers.filter { $0.holds(position) }.map(\.id)
+        // An unrecorded id belongs to the first server that has it.
+        let named = servers.filter {
+            core.configuration.record(of: $0.member)?.incarnation ?? $0.member.rawValue == $0.id.rawValue
+        }
+        let holders = named.filter { $0.holds(position) }.map(\.member)
         if !core.configuration.isQuorum(Set(holders)) {
             throw Violation(
                 "\(core.id) committed \(position.index), durable on \(holders), no quorum of \(core.configuration)"
@@ -131,7 +135,7 @@ package struct Checker: Sendable {
         }
         highestCommit = max(highestCommit, core.commitIndex)
         try checkLogMatching(output.entriesToAppend, core)
-        try checkChanges(output.entriesToAppend, core)
+        try checkChanges(output.entriesToAppend, server)
         chunksAhead += output.chunksToSend.count(where: \.isAhead)
         var applied = server.machine
         if let snapshot = output.snapshotToInstall {
@@ -181,16 +185,16 @@ package struct Checker: Sendable {
     }
 
     /// One change of membership at a time, and none before a commit in the leader's term (rule P2).
-    private mutating func checkChanges(_ entries: [LogEntry], _ core: RaftCore) throws(Violation) {
-        guard core.role == .leader else { return }
+    private mutating func checkChanges(_ entries: [LogEntry], _ server: Server) throws(Violation) {
+        guard let core = server.core, core.role == .leader else { return }
         for entry in entries where entry.kind == .configuration && entry.term == core.term {
             if core.term(at: core.commitIndex) != core.term {
                 throw Violation("\(core.id) changed the membership before it committed in \(core.term)")
             }
-            if let last = seen[core.id]?.change, last.term == core.term, last.index > core.commitIndex {
+            if let last = seen[server.id]?.change, last.term == core.term, last.index > core.commitIndex {
                 throw Violation("two changes in flight: \(core.id) appended \(entry.index) after \(last.index)")
             }
-            seen[core.id]?.change = LogPosition(index: entry.index, term: entry.term)
+            seen[server.id]?.change = LogPosition(index: entry.index, term: entry.term)
         }
     }
 

@@ -49,7 +49,7 @@ enum ScenarioPrinter {
     /// A server's line in the output of `status`.
     static func status(_ server: Server) -> String {
         guard let core = server.core else { return "\(server.id) down" }
-        var line = "\(core.id) \(core.role.traceText) \(core.term) commit \(core.commitIndex) last \(core.lastIndex)"
+        var line = "\(server.id) \(core.role.traceText) \(core.term) commit \(core.commitIndex) last \(core.lastIndex)"
         if core.logStart.index > .zero { line += " log behind \(text(core.logStart))" }
         if core.isQuarantined { line += " quarantined" }
         return line + " \(core.configuration)"

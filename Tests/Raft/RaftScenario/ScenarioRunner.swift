@@ -36,19 +36,19 @@ struct ScenarioRunner {
         return output
     }
 
-    /// `cluster 3 [voters 1 2] [learners 3] [seed=7 entries=1 …]`.
+    /// `cluster 3 [voters 1 2] [learners 3] [ids 1 2 1] [seed=7 entries=1 …]`.
     private mutating func start(_ words: inout ScenarioWords) throws(ScenarioError) {
         let count = try words.takeNumber()
         let all = (1...max(count, 1)).map { NodeID(UInt64($0)) }
         let voters = words.take("voters") ? words.takeIDs() : all
         let learners = words.take("learners") ? words.takeIDs() : []
+        let members = words.take("ids") ? words.takeIDs() : nil
         var options = try words.takeOptions()
         var limits = RaftLimits()
         limits.entriesPerMessage = options.removeValue(forKey: "entries") ?? limits.entriesPerMessage
         limits.inflightMessages = options.removeValue(forKey: "inflight") ?? limits.inflightMessages
         limits.snapshotChunkBytes = options.removeValue(forKey: "chunk") ?? limits.snapshotChunkBytes
         limits.uncommittedBytes = options.removeValue(forKey: "uncommitted") ?? limits.uncommittedBytes
-        limits.promotionLagEntries = options.removeValue(forKey: "lag") ?? limits.promotionLagEntries
         var timing = RaftTiming()
         timing.leaseDriftPercent = options.removeValue(forKey: "lease")
         let seed = options.removeValue(forKey: "seed") ?? 1
@@ -56,6 +56,7 @@ struct ScenarioRunner {
         world = World(
             servers: count,
             configuration: Configuration(voters: voters, learners: learners),
+            members: members,
             seed: UInt64(seed),
             timing: timing,
             limits: limits,
@@ -85,6 +86,9 @@ struct ScenarioRunner {
         case "heal":
             world.healNetwork()
             losses = []
+        case "address":
+            let server = try words.takeID()
+            world.addresses[world[server].member] = server
         case "close": try close(&words, &world)
         case "sync": try world.sync(words.takeID(), outputs: words.takeNumberIfAny() ?? .max)
         case "stall", "unstall": world[try words.takeID()].isDiskStalled = verb == "stall"
@@ -171,9 +175,13 @@ struct ScenarioRunner {
         var steps: [ConfigurationStep] = []
         while !words.isEmpty {
             let verb = try words.take()
-            let member = try words.takeID()
+            let server = try words.takeID()
+            let member = world[server].member
             switch verb {
-            case "add": steps.append(.addLearner(member))
+            case "add":
+                world.addresses[member] = server
+                steps.append(.addLearner(member))
+            case "record": steps.append(world.recording(of: server))
             case "promote": steps.append(.promote(member))
             case "demote": steps.append(.demote(member))
             case "remove": steps.append(.remove(member))
@@ -245,11 +253,13 @@ struct ScenarioRunner {
         try world.crash(id, noticed: words.take("noticed"))
     }
 
-    /// `restart 3`, or `restart 3 empty` for a new server with an empty disk.
+    /// `restart 3`, `restart 3 empty` for a new server with an empty disk, or `restart 3 founding` with the options of
+    /// the founders.
     private func restart(_ words: inout ScenarioWords, _ world: inout World) throws {
         let id = try words.takeID()
         if world[id].core != nil { try world.crash(id) }
         if words.take("empty") { world.wipe(id) }
+        if words.take("founding") { world[id].beginning = world.servers[0].beginning }
         world.start(id)
     }
 

@@ -36,7 +36,12 @@ package struct HashMachine: Hashable, Sendable {
 
 /// A server and its disk. A crash loses everything that was not synced.
 package struct Server: Sendable {
+    /// The number of the server in its world, which is also the incarnation of its disk.
     package let id: NodeID
+    /// The id that its core has. Several servers may have the same one.
+    package let member: NodeID
+    /// Whether the disk has the mark of a joiner.
+    package var isJoiner = false
     /// The configuration that the server starts with if its disk has none.
     package var beginning: Configuration
     /// Nil while the server is stopped.
@@ -69,6 +74,7 @@ package struct Server: Sendable {
 
     /// Makes the writes of an output durable.
     mutating func write(_ output: RaftOutput, installing machine: HashMachine?) {
+        if core?.directory.isJoiner == true { isJoiner = true }
         if let hardState = output.hardState { disk.hardState = hardState }
         if let snapshot = output.snapshotToInstall, let machine {
             disk.snapshot = snapshot

@@ -6,7 +6,7 @@ package import RaftCore
 /// Servers 1 to n, the network between them, and the checker.
 package struct World: Sendable {
     package private(set) var servers: [Server]
-    /// Messages that were sent and not yet delivered, in the order sent.
+    /// Messages that were sent and not yet delivered, in the order sent. They have the servers' numbers.
     package var network: [RaftMessage] = []
     /// Events of the servers, in order. The reader empties it.
     package var announcements: [(id: NodeID, event: RaftEvent)] = []
@@ -18,6 +18,10 @@ package struct World: Sendable {
     package let faultInjection: FaultInjection
     /// While true, outputs stay in the cores, so that one output covers several inputs.
     package var holdsOutput = false
+    /// Without this, messages name no data directories, and each server's id is its number.
+    package let hasDirectories: Bool
+    /// For each id, the server at the address with which it was added.
+    package var addresses: [NodeID: NodeID] = [:]
     private let seed: UInt64
     private let timing: RaftTiming
     private let limits: RaftLimits
@@ -26,10 +30,12 @@ package struct World: Sendable {
     /// - Parameters:
     ///   - servers: the number of servers.
     ///   - configuration: the first configuration; by default all servers vote. Servers outside it start without one.
+    ///   - members: the id of each server, if ids are reused. A message then reaches all servers with its id.
     ///   - disks: each server's disk at its first start.
     package init(
         servers count: Int,
         configuration: Configuration? = nil,
+        members: [NodeID]? = nil,
         seed: UInt64 = 1,
         timing: RaftTiming = RaftTiming(),
         limits: RaftLimits = RaftLimits(),
@@ -38,9 +44,10 @@ package struct World: Sendable {
     ) {
         let all = (1...count).map { NodeID(UInt64($0)) }
         let configuration = configuration ?? Configuration(voters: all)
-        servers = all.map {
-            Server(id: $0, beginning: configuration.members.contains($0) ? configuration : .unknown)
+        servers = zip(all, members ?? all).map {
+            Server(id: $0, member: $1, beginning: configuration.members.contains($0) ? configuration : .unknown)
         }
+        hasDirectories = members != nil
         cut = Array(repeating: false, count: (count + 1) * (count + 1))
         checker = Checker()
         self.seed = seed
@@ -72,7 +79,7 @@ package struct World: Sendable {
 
     /// The leader of the highest term among the running servers.
     package var leader: NodeID? {
-        servers.compactMap(\.core).filter { $0.role == .leader }.max { $0.term < $1.term }?.id
+        ids.filter { self[$0].core?.role == .leader }.max { core($0).term < core($1).term }
     }
 }
 
@@ -120,6 +127,7 @@ extension World {
     @discardableResult
     package mutating func transfer(_ id: NodeID, to target: NodeID) throws(Violation) -> TransferOutcome {
         var outcome = TransferOutcome.notLeader(leader: nil)
+        let target = self[target].member
         try act(id) { outcome = $0.transferLeadership(to: target) }
         return outcome
     }
@@ -153,8 +161,30 @@ extension World {
     /// Delivers one message, unless the link is cut or the receiver is stopped.
     package mutating func deliver(_ message: RaftMessage) throws(Violation) {
         guard !isCut(message.from, message.to), self[message.to].core != nil else { return }
-        guard let heard = faultInjection.changeMessage(message, core(message.to)) else { return }
-        try act(heard.to, as: .message(heard)) { $0.step(heard) }
+        var received = message
+        received.from = self[message.from].member
+        received.to = self[message.to].member
+        if hasDirectories { received.sender = message.from.rawValue } else { received.receiver = nil }
+        guard let heard = faultInjection.changeMessage(received, core(message.to)) else { return }
+        try act(message.to, as: .message(heard)) { $0.step(heard) }
+    }
+
+    private mutating func post(_ messages: [RaftMessage], from id: NodeID) {
+        guard hasDirectories else { return network += messages }
+        for message in messages {
+            let address = message.receiver == .unrecorded ? addresses[message.to] : nil
+            for receiver in ids where self[receiver].member == message.to && address ?? receiver == receiver {
+                var copy = message
+                copy.from = id
+                copy.to = receiver
+                network.append(copy)
+            }
+        }
+    }
+
+    /// The step that records the disk of a server.
+    package func recording(of id: NodeID) -> ConfigurationStep {
+        .describe(MemberRecord(self[id].member, incarnation: id.rawValue))
     }
 
     /// Makes the writes of the oldest `count` outputs durable, and sends the messages that waited for them.
@@ -164,7 +194,7 @@ extension World {
         for output in self[id].unsynced.prefix(count) {
             let installed = output.snapshotToInstall.flatMap { checker.state(at: $0.last.index) }
             self[id].write(output, installing: installed)
-            network += output.messagesAfterPersist
+            post(output.messagesAfterPersist, from: id)
             ticket = output.ticket ?? ticket
         }
         self[id].unsynced.removeFirst(min(count, self[id].unsynced.count))
@@ -175,14 +205,14 @@ extension World {
         while self[id].core!.hasOutput {
             var output = self[id].core!.takeOutput()
             try checker.check(output, of: self[id])
-            network += output.messages
+            post(output.messages, from: id)
             for event in output.events { announcements.append((id, event)) }
             for read in output.readsReady { readOutcomes.append((id, read.id, read.index)) }
             for read in output.readsFailed { readOutcomes.append((id, read, nil)) }
             try apply(output, on: id)
-            for request in output.chunksToSend { send(request) }
+            for request in output.chunksToSend { send(request, from: id) }
             for received in output.chunksToStore { store(received, on: id) }
-            network += output.messagesAfterPersist.filter(faultInjection.sendsBeforePersist)
+            post(output.messagesAfterPersist.filter(faultInjection.sendsBeforePersist), from: id)
             if faultInjection.reportsWritesEarly, let ticket = output.ticket { self[id].core!.persisted(ticket) }
             if output.ticket != nil || !output.messagesAfterPersist.isEmpty {
                 output.committed = []
@@ -206,15 +236,15 @@ extension World {
     }
 
     /// Sends a chunk of the snapshot on disk.
-    private mutating func send(_ request: SnapshotChunkRequest) {
-        guard self[request.from].disk.snapshot == request.snapshot else {
-            self[request.from].core!.snapshotUnreadable(request)
+    private mutating func send(_ request: SnapshotChunkRequest, from id: NodeID) {
+        guard self[id].disk.snapshot == request.snapshot else {
+            self[id].core!.snapshotUnreadable(request)
             return
         }
-        let bytes = self[request.from].diskMachine.encoded
+        let bytes = self[id].diskMachine.encoded
         let end = min(bytes.count, Int(request.offset) + request.sizeBytes)
         let part = Array(bytes[..<end].dropFirst(Int(request.offset)))
-        if let message = request.message(bytes: part, isLast: end == bytes.count) { network.append(message) }
+        if let message = request.message(bytes: part, isLast: end == bytes.count) { post([message], from: id) }
     }
 
     private mutating func store(_ received: ReceivedChunk, on id: NodeID) {
@@ -254,7 +284,8 @@ extension World {
         self[id].snapshotBytes = []
         checker.crashed(id)
         if noticed {
-            for other in ids where other != id { try act(other) { $0.peerDisconnected(id) } }
+            let member = self[id].member
+            for other in ids where other != id { try act(other) { $0.peerDisconnected(member) } }
         }
     }
 
@@ -263,8 +294,10 @@ extension World {
         self[id].disk = faultInjection.restored(self[id].disk)
         self[id].starts += 1
         self[id].machine = self[id].disk.snapshot == nil ? HashMachine() : self[id].diskMachine
+        let isJoiner = self[id].isJoiner || hasDirectories && self[id].beginning == .unknown
         self[id].core = RaftCore(
-            id: id,
+            id: self[id].member,
+            directory: DataDirectory(incarnation: id.rawValue, isJoiner: isJoiner),
             configuration: faultInjection.firstConfiguration(id, self[id].beginning),
             timing: timing,
             limits: limits,

@@ -85,7 +85,7 @@ struct BoardObserver: NodeObserver {
     }
 
     func record(_ event: NetworkEvent) {
-        if case .linkFailed(_, .refusedByPeer(.incarnation), _) = event { board.change { _ = $0.refused.insert(id) } }
+        if event.refusedForIncarnation != nil { board.change { _ = $0.refused.insert(id) } }
     }
 
     func record(_ standing: MemberStanding) { board.change { $0.standings[id] = standing } }

@@ -75,7 +75,7 @@ package final class TestCluster<Machine: StateMachine>: Sendable {
         self.clocks = clocks
         self.program = program
         self.configure = configure
-        for number in 1...(started ?? count) { try start(NodeID(UInt64(number))) }
+        for place in 0..<(started ?? count) { try start(NodeID(UInt64(place + 1))) }
     }
 
     // MARK: Starting and stopping
@@ -155,6 +155,12 @@ package final class TestCluster<Machine: StateMachine>: Sendable {
 
     /// The address for clients.
     package func clientAddress(_ id: NodeID) -> String { "\(ports(of: id).clients.address)" }
+
+    /// Gives a stopped server other ports.
+    package func move(_ id: NodeID) throws {
+        let ports = Ports(peers: try RaftPort(), clients: try RaftPort())
+        portTable.withLock { $0[id] = ports }
+    }
 
     private func ports(of id: NodeID) -> Ports {
         portTable.withLock { table in

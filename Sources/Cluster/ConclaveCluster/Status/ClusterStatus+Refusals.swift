@@ -64,6 +64,7 @@ extension ClusterStatus.Refusal {
     private static let reasons: [(LinkRefusal, Reason)] = [
         (.wrongSecret, .secret), (.secretMissing, .secret), (.encryptionMissing, .encryption),
         (.wrongCluster, .otherCluster), (.wrongRecipient, .otherServer), (.wrongNode, .otherServer),
-        (.version, .version), (.incarnation, .storage), (.byStranger, .storage), (.badMagic, .otherProgram),
+        (.version, .version), (.incarnation, .storage), (.byStranger, .storage), (.outdated, .storage),
+        (.badMagic, .otherProgram),
     ]
 }

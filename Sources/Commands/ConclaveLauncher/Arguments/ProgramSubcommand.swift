@@ -161,7 +161,7 @@ package enum ProgramSubcommand: String, CaseIterable {
     ]
 
     private static let nodeOptions = [
-        OptionSpec(name: "--id", placeholder: "N", help: "this server's id; never reuse it for another server"),
+        OptionSpec(name: "--id", placeholder: "N", help: "this server's id; reuse it only after 'conclave remove'"),
         OptionSpec(
             name: "--peers",
             placeholder: "LIST",

@@ -11,8 +11,8 @@ struct ActorLinks: TransportSink {
     let status: StatusCache
     let bug = FrameBug()
 
-    func refusal(of handshake: Handshake) -> Handshake.Refusal? {
-        status.current.admitsActors(of: handshake) ? sink.refusal(of: handshake) : .incarnation
+    func refusal(of handshake: Handshake, isInbound: Bool) -> Handshake.Refusal? {
+        status.current.admitsActors(of: handshake) ? sink.refusal(of: handshake, isInbound: isInbound) : .incarnation
     }
 
     func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID) throws {

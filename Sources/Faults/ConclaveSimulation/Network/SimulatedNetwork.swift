@@ -386,8 +386,8 @@ package final class SimulatedNetwork: Sendable {
         case .number(let number): return number
         case .nothing: return nil
         case .ends(let sender, let receiver):
-            guard receiver.sink?.refusal(of: sender.handshake) == nil,
-                sender.sink?.refusal(of: receiver.handshake) == nil
+            guard receiver.sink?.refusal(of: sender.handshake, isInbound: true) == nil,
+                sender.sink?.refusal(of: receiver.handshake, isInbound: false) == nil
             else {
                 state.withLock { $0.refusalCount += 1 }
                 return nil

@@ -389,14 +389,14 @@ final class WatchedTransport: Transport {
     }
 }
 
-/// Records whose messages a server accepts.
+/// Records whose votes and acknowledgements reach a server.
 private struct WatchedSink: TransportSink {
     let id: NodeID
     let sink: any TransportSink
     let watch: RaftWatch
 
-    func refusal(of handshake: Handshake) -> Handshake.Refusal? {
-        watch.faultInjection.admitsWipedServers ? nil : sink.refusal(of: handshake)
+    func refusal(of handshake: Handshake, isInbound: Bool) -> Handshake.Refusal? {
+        watch.faultInjection.admitsWipedServers ? nil : sink.refusal(of: handshake, isInbound: isInbound)
     }
 
     func linkUp(_ peer: NodeID, incarnation: UInt64) { sink.linkUp(peer, incarnation: incarnation) }
@@ -406,7 +406,7 @@ private struct WatchedSink: TransportSink {
 
     func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID) throws {
         guard watch.lets(peer, talkTo: id) else { return }
-        watch.heard(peer, by: id)
+        if WireCodec.isPromise(frame) { watch.heard(peer, by: id) }
         try sink.received(frame, from: peer)
     }
 }

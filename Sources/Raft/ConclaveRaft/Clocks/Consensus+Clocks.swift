@@ -72,8 +72,8 @@ extension Consensus {
     private mutating func changeClocks(_ change: (inout ClockComparison) -> Void) {
         guard var changed = clocks else { return }
         change(&changed.comparison)
-        // A server that waits to be added knows no voters, and is not a majority by itself.
-        let isCompared = changed.comparison.hasMajority && !core.configuration.voters.isEmpty
+        // A server that waits to be added knows no current voters, and is not a majority by itself.
+        let isCompared = changed.comparison.hasMajority && core.standing != .waiting
         // A server is not a majority by itself either while it has not followed the voters yet.
         if isCompared, !changed.comparison.peers.isEmpty || core.configuration.voters == [core.id] {
             changed.comparison.recordAgreement(own: changed.clock.timeOfDay() - changed.clock.monotonic())

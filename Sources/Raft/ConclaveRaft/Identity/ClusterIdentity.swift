@@ -1,4 +1,5 @@
 import Conclave
+import ConclaveNet
 import RaftCore
 
 /// Keeps the logs of different clusters apart, which could otherwise match by index and term (rule P28).
@@ -36,7 +37,8 @@ struct ClusterIdentity: Sendable {
     private static let strangerLimit = 16
 
     private let id: NodeID
-    private let incarnation: UInt64
+    private var directory: DataDirectory
+    private var incarnation: UInt64 { directory.incarnation }
     /// Nil until this server leads, or hears from a leader that has an identity.
     private(set) var identity: UInt64?
     /// A leader of an earlier term may be deposed, and must not change `identity`.
@@ -45,8 +47,9 @@ struct ClusterIdentity: Sendable {
     private var hasLog = false
     private var isFounded = false
     private var isLeading = false
-    /// The stamp of each member's last frame; nil if that came from an older release.
-    private var lastStamps: [NodeID: IdentityStamp?] = [:]
+    private var hasLeader = false
+    private var isCatchingUp = false
+    private var peerIncarnations: [NodeID: UInt64] = [:]
     /// A release up to 0.6.0 sends no stamps. These members have shown that they have no entries of another cluster.
     private var cleared: Set<NodeID> = []
     /// The data directories of the members that were removed last.
@@ -55,12 +58,13 @@ struct ClusterIdentity: Sendable {
     /// The servers outside this cluster that refuse this server's data directory.
     private var refusing: Set<NodeID> = []
 
-    init(stored: UInt64?, incarnation: UInt64, _ core: RaftCore) {
+    init(stored: UInt64?, _ core: RaftCore) {
         id = core.id
-        self.incarnation = incarnation
+        directory = core.directory
         if core.term > .zero { identity = stored }
         // A sole voter is about to lead, and must not take another leader's identity first.
-        if core.configuration.voters == [id], !core.awaitsFounding { identity = identity ?? incarnation }
+        let isSoleVoter = core.configuration.voters == [id] && core.isNamed(in: core.configuration)
+        if isSoleVoter, !core.awaitsFounding { identity = identity ?? incarnation }
         follow(core)
     }
 
@@ -71,13 +75,16 @@ struct ClusterIdentity: Sendable {
             formerIncarnations = (formerIncarnations + removed.compactMap(\.incarnation)).suffix(Self.strangerLimit)
             configuration = core.configuration
             cleared.formIntersection(configuration.members)
-            lastStamps = lastStamps.filter { isMember($0.key) }
             reported = []
             refusing = []
         }
         isFounded = configuration.voters == [id] || configuration.records.contains { $0.incarnation != nil }
         hasLog = core.lastIndex > .zero
         term = max(term, core.term)
+        directory = core.directory
+        peerIncarnations = core.peerIncarnations
+        hasLeader = core.leader != nil
+        isCatchingUp = core.isBehindLeader || !core.isNamed(in: configuration)
         isLeading = core.role == .leader
         if isLeading { identity = identity ?? incarnation }
     }
@@ -87,49 +94,58 @@ struct ClusterIdentity: Sendable {
         return IdentityStamp(stage: stage, identity: identity, incarnation: incarnation, receiver: listing(of: peer))
     }
 
-    /// - Parameter other: nil if the peer runs a release up to 0.6.0.
-    mutating func receive(_ other: IdentityStamp?, from peer: NodeID, _ evidence: Evidence) -> Verdict {
+    /// - Parameters:
+    ///   - other: nil if the peer runs a release up to 0.6.0.
+    ///   - sender: the peer's incarnation, if it is known.
+    mutating func receive(
+        _ other: IdentityStamp?,
+        from peer: NodeID,
+        sender: UInt64? = nil,
+        _ evidence: Evidence
+    ) -> Verdict {
         let leaderTerm: Term? = if case .leads(let term) = evidence { term } else { nil }
-        if isMember(peer) { lastStamps.updateValue(other, forKey: peer) }
         if let other, !accepts(other, from: peer) { return reject(peer, isLeader: leaderTerm != nil) }
-        if other == nil, needsClearance(peer) {
+        if other == nil, needsClearance(peer), sender.map(formerIncarnations.contains) != true {
             if evidence == .sharesNoEntry { cleared.insert(peer) }
             if evidence == .mayShareEntries { return reject(peer, isLeader: false) }
         }
         if evidence == .awaitsFounders, configuration.members == [id] { return once(.reportWaitingFounder, for: peer) }
         refusing.remove(peer)
-        if let leaderTerm, leaderTerm >= term {
+        if let leaderTerm, leaderTerm >= term, directory.isNamed(by: other?.receiver ?? .unrecorded) {
             term = leaderTerm
             identity = other?.identity ?? identity
         }
         return .accept
     }
 
-    /// Whether a leader may write the data directory of this member into the configuration.
-    func mayRecord(_ member: NodeID, incarnation: UInt64) -> Bool {
-        if listing(of: member) == .recorded(incarnation: incarnation) { return true }
-        if formerIncarnations.contains(incarnation) { return true }
-        guard let last = lastStamps[member] else { return false }
-        return last.map { $0.identity == identity && $0.incarnation == incarnation } ?? !needsClearance(member)
+    /// Whether the core takes the id for this directory. See `RaftCore.listing(of:)`.
+    func expects(_ peer: NodeID, incarnation other: UInt64) -> Bool { peerIncarnations[peer] ?? other == other }
+
+    /// Whether to refuse a connection, which tells the operators of both servers about a wrong directory.
+    ///
+    /// A server that connects to this one may be a leader that this server's log does not name yet. So only a leader
+    /// refuses it (rule P43). A server that is catching up refuses none.
+    func refuses(_ peer: NodeID, incarnation other: UInt64, isInbound: Bool) -> Bool {
+        !expects(peer, incarnation: other) && (isInbound ? isLeading : !isCatchingUp)
     }
 
-    /// Whether this member may have voted or acknowledged entries here. If not, it may return with an empty directory.
-    func mayHaveTakenPart(_ member: NodeID) -> Bool {
-        guard let last = lastStamps[member] else { return configuration.isVoter(member) }
-        return last.map { accepts($0, from: member) } ?? !needsClearance(member)
-    }
-
-    /// A peer knows this server's id with another data directory. Returns whether this server is the one to replace.
+    /// A peer knows this server's id with another data directory. Returns `incarnation` only if this server is the one
+    /// to replace.
     ///
     /// Servers of two clusters refuse each other. The side with fewer servers is then the stranger.
-    mutating func isAtFault(refusedBy peer: NodeID, incarnation other: UInt64) -> Bool {
-        guard listing(of: id) == .recorded(incarnation: incarnation),
-            listing(of: peer) != .recorded(incarnation: other)
-        else { return true }
+    mutating func interpretRefusal(by peer: NodeID, incarnation other: UInt64, isInbound: Bool) -> LinkRefusal {
+        let isRecorded = listing(of: id) == .recorded(incarnation: incarnation)
+        let isKnown = listing(of: peer) == .recorded(incarnation: other) || formerIncarnations.contains(other)
+        guard isRecorded, !isKnown else {
+            let wasAdmitted = isRecorded || directory.isJoiner && identity != nil
+            // Only a leader refuses a connection that this server has made.
+            return wasAdmitted && (isInbound || hasLeader) ? .outdated : .incarnation
+        }
+        if directory.isJoiner, hasLeader { return .byStranger }
         // This server may have lost its data, and founded a second cluster.
-        if configuration.voters == [id], !isMember(peer) { return true }
+        if configuration.voters == [id], !isMember(peer) { return .incarnation }
         if refusing.count < Self.strangerLimit { refusing.insert(peer) }
-        return refusing.count > configuration.voters.count { !refusing.contains($0) }
+        return refusing.count > configuration.voters.count { !refusing.contains($0) } ? .incarnation : .byStranger
     }
 
     private func accepts(_ other: IdentityStamp, from peer: NodeID) -> Bool {
@@ -149,19 +165,14 @@ struct ClusterIdentity: Sendable {
     }
 
     private func needsClearance(_ peer: NodeID) -> Bool {
-        configuration.learners.contains(peer) && listing(of: peer) == .none && !cleared.contains(peer)
+        configuration.learners.contains(peer) && listing(of: peer) == .unrecorded && !cleared.contains(peer)
     }
 
     private func isMember(_ peer: NodeID) -> Bool {
         configuration.isVoter(peer) || configuration.learners.contains(peer)
     }
 
-    private func listing(of server: NodeID) -> IdentityStamp.Listing {
-        if let incarnation = configuration.record(of: server)?.incarnation {
-            return .recorded(incarnation: incarnation)
-        }
-        return configuration.isVoter(server) ? .founder : .none
-    }
+    private func listing(of server: NodeID) -> Listing { configuration.listing(of: server) }
 }
 
 /// The `ClusterIdentity` of a server. Consensus, the log writer and the connections share it.

@@ -1,3 +1,5 @@
+import RaftCore
+
 /// What each frame says about the log of its sender. See `ClusterIdentity`.
 struct IdentityStamp: Hashable, Sendable {
     /// The raw value is the byte on the wire.
@@ -9,29 +11,24 @@ struct IdentityStamp: Hashable, Sendable {
         case founded
     }
 
-    /// What one server's configuration says about another server.
-    enum Listing: Hashable, Sendable {
-        case none
-        /// A voter whose data directory is not recorded. A server that is added begins as a learner.
-        case founder
-        case recorded(incarnation: UInt64)
-
-        /// Whether this proves that a server belongs to the cluster.
-        func vouches(for stamp: IdentityStamp) -> Bool {
-            switch self {
-            case .none: false
-            case .founder: stamp.stage == .founding
-            case .recorded(let incarnation): incarnation == stamp.incarnation
-            }
-        }
-    }
-
     static let sizeBytes = 27
 
     var stage: Stage
     var identity: UInt64?
     var incarnation: UInt64
+    /// See `RaftMessage.receiver`. In other frames, what the sender's configuration says about the receiver.
     var receiver: Listing
+}
+
+extension Listing {
+    /// Whether this proves that a server belongs to the cluster.
+    func vouches(for stamp: IdentityStamp) -> Bool {
+        switch self {
+        case .unrecorded: false
+        case .founder: stamp.stage == .founding
+        case .recorded(let incarnation): incarnation == stamp.incarnation
+        }
+    }
 }
 
 extension WireWriter {
@@ -43,7 +40,7 @@ extension WireWriter {
         put(stamp.incarnation)
         let (kind, value): (UInt8, UInt64) =
             switch stamp.receiver {
-            case .none: (0, 0)
+            case .unrecorded: (0, 0)
             case .founder: (1, 0)
             case .recorded(let incarnation): (2, incarnation)
             }
@@ -60,9 +57,9 @@ extension WireReader {
         let incarnation: UInt64 = try take()
         let kind: UInt8 = try take()
         let value: UInt64 = try take()
-        let receiver: IdentityStamp.Listing =
+        let receiver: Listing =
             switch kind {
-            case 0: .none
+            case 0: .unrecorded
             case 1: .founder
             case 2: .recorded(incarnation: value)
             default: throw .badStamp

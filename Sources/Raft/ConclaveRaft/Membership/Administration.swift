@@ -159,7 +159,7 @@ struct Administration<Client> {
             )
             return .begun
         case .notLeader: preconditionFailure("a leader does not lead")
-        case .refused(.termNotCommitted): return .waits
+        case .refused(.termNotCommitted), .refused(.notRecorded): return .waits
         case .refused(.changeInProgress) where core.configurationIndex <= ownChange: return .waits
         case .refused(.changeInProgress): return .refused(.changeInProgress)
         case .refused(.transferring): return .refused(.transferring)
@@ -282,7 +282,7 @@ struct Administration<Client> {
     /// Proposes the records that connected members reported (`known`). If the log already has them, promotes a
     /// caught-up learner that has `isToBePromoted` set.
     mutating func proposeOwnChange(_ known: [NodeID: MemberRecord], _ core: inout RaftCore) {
-        guard core.role == .leader, waiting.isEmpty else { return }
+        guard core.role == .leader else { return }
         let configuration = core.configuration
         var steps: [ConfigurationStep] = []
         for id in configuration.members {
@@ -290,13 +290,18 @@ struct Administration<Client> {
             let written = configuration.record(of: id)
             // Rule P28: an incarnation in the log is never replaced.
             if let incarnation = written?.incarnation, incarnation != said.incarnation { continue }
+            // Operators' requests go first, but a promotion among them may wait for this record.
+            guard waiting.isEmpty || configuration.listing(of: id) == .unrecorded else { continue }
             var record = said
             record.isToBePromoted = written?.isToBePromoted ?? false && !configuration.isVoter(id)
             if record != written { steps.append(.describe(record)) }
         }
-        if steps.isEmpty {
-            steps = configuration.learners.filter { configuration.record(of: $0)?.isToBePromoted == true }.prefix(1)
-                .map { .promote($0) }
+        if steps.isEmpty, waiting.isEmpty {
+            let ready = configuration.learners.first {
+                configuration.record(of: $0)?.isToBePromoted == true
+                    && (try? core.checkedConfiguration(after: [.promote($0)])) != nil
+            }
+            if let ready { steps = [.promote(ready)] }
         }
         guard !steps.isEmpty, case .appended(let index, _) = core.change(steps) else { return }
         ownChange = index

@@ -35,44 +35,30 @@ extension RaftCore {
     var standing: MemberStanding {
         if isRemoved { return .removed }
         // Until a removal is committed, the previous standing applies.
-        for configuration in openConfigurations.reversed() {
-            if configuration.isVoter(id) { return .voter }
-            if configuration.learners.contains(id) { return .learner }
-        }
-        return .waiting
+        guard let configuration = openConfigurations.last(where: isNamed) else { return .waiting }
+        return configuration.isVoter(id) ? .voter : .learner
     }
 }
 
-/// Follows the configuration: connects to its members, and refuses servers with another data directory.
+/// Follows the configuration: connects to its members, records them, and passes on operators' requests.
 struct Membership {
-    /// Maximum records kept for connected non-members. Beyond this, the lowest id is evicted.
-    private static let strangerBound = 16
-
     /// This server's record, or nil to skip introductions. Has no address if the transport routes by id.
     private let own: MemberRecord?
-    /// The addresses that the operator gave at startup. They may be newer than those in the log (if the whole cluster
-    /// has moved) or older (if single members have).
-    private let operatorRecords: [MemberRecord]
-    /// The addresses in the log at startup. Nil until the first link update.
-    private var addressesAtStart: [NodeID: String]?
-    /// Members that this server contacts at the operator's address instead of the log's.
-    private var atOperatorAddress: Set<NodeID> = []
+    private var addressBook: AddressBook
     /// Ticks to spend on one address of an unreachable member before switching to its other address.
     private let timeout: UInt64
     /// When to try the other addresses, in ticks.
     private var nextSwitchAt: UInt64
     private let outbox: Outbox
-    private let incarnations: KnownIncarnations
     private var administration: Administration<AdminCompletion>
-    private var introduced: [NodeID: MemberRecord] = [:]
-    /// The incarnations of connected servers. A server may return with another data directory, and its old record must
-    /// then not be written to the log (rule P28).
-    private var incarnationsUp: [NodeID: UInt64] = [:]
+    /// The addresses that the transport has.
     private var linked: [NodeID: HostAddress]?
+    /// The tick at which a link was given another address, until the transport reports that link again.
+    private var movedAt: [NodeID: UInt64] = [:]
     /// Connected servers that reported an empty log.
     private var emptyPeers: Set<NodeID> = []
-    /// The configurations that the links were last updated for. Nil after a server has sent a new record.
-    private var followed: [Configuration]?
+    /// What the links were last updated for. Nil after a change of the address book.
+    private var followed: (configurations: [Configuration], incarnations: [NodeID: UInt64])?
 
     /// `timeout` is in ticks. For `process`, see `Administration`.
     init(
@@ -81,16 +67,14 @@ struct Membership {
         process: UInt64,
         timeout: UInt64,
         outbox: Outbox,
-        incarnations: KnownIncarnations,
         memberLimit: Int = .max
     ) {
         administration = Administration(process: process, memberLimit: memberLimit)
         self.own = own
-        self.operatorRecords = operatorRecords
+        addressBook = AddressBook(own: own, operatorRecords: operatorRecords)
         self.timeout = timeout
         nextSwitchAt = timeout
         self.outbox = outbox
-        self.incarnations = incarnations
     }
 
     var isIdle: Bool { administration.isIdle }
@@ -100,19 +84,23 @@ struct Membership {
     mutating func receive(_ message: consuming MembershipMessage, _ core: inout RaftCore, deadline: UInt64) {
         switch consume message {
         case .linkUp(let peer, let incarnation):
-            incarnationsUp[peer] = incarnation
+            addressBook.linkUp(peer, incarnation: incarnation)
+            movedAt[peer] = nil
             core.peerConnected()
             if let own { outbox.send(.introduction(introduction(own, for: peer)), to: peer) }
             // A joining server knows no voters. A founder would take its question for a confirmation.
             if core.awaitsFounding, core.configuration.voters.contains(peer) {
                 outbox.send(.hasNoLog(isQuestion: true), to: peer)
             }
-        case .introduced(let record): introduce(record, core)
+        case .introduced(let record):
+            addressBook.add(introduction: record, core)
+            followed = nil
+            follow(core)
         case .saidEmpty(let peer, let isQuestion):
             // Only founders exchange these confirmations. A joining server also has an empty log, and may reuse the id
             // of a replaced founder.
             guard core.configuration.voters.contains(peer) else { return }
-            if isQuestion, core.hasNoLog { outbox.send(.hasNoLog(isQuestion: false), to: peer) }
+            if isQuestion, core.isEmptyFounder { outbox.send(.hasNoLog(isQuestion: false), to: peer) }
             emptyPeers.insert(peer)
             if core.awaitsFounding, unconfirmedFounders(core).isEmpty { core.foundersAgreed() }
         case .reportedRemoved(let index, let peer):
@@ -153,37 +141,27 @@ struct Membership {
         core.configuration.voters.filter { $0 != core.id && !emptyPeers.contains($0) }
     }
 
-    private mutating func introduce(_ record: MemberRecord, _ core: RaftCore) {
-        introduced[record.id] = record
+    mutating func linkDown(_ peer: NodeID, hasMoved: Bool, _ core: RaftCore) {
+        perform(administration.linkDown(peer))
+        emptyPeers.remove(peer)
+        addressBook.linkDown(peer, hasMoved: hasMoved, core)
         followed = nil
-        let members = Set(core.openConfigurations.flatMap(\.members))
-        let strangers = introduced.keys.filter { !members.contains($0) && $0 != record.id }.sorted()
-        if strangers.count >= Self.strangerBound { introduced[strangers[0]] = nil }
         follow(core)
     }
 
-    /// Handles a lost link. Removes a non-member's record, unless the peer only moved to another address.
-    mutating func linkDown(_ peer: NodeID, hasMoved: Bool, _ core: RaftCore) {
-        perform(administration.linkDown(peer))
-        incarnationsUp[peer] = nil
-        emptyPeers.remove(peer)
-        guard !hasMoved, introduced[peer] != nil,
-            !core.openConfigurations.contains(where: { $0.members.contains(peer) })
-        else {
-            return
+    /// The core has handled a peer's message. The answer to a candidate may need a link to another directory.
+    mutating func handled(_ message: RaftMessage, _ core: RaftCore) {
+        switch message.kind {
+        case .preVoteRequest, .voteRequest:
+            follow(core)
+            answerStranger(message, core)
+        default: break
         }
-        introduced[peer] = nil
-        followed = nil
-        follow(core)
     }
 
     /// Answers a non-member's vote request with a removal notice (rule P26). The sender may have been offline when it
     /// was removed.
-    func answerStranger(_ message: RaftMessage, _ core: RaftCore) {
-        switch message.kind {
-        case .preVoteRequest, .voteRequest: break
-        default: return
-        }
+    private func answerStranger(_ message: RaftMessage, _ core: RaftCore) {
         let configuration = core.configuration
         guard core.configurationIndex <= core.commitIndex, !configuration.voters.isEmpty,
             !configuration.isVoter(message.from), !configuration.learners.contains(message.from)
@@ -212,40 +190,37 @@ struct Membership {
         if core.awaitsFounding {
             for founder in unconfirmedFounders(core) { outbox.send(.hasNoLog(isQuestion: true), to: founder) }
         }
-        if let own, introduced[own.id] != own {
-            introduced[own.id] = own
-            followed = nil
-        }
-        if core.role == .leader { administration.proposeOwnChange(introduced.filter { mayRecord($0.value) }, &core) }
+        if core.role == .leader { administration.proposeOwnChange(recordsToWrite(core), &core) }
         if now >= nextSwitchAt {
             nextSwitchAt = now + timeout
-            switchAddresses()
+            if addressBook.switchAddresses(core) { followed = nil }
             repeatIntroduction(core)
             askAboutRemoval(core)
         }
         follow(core)
     }
 
-    /// Whether the record is from this server, or from a connected one that has this cluster's data.
-    private func mayRecord(_ record: MemberRecord) -> Bool {
-        if record.id == own?.id { return true }
-        guard let incarnation = incarnationsUp[record.id], incarnation == record.incarnation else { return false }
-        return outbox.identity.state.withLock { $0.mayRecord(record.id, incarnation: incarnation) }
-    }
-
-    /// A transport may lose the introduction and keep its link. Only that message brings the client address to the log.
-    private func repeatIntroduction(_ core: RaftCore) {
-        guard let own, let leader = core.leader, leader != own.id,
-            core.configuration.record(of: own.id)?.clientAddress ?? "" != own.clientAddress
-        else { return }
-        outbox.send(.introduction(introduction(own, for: leader)), to: leader)
-    }
-
-    private mutating func switchAddresses() {
-        for record in operatorRecords where incarnationsUp[record.id] == nil && introduced[record.id] == nil {
-            if atOperatorAddress.remove(record.id) == nil { atOperatorAddress.insert(record.id) }
-            followed = nil
+    /// The records of this leader, and of the members that it has reached at their addresses.
+    private func recordsToWrite(_ core: RaftCore) -> [NodeID: MemberRecord] {
+        var records: [NodeID: MemberRecord] = [:]
+        records[core.id] = own
+        for record in addressBook.linkedRecords {
+            // The link may still lead to the old address. With a route, it stays as it is, and is not reported again.
+            if let since = movedAt[record.id], core.now < since + timeout { continue }
+            guard let incarnation = record.incarnation, core.mayRecord(record.id, incarnation: incarnation) else {
+                continue
+            }
+            records[record.id] = record
         }
+        return records
+    }
+
+    /// A transport may lose the introduction and keep its link. Only that message brings the record to the log.
+    private func repeatIntroduction(_ core: RaftCore) {
+        guard let own, let leader = core.leader, leader != own.id else { return }
+        let written = core.configuration.record(of: own.id)
+        guard written?.incarnation != own.incarnation || written?.clientAddress != own.clientAddress else { return }
+        outbox.send(.introduction(introduction(own, for: leader)), to: leader)
     }
 
     mutating func leaderChanged(to leader: NodeID) { perform(administration.leaderChanged(to: leader)) }
@@ -268,41 +243,19 @@ struct Membership {
 
     // MARK: Following the configuration
 
-    /// Updates links and known incarnations. Servers that are being removed stay connected until that is committed.
+    /// Updates the links, and the `ClusterIdentity` by which connections are checked.
     mutating func follow(_ core: RaftCore) {
-        let configurations = core.openConfigurations
-        guard configurations != followed else { return }
-        followed = configurations
-        var peers: [NodeID: HostAddress] = [:]
-        for configuration in configurations {
-            for record in configuration.records { link(record, &peers) }
-        }
-        let addresses = Dictionary(
-            configurations.flatMap(\.records).map { ($0.id, $0.peerAddress) },
-            uniquingKeysWith: { $1 }
-        )
-        let atStart = addressesAtStart ?? addresses
-        if addressesAtStart == nil, let own, own.peerAddress != atStart[own.id] {
-            // This server has moved, so the others have probably moved too.
-            atOperatorAddress = Set(operatorRecords.map(\.id))
-        }
-        addressesAtStart = atStart
-        for record in operatorRecords where atOperatorAddress.contains(record.id) {
-            // An address that changed in the log since the start is newer than the operator's.
-            if let address = addresses[record.id], address == atStart[record.id] { link(record, &peers) }
-        }
-        // A server's own record is at least as new as the log.
-        for record in introduced.values.sorted(by: { $0.id < $1.id }) { link(record, &peers) }
-        peers[core.id] = nil
-        incarnations.follow(core.configuration)
+        outbox.identity.state.withLock { $0.follow(core) }
         // Without addresses, the transport finds servers by id.
-        guard let own, !own.peerAddress.isEmpty, peers != linked else { return }
+        guard let own, !own.peerAddress.isEmpty else { return }
+        let current = (core.openConfigurations, core.peerIncarnations)
+        if let followed, followed == current { return }
+        followed = current
+        let peers = addressBook.addresses(core)
+        guard peers != linked else { return }
+        movedAt = movedAt.filter { peers[$0.key] != nil }
+        for (peer, address) in peers where linked?[peer] ?? address != address { movedAt[peer] = core.now }
         linked = peers
         outbox.transport.setPeers(peers)
-    }
-
-    private func link(_ record: MemberRecord, _ peers: inout [NodeID: HostAddress]) {
-        guard let address = try? HostAddress(record.peerAddress) else { return }
-        peers[record.id] = address
     }
 }

@@ -117,21 +117,20 @@ public final class RaftNetwork: Sendable {
         }
     }
 
-    private func refused(_ link: Link, _ station: Station, by other: Station, _ refusal: LinkRefusal) {
-        guard station.sink.interpret(refusal, by: other.handshake) != .byStranger else { return }
-        if state.withLock({ $0.refused.insert(link).inserted }) { station.onRefusal(link.to) }
+    /// Returns whether `station` refuses `other`, and reports that to `other`.
+    private func refuses(_ station: Station, _ other: Station, isInbound: Bool) -> Bool {
+        guard let refusal = station.sink.refusal(of: other.handshake, isInbound: isInbound) else { return false }
+        guard other.sink.interpret(refusal, by: station.handshake, isInbound: !isInbound) == refusal else {
+            return true
+        }
+        let link = Link(from: other.handshake.node, to: station.handshake.node)
+        if state.withLock({ $0.refused.insert(link).inserted }) { other.onRefusal(link.to) }
+        return true
     }
 
     /// Connects a link for its first frame. Returns false if one of the two nodes refuses the other.
     private func connect(_ link: Link, _ sender: Station, _ receiver: Station) -> Bool {
-        if let refusal = receiver.sink.refusal(of: sender.handshake) {
-            refused(link, sender, by: receiver, refusal)
-            return false
-        }
-        if let refusal = sender.sink.refusal(of: receiver.handshake) {
-            refused(Link(from: link.to, to: link.from), receiver, by: sender, refusal)
-            return false
-        }
+        if refuses(receiver, sender, isInbound: true) || refuses(sender, receiver, isInbound: false) { return false }
         if state.withLock({ $0.up.insert(link).inserted }) {
             sender.sink.linkUp(receiver.handshake.node, incarnation: receiver.handshake.incarnation)
         }

@@ -39,6 +39,17 @@ extension Recovered {
         return min(last.next, end)...end
     }
 
+    /// Whether a damaged log belongs to its cluster's only voter. The core has only the entries before the damage, but
+    /// a later entry or a vote can show that the cluster has grown.
+    func showsNoVoter(but core: RaftCore) -> Bool {
+        let readable = entries.last { $0.kind == .configuration && !$0.payload.isEmpty }
+        let newest = readable.flatMap { Configuration(decoding: $0.payload) } ?? core.configuration
+        let isAlone = [core.configuration, newest].allSatisfy {
+            Set($0.voters + $0.outgoing) == [core.id] && core.isNamed(in: $0)
+        }
+        return isAlone && hardState.vote ?? core.id == core.id
+    }
+
     /// Problems that were found in the log, for operators, one per element.
     package var notes: [String] {
         (tornTail.map { ["\($0)"] } ?? []) + corruptions.map { "\($0)" }

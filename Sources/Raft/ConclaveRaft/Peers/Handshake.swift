@@ -81,6 +81,11 @@ extension LinkRefusal {
         8,
         "the two servers have data of different clusters. A server can only join with an empty data directory"
     )
+    /// Never sent. It replaces `incarnation` if the server that refuses may have missed a replacement.
+    package static let outdated = LinkRefusal(
+        9,
+        "the two servers know different data directories under this id, until the one that is behind has caught up"
+    )
 
     package static let ofServers: [LinkRefusal] = [.wrongCluster, .wrongNode, .unknownNode, .incarnation, .timing]
 }

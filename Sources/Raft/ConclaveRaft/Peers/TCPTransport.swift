@@ -50,8 +50,8 @@ package final class TCPTransport: Transport {
             self.peers = peers.mapValues { HostAddress($0) }
         }
 
-        fileprivate func check(with sink: any TransportSink) -> @Sendable (Handshake) -> LinkRefusal? {
-            { [admits] in admits($0) ? sink.refusal(of: $0) : .incarnation }
+        fileprivate func check(with sink: any TransportSink, isInbound: Bool) -> @Sendable (Handshake) -> LinkRefusal? {
+            { [admits] in admits($0) ? sink.refusal(of: $0, isInbound: isInbound) : .incarnation }
         }
 
         fileprivate func terms(toReach node: NodeID) -> SecretExchange.Terms? {
@@ -76,8 +76,8 @@ package final class TCPTransport: Transport {
         var linkCounts: [NodeID: Int] = [:]
         /// See `numericAddress(for:)`.
         var numericAddresses: [NodeID: SocketAddress] = [:]
-        /// See `version(of:)`.
-        var versions: [NodeID: ProtocolVersion] = [:]
+        /// The other end of each link that is up.
+        var ends: [NodeID: (version: ProtocolVersion, incarnation: UInt64)] = [:]
         /// From where each peer without a link has connected. The link may start later, and find no name server.
         var sources: [NodeID: SocketAddress] = [:]
         /// For each peer, the last address that was reported as an `AddressOverride`.
@@ -161,20 +161,22 @@ package final class TCPTransport: Transport {
     package func numericAddress(for peer: NodeID) -> SocketAddress? { state.withLock { $0.numericAddresses[peer] } }
 
     package func version(of peer: NodeID) -> ProtocolVersion {
-        state.withLock { $0.versions[peer] } ?? ProtocolVersion.spoken.upperBound
+        state.withLock { $0.ends[peer]?.version } ?? ProtocolVersion.spoken.upperBound
     }
+
+    package func incarnation(of peer: NodeID) -> UInt64? { state.withLock { $0.ends[peer]?.incarnation } }
 
     private func address(of peer: NodeID) -> HostAddress? { state.withLock { $0.peers[peer] } }
 
-    private func linked(_ peer: NodeID, speaking version: ProtocolVersion, from local: SocketAddress?) {
+    private func linked(_ peer: Handshake, speaking version: ProtocolVersion, from local: SocketAddress?) {
         let address = version >= .v6 ? nil : localAddress?.isWildcard == false ? localAddress : local
         state.withLock { state in
-            state.numericAddresses[peer] = address
-            state.versions[peer] = version
+            state.numericAddresses[peer.node] = address
+            state.ends[peer.node] = (version, peer.incarnation)
         }
     }
 
-    private func unlinked(_ peer: NodeID) { state.withLock { $0.versions[peer] = nil } }
+    private func unlinked(_ peer: NodeID) { state.withLock { $0.ends[peer] = nil } }
 
     private func peerConnected(_ peer: NodeID, from source: SocketAddress?) {
         // A link whose name does not resolve tries the source's host, which would bypass a route.
@@ -234,7 +236,7 @@ package final class TCPTransport: Transport {
             expected: configuration.acceptsStrangers
                 ? .anyBut(configuration.handshake.node) : .anyOf(Set(configuration.peers.keys)),
             sink: sink,
-            check: configuration.check(with: sink),
+            check: configuration.check(with: sink, isInbound: true),
             census: census,
             refusals: configuration.refusals,
             onEvent: configuration.onEvent,
@@ -296,12 +298,12 @@ package final class TCPTransport: Transport {
                 peer: peer,
                 own: configuration.handshake,
                 sink: sink,
-                check: configuration.check(with: sink),
+                check: configuration.check(with: sink, isInbound: false),
                 census: census,
                 refusals: configuration.refusals,
                 address: { [weak self] in self?.address(of: peer) ?? address },
                 onEvent: configuration.onEvent,
-                onLinked: { [weak self] in self?.linked(peer, speaking: $0, from: $1) },
+                onLinked: { [weak self] in self?.linked($0, speaking: $1, from: $2) },
                 onUnlinked: { [weak self] in self?.unlinked(peer) }
             )
             let count = state.withLock { state in
@@ -359,7 +361,7 @@ private struct LinkToPeer: PeerLinkOwner {
     let refusals: RefusalLog?
     let address: @Sendable () -> HostAddress
     let onEvent: @Sendable (NetworkEvent) -> Void
-    let onLinked: @Sendable (ProtocolVersion, _ local: SocketAddress?) -> Void
+    let onLinked: @Sendable (Handshake, ProtocolVersion, _ local: SocketAddress?) -> Void
     let onUnlinked: @Sendable () -> Void
 
     private var dialled: RefusalList.Peer { RefusalList.Peer(peer, address: "\(address())", isInbound: false) }
@@ -370,7 +372,7 @@ private struct LinkToPeer: PeerLinkOwner {
     }
 
     func interpret(_ refusal: LinkRefusal, by introduction: [UInt8]) -> LinkRefusal {
-        sink.interpret(refusal, by: Handshake(introduction))
+        sink.interpret(refusal, by: Handshake(introduction), isInbound: false)
     }
 
     func linkUp(
@@ -381,8 +383,8 @@ private struct LinkToPeer: PeerLinkOwner {
     ) {
         census.add(1, to: peer, isEncrypted: isEncrypted)
         refusals?.recordAccepted(dialled)
-        onLinked(version, local)
         let handshake = Handshake(introduction)
+        onLinked(handshake, version, local)
         sink.linkUp(peer, incarnation: handshake.incarnation)
         sink.link(to: peer, speaks: version)
         onEvent(.linked(peer, hasConflictingTiming: own.timing.conflicts(with: handshake.timing)))
@@ -430,7 +432,7 @@ private struct ConnectionsFromPeers: PeerConnectionOwner {
         refusals?.recordAccepted(caller(handshake.node))
         onPeer(handshake.node, source)
         var peer = AcceptedPeer(peerTimeout: handshake.timing.linkTimeout) { [sink] frame in
-            try sink.received(frame, from: handshake.node)
+            try sink.received(frame, from: handshake.node, incarnation: handshake.incarnation)
         }
         peer.bytesArrived = { [sink] in sink.bytesArrived(from: handshake.node) }
         census.add(1, from: handshake.node, isEncrypted: isEncrypted)
@@ -443,7 +445,7 @@ private struct ConnectionsFromPeers: PeerConnectionOwner {
         let node = handshake?.node
         var failure = failure
         if let handshake, case .refusedByPeer(let refusal) = failure {
-            failure = .refusedByPeer(sink.interpret(refusal, by: handshake))
+            failure = .refusedByPeer(sink.interpret(refusal, by: handshake, isInbound: true))
         }
         refusals?.record(failure, of: caller(node))
         onEvent(.peerConnectionEnded(node, failure))

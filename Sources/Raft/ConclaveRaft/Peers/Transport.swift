@@ -33,6 +33,9 @@ package protocol Transport: AnyObject, Sendable {
     /// The protocol of the link to `peer`. Without a link, the newest one.
     func version(of peer: NodeID) -> ProtocolVersion
 
+    /// The incarnation in the handshake of the link to `peer`. Nil without a link, or if all servers run this build.
+    func incarnation(of peer: NodeID) -> UInt64?
+
     /// Sends a frame of at least 1 byte. Returns at once. Without a link the frame is dropped.
     func send(_ frame: [UInt8], to peer: NodeID)
 
@@ -56,6 +59,8 @@ extension Transport {
 
     package func version(of peer: NodeID) -> ProtocolVersion { ProtocolVersion.spoken.upperBound }
 
+    package func incarnation(of peer: NodeID) -> UInt64? { nil }
+
     /// For in-process transports, where all servers run the same build.
     package func send(_ frame: [UInt8], to peer: NodeID, since version: ProtocolVersion) { send(frame, to: peer) }
 
@@ -69,6 +74,9 @@ extension Transport {
 package protocol TransportSink: Sendable {
     /// `frame` is valid only during the call. Throwing a decoding error closes the connection and reports it.
     func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID) throws
+
+    /// The same, from a peer that may run a release whose frames lack the incarnation.
+    func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID, incarnation: UInt64?) throws
 
     /// Frames sent from now on arrive at this incarnation of the peer.
     func linkUp(_ peer: NodeID, incarnation: UInt64)
@@ -86,20 +94,28 @@ package protocol TransportSink: Sendable {
     func bytesDelivered(to peer: NodeID)
 
     /// Why to refuse a server of this cluster, for example because of its incarnation. Nil to accept it.
-    func refusal(of handshake: Handshake) -> Handshake.Refusal?
+    /// - Parameter isInbound: whether that server has made the connection.
+    func refusal(of handshake: Handshake, isInbound: Bool) -> Handshake.Refusal?
 
     /// Returns what to report if that server refuses this one.
-    func interpret(_ refusal: Handshake.Refusal, by handshake: Handshake) -> Handshake.Refusal
+    func interpret(_ refusal: Handshake.Refusal, by handshake: Handshake, isInbound: Bool) -> Handshake.Refusal
 }
 
 extension TransportSink {
+    package func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID, incarnation: UInt64?) throws {
+        try received(frame, from: peer)
+    }
+
     package func link(to peer: NodeID, speaks version: ProtocolVersion) {}
 
     package func bytesArrived(from peer: NodeID) {}
 
     package func bytesDelivered(to peer: NodeID) {}
 
-    package func refusal(of handshake: Handshake) -> Handshake.Refusal? { nil }
+    package func refusal(of handshake: Handshake, isInbound: Bool) -> Handshake.Refusal? { nil }
 
-    package func interpret(_ refusal: Handshake.Refusal, by handshake: Handshake) -> Handshake.Refusal { refusal }
+    package func interpret(_ refusal: Handshake.Refusal, by handshake: Handshake, isInbound: Bool) -> Handshake.Refusal
+    {
+        refusal
+    }
 }

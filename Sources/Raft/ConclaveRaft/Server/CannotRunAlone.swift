@@ -26,8 +26,7 @@ struct CannotRunAlone: Error, CustomStringConvertible {
         // Until the log has a configuration, a server that runs alone has voted for itself in each of its terms.
         let isKnown = core.configurationIndex > .zero || recovered.isUnused || recovered.hardState.vote == core.id
         // A server that reuses an id receives the configurations of the server before it.
-        let incarnation = core.configuration.record(of: core.id)?.incarnation ?? recovered.identity.incarnation
-        if others.isEmpty, isKnown, incarnation == recovered.identity.incarnation { return }
+        if others.isEmpty, isKnown, core.isNamed(in: core.configuration) { return }
         let names = others.isEmpty ? "" : " (\(others.map(\.description).joined(separator: ", ")))"
         throw CannotRunAlone(
             description: "\(location) belongs to a cluster with other servers\(names), so it cannot run alone. Start "

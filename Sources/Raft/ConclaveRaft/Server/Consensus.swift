@@ -113,12 +113,12 @@ struct Consensus: Behavior {
         switch consume message {
         case .peer(let message):
             observed.trace?.record(received: message, at: context.now.nanoseconds)
-            membership.answerStranger(message, core)
             // A server that is low on disk space declines a leadership transfer.
             if case .timeoutNow = message.kind, disk.space != .ample { break }
             if unreadableLogs.ignores(message) { break }
             if case .appendEntries = message.kind, disk.space != .ample { reportFullDisk(to: message.from) }
             core.step(message)
+            membership.handled(message, core)
         case .forwarded(let proposal, let peer): accept(proposal, from: peer)
         case .refused(let refused): wasRefused(refused)
         case .propose(let purpose, let command, let completion, let version):
@@ -527,7 +527,7 @@ struct Consensus: Behavior {
     private mutating func perform(_ output: RaftOutput, _ context: borrowing Context<ConsensusMessage>) {
         let myself = context.myself
         observed.trace?.record(output, at: context.now.nanoseconds)
-        if !output.events.isEmpty { outbox.identity.state.withLock { $0.follow(core) } }
+        if !output.events.isEmpty { membership.follow(core) }
         for message in output.messages { outbox.send(message) }
         if output.snapshotToInstall != nil { beginInstall() }
         write(output, myself)
@@ -558,6 +558,7 @@ struct Consensus: Behavior {
             entries: output.entriesToAppend,
             ticket: output.ticket,
             messages: output.messagesAfterPersist,
+            isJoiner: core.directory.isJoiner,
             consensus: myself
         )
         writer.send(.write(write))
@@ -613,9 +614,7 @@ struct Consensus: Behavior {
         case .transferAborted:
             membership.transferAborted()
             for sequence in proposals.waiting() { submit(sequence) }
-        case .configurationChanged:
-            membership.follow(core)
-            followVoters()
+        case .configurationChanged: followVoters()
         case .leaderChanged(nil, _): leaderWait.reset()
         case .roleChanged, .diskStalled, .lossFound, .quarantineOver, .foundersAwaited,
             .snapshotDamaged, .warning, .error:

@@ -24,7 +24,6 @@ struct ConsensusSink: TransportSink {
 
     let consensus: ActorRef<ConsensusMessage>
     let id: NodeID
-    let incarnations: KnownIncarnations
     let identity: SharedIdentity
     let status: StatusCache
     /// The version of the state machine.
@@ -32,10 +31,15 @@ struct ConsensusSink: TransportSink {
     let canApply: @Sendable (ArraySlice<UInt8>) -> Bool
 
     func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID) throws {
+        try received(frame, from: peer, incarnation: nil)
+    }
+
+    func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID, incarnation: UInt64?) throws {
         let (message, stamp) = try WireCodec.decodeStamped(frame)
-        guard try admits(message, stamp, from: peer) else { return }
+        let sender = incarnation ?? stamp?.incarnation
+        guard try admits(message, stamp, from: peer, sender: sender) else { return }
         switch consume message {
-        case .raft(let message):
+        case .raft(var message):
             guard message.from == peer, message.to == id else {
                 throw Misdirected(message: .raft(message))
             }
@@ -45,6 +49,8 @@ struct ConsensusSink: TransportSink {
                     return consensus.send(.versions(.unreadableEntry(entry.index, leader: peer, message.term)))
                 }
             }
+            message.sender = sender
+            message.receiver = stamp?.receiver
             consensus.send(.peer(message))
         case .proposal(let proposal):
             try check(proposal.term)
@@ -83,15 +89,26 @@ struct ConsensusSink: TransportSink {
         }
     }
 
-    /// A stranger's introduction passes, because the link back to it lets both servers report the mistake.
-    private func admits(_ message: WireMessage, _ stamp: IdentityStamp?, from peer: NodeID) throws -> Bool {
+    private func admits(
+        _ message: WireMessage,
+        _ stamp: IdentityStamp?,
+        from peer: NodeID,
+        sender: UInt64?
+    ) throws -> Bool {
         let evidence = ClusterIdentity.Evidence(message)
         if case .leads(let term) = evidence { try check(term) }
-        let verdict = identity.state.withLock { $0.receive(stamp, from: peer, evidence) }
-        if verdict == .accept { return true }
+        let (verdict, isExpected) = identity.state.withLock { state in
+            let isExpected = sender.map { state.expects(peer, incarnation: $0) } ?? true
+            return (state.receive(stamp, from: peer, sender: sender, evidence), isExpected)
+        }
         if let event = verdict.event(about: peer) { consensus.send(.report(event)) }
-        if case .introduction = message { return true }
-        return false
+        switch message {
+        // A link back to a stranger lets both servers report the mistake.
+        case .introduction: return true
+        // The core checks the sender's directory itself.
+        case .raft: return verdict == .accept
+        default: return verdict == .accept && isExpected
+        }
     }
 
     /// Once in the log, an unreadable command would stop this server, even after a restart.
@@ -117,16 +134,17 @@ struct ConsensusSink: TransportSink {
         consensus.send(.speaks(peer, version))
     }
 
-    func refusal(of handshake: Handshake) -> Handshake.Refusal? {
-        let isFounded = !status.current.awaitsFounding
-        let isBound = isFounded && identity.state.withLock { $0.mayHaveTakenPart(handshake.node) }
-        return incarnations.admit(handshake.node, handshake.incarnation, isBound: isBound) ? nil : .incarnation
+    func refusal(of other: Handshake, isInbound: Bool) -> Handshake.Refusal? {
+        identity.state.withLock {
+            $0.refuses(other.node, incarnation: other.incarnation, isInbound: isInbound) ? .incarnation : nil
+        }
     }
 
-    func interpret(_ refusal: Handshake.Refusal, by other: Handshake) -> Handshake.Refusal {
+    func interpret(_ refusal: Handshake.Refusal, by other: Handshake, isInbound: Bool) -> Handshake.Refusal {
         guard refusal == .incarnation else { return refusal }
-        let isAtFault = identity.state.withLock { $0.isAtFault(refusedBy: other.node, incarnation: other.incarnation) }
-        return isAtFault ? refusal : .byStranger
+        return identity.state.withLock {
+            $0.interpretRefusal(by: other.node, incarnation: other.incarnation, isInbound: isInbound)
+        }
     }
 
     func linkDown(_ peer: NodeID, _ reason: LinkFailure) {

@@ -11,6 +11,8 @@ struct LogWrite: Sendable {
     var entries: [LogEntry]
     var ticket: PersistTicket?
     var messages: [RaftMessage]
+    /// See `RaftCore.directory`.
+    var isJoiner: Bool
     /// Notified when the write is durable.
     var consensus: ActorRef<ConsensusMessage>
 }
@@ -77,7 +79,7 @@ struct LogWriter: Behavior {
     private var writes = 0
     /// How many messages stashed during the last sync are still unhandled. They all belong in the next batch.
     private var backlog = 0
-    /// Writes that wait for space, in order. Invariant: the first one has a leader's snapshot.
+    /// Writes that wait for space, in order. Invariant: the first one has a snapshot, or needs the joiner's mark.
     private var postponed: [LogWrite] = []
     private var isLookingForSpace = false
     /// A snapshot is being written or adopted.
@@ -97,6 +99,8 @@ struct LogWriter: Behavior {
     private var reclamation: Reclamation
     /// The `ClusterIdentity` on the disk.
     private var storedIdentity: UInt64?
+    /// Whether this process has synced the mark. One that it has found may not be durable.
+    private var hasJoinerMark = false
 
     init(
         _ log: WriteAheadLog,
@@ -253,8 +257,12 @@ struct LogWriter: Behavior {
         writes += 1
     }
 
-    /// Returns false if the write's snapshot record does not fit on the disk. Retrying is then safe.
+    /// Returns false if the joiner's mark or a snapshot's record does not fit on the disk. Retrying is then safe.
     private mutating func take(_ write: LogWrite) throws -> Bool {
+        if write.isJoiner, !hasJoinerMark {
+            hasJoinerMark = try usingDisk { try unlessDiskIsFull { () throws(LogError) in try log.storeJoinerMark() } }
+            guard hasJoinerMark else { return false }
+        }
         guard let snapshot = write.snapshot else {
             try log.append(hardState: write.hardState, entries: write.entries)
             return true

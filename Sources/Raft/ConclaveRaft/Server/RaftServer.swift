@@ -74,7 +74,8 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
         let files = log.snapshotFiles
         let state = try Self.restoredState(machine, recovered, from: files, configuration)
         let members = recovered.snapshot == nil ? configuration.founders : state.configuration
-        let core = try Self.restoredCore(configuration, options, recovered, members, seed: seed)
+        let isJoiner = try log.hasJoinerMark() || recovered.isUnused && configuration.founders.voters.isEmpty
+        let core = try Self.restoredCore(configuration, options, recovered, members, isJoiner: isJoiner, seed: seed)
         log.stateBytes = state.memoryBytes
         beganEmpty = core.lastIndex == .zero
         if configuration.runsAlone { try CannotRunAlone.check(core, recovered, location: disk.location) }
@@ -96,8 +97,7 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
             files: files,
             snapshot: recovered.snapshot,
             logEnd: LogPosition(index: core.lastIndex, term: core.term),
-            incarnations: KnownIncarnations(core.configuration),
-            identity: SharedIdentity(ClusterIdentity(stored: storedIdentity, incarnation: identity.incarnation, core)),
+            identity: SharedIdentity(ClusterIdentity(stored: storedIdentity, core)),
             storedIdentity: storedIdentity,
             transport: transport,
             status: status,
@@ -146,6 +146,7 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
         _ options: ConsensusOptions,
         _ recovered: Recovered,
         _ members: Configuration,
+        isJoiner: Bool,
         seed: UInt64
     ) throws -> RaftCore {
         var restored = RestoredState(
@@ -159,6 +160,7 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
         try restored.check()
         let core = RaftCore(
             id: configuration.id,
+            directory: DataDirectory(incarnation: recovered.identity.incarnation, isJoiner: isJoiner),
             configuration: configuration.founders,
             timing: options.timing,
             limits: options.limits,
@@ -166,11 +168,7 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
             mayFound: configuration.isNewCluster,
             seed: seed
         )
-        // No voters means that the configuration was lost too. In that case a leader will contact this server.
-        let voters = core.configuration.voters + core.configuration.outgoing
-        if core.isQuarantined, let corruption = recovered.corruptions.first, !voters.isEmpty,
-            voters.allSatisfy({ $0 == configuration.id })
-        {
+        if core.isQuarantined, let corruption = recovered.corruptions.first, recovered.showsNoVoter(but: core) {
             throw LogError.noServerToRepairFrom(corruption)
         }
         return core

@@ -25,7 +25,6 @@ struct ServerActors<Machine: StateMachine>: Sendable {
     let snapshot: SnapshotInfo?
     /// The last index and the server's term at the start.
     let logEnd: LogPosition
-    let incarnations: KnownIncarnations
     let identity: SharedIdentity
     let storedIdentity: UInt64?
     let transport: any Transport
@@ -88,7 +87,6 @@ struct ServerActors<Machine: StateMachine>: Sendable {
             sink: ConsensusSink(
                 consensus: consensus,
                 id: configuration.id,
-                incarnations: incarnations,
                 identity: identity,
                 status: status,
                 version: Machine.storedVersion,
@@ -154,7 +152,6 @@ struct ServerActors<Machine: StateMachine>: Sendable {
                     process: process,
                     timeout: 2 * UInt64(options.timing.electionTicks.upperBound),
                     outbox: outbox,
-                    incarnations: incarnations,
                     memberLimit: options.memberLimit
                 ),
                 outbox: outbox,

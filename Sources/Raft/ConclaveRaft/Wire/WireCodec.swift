@@ -228,7 +228,7 @@ package enum WireCodec {
     }
 
     /// Whether a frame has a promise that its sender must not forget: a vote, or the acknowledgement of entries.
-    package static func isPromise(_ frame: [UInt8]) -> Bool {
+    package static func isPromise(_ frame: some Collection<UInt8>) -> Bool {
         let kind = frame.first.map { $0 & ~varintBit }
         return kind == Kind.voteResponse || kind == Kind.appendAccepted
     }

@@ -30,15 +30,20 @@ extension WriteAheadLog {
     /// Returns when the identity is durable.
     /// - Throws: `LogError.diskFull` if a later call may succeed. `LogError.failed` as in `sync`.
     package func storeClusterIdentity(_ cluster: UInt64) throws(LogError) {
-        try requireHealthy()
         let name = ClusterMark(incarnation: identity.incarnation, identity: cluster).name
-        do {
+        try changeMarks { () throws(DiskError) in
             if let old = try clusterMark()?.name {
                 if old != name { try disk.rename(old, to: name) }
             } else {
                 disk.close(try disk.create(name))
             }
-        } catch {
+        }
+    }
+
+    /// Changes names in the directory, and makes that durable.
+    func changeMarks(_ change: () throws(DiskError) -> Void) throws(LogError) {
+        try requireHealthy()
+        do { try change() } catch {
             throw stop(after: error.isShortage ? .diskFull(error) : .failed(error))
         }
         do { try disk.syncDirectory() } catch { throw stop(after: .failed(error)) }

@@ -45,7 +45,7 @@ struct CollectingSink: TransportSink {
         endings.add(reason)
         inbox.add(.down(peer))
     }
-    func refusal(of handshake: Handshake) -> LinkRefusal? {
+    func refusal(of handshake: Handshake, isInbound: Bool) -> LinkRefusal? {
         handshake.incarnation == HandshakeTests.strangeIncarnation ? .incarnation : nil
     }
 }

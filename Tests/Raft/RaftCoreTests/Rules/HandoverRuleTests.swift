@@ -243,7 +243,7 @@ import Testing
 
     @Test("entries in flight do not keep a learner from being promoted")
     func distantLearner() {
-        var core = RaftCore.lone(limits: RaftLimits(promotionLagEntries: 4))
+        var core = RaftCore.lone()
         let learner = NodeID(4)
         core.win()
         core.hear(accepted(1), from: n2)

@@ -288,17 +288,4 @@ import Testing
         }
         #expect(goals == [10, 10, 10, 10, 30])
     }
-
-    @Test("a new server is not taken for removed while it lacks the entry that adds it")
-    func notRemoved() {
-        var core = RaftCore(id: n1, configuration: .unknown, seed: 1)
-        let old = SnapshotMetadata(last: position(9, 1), configuration: Configuration(voters: [n2, n3]))
-        let chunk = SnapshotChunk(snapshot: old, offset: 0, bytes: [1], isLast: true, session: .zero)
-        core.hear(append(after: .start, commit: 20), from: n2, term: 1)
-        core.hear(.installSnapshot(chunk), from: n2)
-        for received in core.sync().chunksToStore { core.chunkStored(received) }
-        #expect(core.commitIndex == LogIndex(9) && !core.isRemoved)
-        core.timePassed(ticks: UInt64(core.timing.electionTicks.upperBound))
-        #expect(core.isRemoved)
-    }
 }

@@ -102,10 +102,16 @@ extension RaftCore {
         _ kind: RaftMessage.Kind,
         from peer: NodeID,
         term: UInt64? = nil,
-        session: ReplicationSession? = nil
+        session: ReplicationSession? = nil,
+        sender: UInt64? = nil,
+        receiver: Listing? = nil
     ) {
         let session = session ?? place(of: peer).map { peers[$0].session } ?? .zero
-        step(RaftMessage(from: peer, to: id, term: term.map { Term($0) } ?? self.term, kind: kind.said(in: session)))
+        let term = term.map { Term($0) } ?? self.term
+        var message = RaftMessage(from: peer, to: id, term: term, kind: kind.said(in: session))
+        message.sender = sender
+        message.receiver = receiver
+        step(message)
     }
 
     /// Takes the output and reports its writes as durable.

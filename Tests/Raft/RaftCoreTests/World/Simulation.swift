@@ -21,13 +21,16 @@ struct Simulation {
     private var clockRates: [Int]
     /// Delivered messages that can be delivered again.
     private var delivered: [RaftMessage] = []
+    /// The change that waits for its roll call.
+    private var pendingChange: (leader: NodeID, steps: [ConfigurationStep], rollCall: RollCall?)?
 
-    init(seed: UInt64, servers: Int, bug: PlantedBug? = nil) {
+    /// - Parameter reusesIDs: the spare servers have the ids of founders.
+    init(seed: UInt64, servers: Int, reusesIDs: Bool = false, bug: PlantedBug? = nil) {
         var draws = TestRandom(seed: seed)
         func upTo(_ limit: UInt64) -> Int { Int(draws.next() % limit) }
         rates = FaultMixture(drawnBy: upTo)
         // Small messages and windows, so that the limits are reached.
-        let limits = RaftLimits(
+        var limits = RaftLimits(
             entriesPerMessage: 1 + upTo(8),
             bytesPerMessage: 1 + upTo(40),
             inflightMessages: 1 + upTo(4),
@@ -35,9 +38,14 @@ struct Simulation {
             committedPerOutput: 1 + upTo(10),
             uncommittedBytes: 20 + upTo(400),
             snapshotChunkBytes: 1 + upTo(20),
-            promotionLagEntries: 5,
             keptLogBytes: (100 + 100 * upTo(40))...4_000
         )
+        // Every real server sets these. The seeds that catch planted bugs do without them.
+        if bug == nil {
+            limits.groupsEntries = upTo(2) == 0
+            limits.bulkBytes = upTo(2) == 0 ? 1 + upTo(40) : nil
+            limits.needsRollCall = upTo(2) == 0
+        }
         // Short timeouts for more elections, sometimes with a small range for more rival candidates.
         let timing = RaftTiming(
             heartbeatTicks: 2,
@@ -48,10 +56,12 @@ struct Simulation {
         random = draws
         isBugPlanted = bug != nil
         // The survivor of two servers with a damaged disk could not be told from a lying one.
-        fewestVoters = min(servers, 3)
+        fewestVoters = reusesIDs ? 1 : min(servers, 3)
+        let members = Array(1...servers) + [1, 1 + Int(seed % 2)]
         world = World(
             servers: servers + Self.spares,
             configuration: Configuration(voters: (1...servers).map { NodeID(UInt64($0)) }),
+            members: reusesIDs ? members.map { NodeID(UInt64($0)) } : nil,
             seed: seed,
             timing: timing,
             limits: limits,
@@ -96,7 +106,14 @@ struct Simulation {
         return members(of: leader).allSatisfy { world[$0].machine.index >= index } && world.checker.waitingReads == 0
     }
 
-    private func members(of leader: NodeID) -> [NodeID] { world.core(leader).configuration.members }
+    private func members(of leader: NodeID) -> [NodeID] {
+        let configuration = world.core(leader).configuration
+        guard world.hasDirectories else { return configuration.members }
+        return configuration.members.compactMap { member in
+            configuration.record(of: member)?.incarnation.map { NodeID($0) }
+                ?? (configuration.isVoter(member) ? member : nil)
+        }
+    }
 
     // MARK: - Events
 
@@ -111,7 +128,10 @@ struct Simulation {
         if below(1000) < rates.repair { repair() }
         if below(1000) < rates.reboot { try reboot(anyone()) }
         if below(1000) < rates.partition { try cutLinks() }
-        if below(1000) < rates.change { try changeMembership() }
+        if below(1000) < (world.hasDirectories ? 100 : rates.change) { try changeMembership() }
+        try continueChange()
+        // A replacement takes four changes in a row, which need some calm moments.
+        if world.hasDirectories, happens(percent: 5) { try world.pass(ticks: 1) }
         if below(1000) < rates.snapshot {
             try world.takeSnapshot(anyone(), keeping: LogTail(entries: below(4), bytes: 60))
         }
@@ -181,16 +201,22 @@ struct Simulation {
 
     /// Asks a leader for a valid change of one or two servers.
     private mutating func changeMembership() throws(Violation) {
-        guard let leader = someLeader() else { return }
+        guard pendingChange == nil, let leader = someLeader() else { return }
         let configuration = world.core(leader).configuration
         var voters = configuration.voters.count
         var steps: [ConfigurationStep] = []
         for _ in 0...below(3) {
-            let id = anyone()
+            let server = anyone()
+            let id = world[server].member
             guard !steps.contains(where: { $0.id == id }) else { continue }
-            if configuration.learners.contains(id) {
+            if world.hasDirectories, configuration.record(of: id) == nil, happens(percent: 90),
+                server == leader || world.core(leader).mayRecord(id, incarnation: server.rawValue)
+            {
+                steps.append(world.recording(of: server))
+            } else if configuration.learners.contains(id) {
                 steps.append(happens(percent: 80) ? .promote(id) : .remove(id))
             } else if !configuration.voters.contains(id) {
+                world.addresses[id] = server
                 steps.append(.addLearner(id))
             } else if voters > fewestVoters {
                 steps.append(happens(percent: 40) ? .demote(id) : .remove(id))
@@ -198,7 +224,23 @@ struct Simulation {
             }
         }
         guard !steps.isEmpty else { return }
-        try world.change(leader, steps)
+        pendingChange = (leader, steps, nil)
+    }
+
+    /// Makes the pending change once its roll call has succeeded, as a server does.
+    private mutating func continueChange() throws(Violation) {
+        guard var change = pendingChange.take(), let core = world[change.leader].core, core.role == .leader else {
+            return
+        }
+        var outcome = RollCall.Outcome.majority
+        if core.limits.needsRollCall, let changed = try? core.checkedConfiguration(after: change.steps) {
+            try world.act(change.leader) { outcome = $0.call(&change.rollCall, for: changed) }
+        }
+        switch outcome {
+        case .majority: try world.change(change.leader, change.steps)
+        case .open: pendingChange = change
+        case .noMajority: break
+        }
     }
 
     /// Only one disk at a time, because only two servers may have an entry.

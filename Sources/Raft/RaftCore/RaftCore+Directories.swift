@@ -1,0 +1,141 @@
+// A server is an id with an incarnation, and each voter of each configuration means one data directory (rule P43).
+
+// MARK: - This server
+
+extension RaftCore {
+    /// Whether this server is a member of `configuration`, and not only has the id of one.
+    package func isNamed(in configuration: Configuration) -> Bool {
+        let listing = configuration.listing(of: id)
+        // An unrecorded learner may be an earlier directory with this id.
+        guard listing != .unrecorded else { return !directory.isJoiner && configuration.learners.contains(id) }
+        return directory.isNamed(by: listing)
+    }
+
+    func hasVote(in configuration: Configuration) -> Bool { configuration.isVoter(id) && isNamed(in: configuration) }
+
+    /// A joiner catches up through configurations from before it was added. They say nothing about its removal.
+    mutating func checkWasAdded() {
+        guard !wasAdded else { return }
+        // The leader had committed the removal of any predecessor before it first contacted this server.
+        let isCurrent = log.term(at: commitIndex) == term && commitIndex >= state.follower?.goal.latest ?? .zero
+        wasAdded =
+            configurations.contains(where: isNamed)
+            || isCurrent && leader != nil && configuration.learners.contains(id)
+    }
+}
+
+// MARK: - Other servers
+
+extension RaftCore {
+    /// The directory that `peer` stands for now. This server exchanges messages only with that one.
+    package func listing(of peer: NodeID) -> Listing {
+        if let place = place(of: peer) { return leading.peers[place].listing }
+        let newer = newerPeers.incarnation(of: peer, newerThan: log.last)
+        return newer.map(Listing.recorded) ?? configuration.listing(of: peer)
+    }
+
+    /// The incarnation in the `listing` of each other server that has one.
+    package var peerIncarnations: [NodeID: UInt64] {
+        var incarnations: [NodeID: UInt64] = [:]
+        for peer in configuration.members + peers.map(\.id) + newerPeers.ids where peer != id {
+            incarnations[peer] = listing(of: peer).incarnation
+        }
+        return incarnations
+    }
+
+    /// Whether this leader may write the directory of a member into the configuration.
+    ///
+    /// A directory that has accepted this leader's log has stored the cluster's identity, and that it is a joiner.
+    package func mayRecord(_ member: NodeID, incarnation: UInt64) -> Bool {
+        if let recorded = configuration.listing(of: member).incarnation { return recorded == incarnation }
+        guard let place = place(of: member), leading.peers[place].hasAccepted else { return false }
+        return leading.peers[place].incarnation ?? incarnation == incarnation
+    }
+}
+
+// MARK: - Receiving
+
+extension RaftCore {
+    /// Returns whether `message` is meant for this directory, and comes from the one that its sender's id stands for.
+    mutating func checkDirectories(of message: RaftMessage) -> Bool {
+        guard checkReceiver(of: message), checkSender(of: message) else { return false }
+        if message.receiver == .unrecorded, message.isFromLeader, message.term >= term, hasNoLog {
+            directory.isJoiner = true
+            wasAdded = false
+        }
+        return true
+    }
+
+    private mutating func checkReceiver(of message: RaftMessage) -> Bool {
+        guard let receiver = message.receiver, !directory.isNamed(by: receiver) else { return true }
+        // In an answer, release 0.7.0 sends the listing of its own configuration, which may be old.
+        switch message.kind {
+        case .preVoteRequest, .voteRequest: return false
+        case .preVoteResponse, .voteResponse: return receiver == .founder
+        // A term has one leader, so no other directory counts an answer to that leader.
+        default: if !message.isFromLeader { return true }
+        }
+        guard receiver == .founder else { return false }
+        // A leader of release 0.7.0 may promote its learner before it records it.
+        if message.term == term, hardState.vote == message.from { return true }
+        if message.term > max(term, mistakenTerm) {
+            mistakenTerm = message.term
+            output.events.append(
+                .error(
+                    "server \(message.from.rawValue) takes this server for a founder, but it was started to join, so "
+                        + "it takes no part. Remove server \(id.rawValue) from the cluster, and add it again"
+                )
+            )
+        }
+        return false
+    }
+
+    private mutating func checkSender(of message: RaftMessage) -> Bool {
+        guard let sender = message.sender else { return true }
+        switch message.kind {
+        case .preVoteResponse, .voteResponse: return configuration.listing(of: message.from).allows(sender)
+        default: break
+        }
+        // A release up to 0.6.0 names no receiver. It names no cluster either, so its newer log proves nothing.
+        if let last = message.shownLog, last > log.last,
+            message.receiver != nil || listing(of: message.from).allows(sender)
+        {
+            newerPeers.record(message.from, incarnation: sender, last: last)
+            return newerPeers.incarnation(of: message.from, newerThan: log.last) == sender
+        }
+        return listing(of: message.from).allows(sender)
+    }
+}
+
+// MARK: - Sending
+
+extension RaftCore {
+    /// Addresses a request to the directory that the configuration names, and an answer to the one that has asked.
+    func message(_ kind: RaftMessage.Kind, to peer: NodeID) -> RaftMessage {
+        var message = RaftMessage(from: id, to: peer, term: term, kind: kind)
+        message.receiver =
+            switch kind {
+            case .preVoteRequest, .voteRequest: configuration.listing(of: peer)
+            case .preVoteResponse, .voteResponse, .termPassed: lastSender.map(Listing.recorded) ?? listing(of: peer)
+            default: listing(of: peer)
+            }
+        return message
+    }
+}
+
+extension RaftMessage {
+    fileprivate var isFromLeader: Bool {
+        switch kind {
+        case .appendEntries, .installSnapshot, .acknowledged, .timeoutNow: true
+        default: false
+        }
+    }
+
+    /// The end of the log of a candidate or a leader. A leader's log is newer than any other log of its term.
+    fileprivate var shownLog: LogPosition? {
+        switch kind {
+        case .preVoteRequest(let last), .voteRequest(let last, _): last
+        default: isFromLeader ? LogPosition(index: LogIndex(.max), term: term) : nil
+        }
+    }
+}
