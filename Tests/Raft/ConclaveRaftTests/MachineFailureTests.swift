@@ -413,17 +413,6 @@ struct MachineFailureTests {
         #expect(throws: UnreadableState.self) { try ValidatingObject().writeSnapshot { _ in } }
     }
 
-    @Test("a joining node counts as removed only after it was a member")
-    func joiningNode() {
-        let core = RaftCore(id: NodeID(1), voters: [NodeID(1)], seed: 1)
-        var status = RaftStatus(id: core.id, configuration: core.configuration)
-        status.follow(core, .removed)
-        #expect(status.isCertainlyRemoved(isJoining: false) && !status.isCertainlyRemoved(isJoining: true))
-        status.follow(core, .learner)
-        status.follow(core, .removed)
-        #expect(status.isCertainlyRemoved(isJoining: true))
-    }
-
     private func checkOwnRestore<Machine: CodableStateMachine>(_ make: () -> Machine) async throws
     where Machine.Command == Int, Machine.Query == Int, Machine.Response == Int {
         let first = try start(make())

@@ -173,7 +173,11 @@ struct Membership {
     /// The request names an empty log: no server grants it, and servers of all releases answer it.
     private func askAboutRemoval(_ core: RaftCore) {
         let standing = core.standing
-        guard core.leader == nil, standing == .learner || standing == .voter && core.isQuarantined else { return }
+        let isUnrecorded = core.configuration.listing(of: core.id) == .unrecorded
+        let isLearner =
+            standing == .learner
+            || standing == .waiting && isUnrecorded && core.configuration.learners.contains(core.id)
+        guard core.leader == nil, isLearner || standing == .voter && core.isQuarantined else { return }
         for member in core.configuration.members where member != core.id {
             // The member may have discarded this server's address, and needs it for the answer.
             if let own { outbox.send(.introduction(introduction(own, for: member)), to: member) }

@@ -69,7 +69,7 @@ public struct QueryAnswers<Machine: StateMachine>: AsyncSequence, Sendable {
     }
 
     private func checkMembership() throws {
-        if node.status.isCertainlyRemoved(isJoining: node.isJoining) { throw WatchError(reason: .removed) }
+        if node.status.standing == .removed { throw WatchError(reason: .removed) }
     }
 
     private func answer(after previous: Element?) async throws -> Element {

@@ -221,8 +221,6 @@ public struct RaftNodeError: Error, Sendable, CustomStringConvertible {
 public struct RaftNode<Machine: StateMachine>: Sendable {
     package let server: RaftServer<Machine>
     let clock: AgreedClock
-    /// Whether the node was started without founders.
-    let isJoining: Bool
     /// The clock of the node's actor system.
     let timers: ActorClock
     /// Problems found in the log at startup, such as a torn last batch or damaged entries; empty if it is intact.
@@ -360,7 +358,6 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
         }
         self.server = server
         self.clock = clock
-        isJoining = base.founders.voters.isEmpty
         timers = system.clock
         recoveryNotes = server.recoveryNotes
         events = publisher.events

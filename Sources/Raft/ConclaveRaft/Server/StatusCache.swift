@@ -65,8 +65,6 @@ public struct RaftStatus: Hashable, Sendable {
     /// See `RaftCore.catchUpGoal`.
     var catchUpGoal = LogIndex.zero
     var lastSnapshotFailure: SnapshotFailure?
-    /// Whether the server has been a voter or a learner since its start.
-    private var hasBeenMember = false
     var incomingSnapshotBytes = 0
     var receivedSnapshotBytes = 0
     package var encryption = LinkEncryption.off
@@ -93,11 +91,7 @@ public struct RaftStatus: Hashable, Sendable {
         receivedSnapshotBytes = Int(clamping: core.receivedSnapshotBytes ?? 0)
         silentPeers = core.peerStatus.filter { $0.silentTicks >= core.timing.electionTicks.upperBound }.map(\.id)
         self.standing = standing
-        if standing == .voter || standing == .learner { hasBeenMember = true }
     }
-
-    /// A joining server that has lost its leader looks removed until it has the entry that adds it.
-    func isCertainlyRemoved(isJoining: Bool) -> Bool { standing == .removed && (hasBeenMember || !isJoining) }
 
     fileprivate mutating func stop() {
         hasStopped = true
