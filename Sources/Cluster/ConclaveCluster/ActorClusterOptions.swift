@@ -1,4 +1,4 @@
-import ConclaveClusterState
+package import ConclaveClusterState
 public import ConclaveNet
 public import ConclaveRaft
 import ConclaveRaftLog
@@ -143,7 +143,7 @@ public struct ActorClusterOptions: Sendable {
     private var storedRemote = RemoteOptions()
     package var durable = DurableOptions()
     /// See `RaftStorage.restoreTime`.
-    var restoreTime: Microseconds?
+    package var restoreTime: Microseconds?
     /// See `LocalStatus.leaseTime`. Nil in a simulation, whose machines never sleep.
     var leaseClock: (@Sendable () -> Nanoseconds)?
     /// Nil without sockets.

@@ -6,7 +6,7 @@ public import RaftCore
 /// node with `RaftNodeOptions(cluster: cluster, id: id, members: [id])`. Then add the others with empty storage.
 extension RaftStorage {
     /// Marks storage that is being filled. No node starts from it, and the next attempt discards its content.
-    static let incompleteName = "INCOMPLETE"
+    package static let incompleteName = "INCOMPLETE"
     /// Begins the name of an empty file, which ends with `restoreTime`.
     package static let restoredPrefix = "RESTORED-"
 
@@ -75,7 +75,7 @@ extension RaftStorage {
 
     /// `storesTime` sets `restoreTime`.
     @discardableResult
-    func begin(
+    package func begin(
         _ cluster: ClusterID,
         of member: MemberRecord,
         term: Term,
@@ -84,7 +84,8 @@ extension RaftStorage {
         entries: [LogEntry] = [],
         storesTime: Bool
     ) throws -> LogIdentity {
-        let identity = LogIdentity(cluster: cluster, node: member.id, incarnation: .random(in: .min ... .max))
+        let incarnation = newIncarnation ?? .random(in: .min ... .max)
+        let identity = LogIdentity(cluster: cluster, node: member.id, incarnation: incarnation)
         var record = member
         record.incarnation = identity.incarnation
         record.isToBePromoted = false

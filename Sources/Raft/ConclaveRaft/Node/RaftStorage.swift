@@ -12,6 +12,8 @@ public struct RaftStorage: Sendable {
     package var startsSmall = false
     /// Whether root gives each file or directory that it creates to the owner of its parent.
     package var keepsOwner = false
+    /// The incarnation that a restore or a recovery gives this storage. Nil draws one.
+    package var newIncarnation: UInt64?
 
     private init(place: Place) { self.place = place }
 
