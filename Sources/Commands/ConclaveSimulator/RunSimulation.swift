@@ -66,7 +66,7 @@ private func simulate(_ seed: UInt64, _ options: SimulateOptions, _ plan: FaultP
     do throws(RaftRunFailure) {
         let report = try CrashNotice.during("seed \(seed). To repeat it: \(options.replay(seed))") {
             () throws(RaftRunFailure) -> RaftRunReport in
-            var run = runOptions(options, plan)
+            var run = runOptions(options, plan, seed: seed)
             run.tellsStory = options.tellsStory && seed == options.firstSeed
             return try RaftSimulation.run(seed: seed, run)
         }
@@ -76,11 +76,11 @@ private func simulate(_ seed: UInt64, _ options: SimulateOptions, _ plan: FaultP
     }
 }
 
-private func runOptions(_ options: SimulateOptions, _ plan: FaultPlan?) -> RaftRunOptions {
+private func runOptions(_ options: SimulateOptions, _ plan: FaultPlan?, seed: UInt64) -> RaftRunOptions {
     var run = RaftRunOptions()
     run.use(options.workload)
     run.nodes = options.nodes
-    run.profile = options.profile
+    run.profile = options.profile(of: seed)
     run.faultPhase = .milliseconds(Int64(60_000 * options.minutes))
     run.plan = plan
     run.hasWrongClocks = true
@@ -135,7 +135,7 @@ private func report(
     stop.lower()
     let replay = options.replay(failure.seed)
     let (scenario, again) = CrashNotice.during("seed \(failure.seed). To repeat it: \(replay)") {
-        let scenario = shrink(failure, runOptions(options, plan), stop)
+        let scenario = shrink(failure, runOptions(options, plan, seed: failure.seed), stop)
         // Replay the scenario to record a trace of its final events.
         return (scenario, scenario.play(traceCapacity: FailureFiles.traceCapacity) ?? failure)
     }
@@ -146,6 +146,8 @@ private func report(
 }
 
 private func shrink(_ failure: RaftRunFailure, _ options: RaftRunOptions, _ stop: StopFlag) -> ClusterScenario {
+    // Such a run has no plan, and ends at its failure.
+    if options.profile == .operators { return ClusterScenario(seed: failure.seed, options, verdict: failure.verdict) }
     let plan = options.plan ?? RaftSimulation.plan(seed: failure.seed, options)
     StandardStreams.writeError(
         "looking for a smaller scenario with fewer than \(plan.steps.count) faults; Ctrl-C keeps the smallest so far\n"
@@ -166,7 +168,7 @@ private func shrink(_ failure: RaftRunFailure, _ options: RaftRunOptions, _ stop
 private func readPlan(_ file: String, _ options: SimulateOptions) throws(CommandFailure) -> FaultPlan {
     let input = InputFile(file)
     let plan = try input.parse(.faults) { (lines) throws(TextError) in
-        try FaultPlan(lines, for: runOptions(options, nil))
+        try FaultPlan(lines, for: runOptions(options, nil, seed: options.firstSeed))
     }
     if plan.steps.isEmpty { StandardStreams.warn("\(input.name) has no faults, so none will happen") }
     return plan

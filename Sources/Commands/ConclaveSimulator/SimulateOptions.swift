@@ -22,6 +22,12 @@ package struct SimulateOptions: Equatable {
 
     package static var defaults: Self { Self() }
 
+    /// The profile `all` gives every third seed to `operators`. A written plan replaces their procedures.
+    func profile(of seed: UInt64) -> FaultProfile {
+        guard plan == nil else { return profile == .operators ? .all : profile }
+        return profile == .all && workload != .actors && seed % 3 == 2 ? .operators : profile
+    }
+
     func replay(_ seed: UInt64) -> String {
         let minutes = minutes == minutes.rounded() ? "\(Int(minutes))" : "\(minutes)"
         let name = workload == .store ? nil : workload.rawValue

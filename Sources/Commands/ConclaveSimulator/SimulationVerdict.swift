@@ -15,6 +15,7 @@ struct SimulationVerdict {
     private var silentRuns = 0
     private var skippedCount = 0
     private var faultCounts: [String: Int] = [:]
+    private var procedureCounts: [String: Int] = [:]
     /// Only for a plan.
     private var skipped: [SkippedFault: Int] = [:]
     private var lateSteps: Set<FaultPlan.Step> = []
@@ -29,6 +30,7 @@ struct SimulationVerdict {
         if !report.hasServedClients { silentRuns += 1 }
         skippedCount += report.skipped.count
         faultCounts.merge(report.faultCounts, uniquingKeysWith: +)
+        procedureCounts.merge(report.procedureCounts, uniquingKeysWith: +)
         lateSteps.formUnion(report.lateSteps)
         if hasPlan { for fault in Set(report.skipped) { skipped[fault, default: 0] += 1 } }
     }
@@ -41,9 +43,10 @@ struct SimulationVerdict {
         let answers = "; answered: \(grouped(answered))"
         text +=
             "  \(silentRuns < runs ? "ok" : "? ")    seeds: \(grouped(runs)); operations: \(grouped(calls))\(answers)\n"
-        if !hasPlan, !faultCounts.isEmpty {
-            let counts = faultCounts.sorted { $0.key < $1.key }.map { "\($0.key) \(grouped($0.value))" }
-            text += "  ok    took place: \(counts.joined(separator: "; "))\n"
+        for (title, counts) in [("took place", faultCounts), ("procedures", procedureCounts)] {
+            guard !hasPlan, !counts.isEmpty else { continue }
+            let counts = counts.sorted { $0.key < $1.key }.map { "\($0.key) \(grouped($0.value))" }
+            text += "  ok    \(title): \(counts.joined(separator: "; "))\n"
         }
         if silentRuns > 0 {
             text += "  ?     seeds without an answer before the last repair: \(grouped(silentRuns))\n"

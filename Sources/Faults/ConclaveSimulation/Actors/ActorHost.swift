@@ -76,6 +76,7 @@ final class ActorHost<Program: Sendable>: Sendable {
     let id: NodeID
     private let world: ActorWorld<Program>
     private let mayVote: Bool
+    private let installation: Installation?
     private let onCrash: @Sendable () -> Void
     private let state = Mutex(State())
 
@@ -83,12 +84,14 @@ final class ActorHost<Program: Sendable>: Sendable {
         _ id: NodeID,
         founders: Configuration,
         mayVote: Bool,
+        installation: Installation? = nil,
         in world: ActorWorld<Program>,
         onCrash: @escaping @Sendable () -> Void,
         onRefusal: @escaping @Sendable (any Error) -> Void
     ) throws {
         self.onCrash = onCrash
         self.mayVote = mayVote
+        self.installation = installation
         self.id = id
         self.world = world
         let address = simulatedAddress(of: id)
@@ -99,6 +102,7 @@ final class ActorHost<Program: Sendable>: Sendable {
             at: world.site,
             on: "server-\(id.rawValue)",
             options: world.raft,
+            installation: installation,
             configure: { [weak self, onChange = world.onReplicaChange] configuration in
                 configuration.hooks?.onReplicaChange = onChange
                 configuration.runsAlone = self?.runsAlone == true
@@ -148,20 +152,39 @@ final class ActorHost<Program: Sendable>: Sendable {
         return ended
     }
 
+    /// Runs `body` on the server's machine. Returns nil if the server is down, or if the process or the run ends first.
+    func call<Value: Sendable>(_ body: @escaping @Sendable (ActorCluster) async -> Value) async -> Value? {
+        guard let cluster else { return nil }
+        let result = Mutex<Value?>(nil)
+        Task(executorPreference: cluster.system.taskExecutor) {
+            let value = await body(cluster)
+            result.withLock { $0 = value }
+        }
+        while self.cluster === cluster, !Task.isCancelled {
+            if let value = result.withLock({ $0 }) { return value }
+            await world.site.simulation.sleep(for: .milliseconds(20))
+        }
+        return nil
+    }
+
+    private func transport(beside raft: RaftServer<ClusterMachine>) -> any Transport {
+        let wrap: SinkWrapper = { [status = raft.status] in ActorLinks(sink: $0, status: status) }
+        return installation?.actorTransport(over: world.network, on: machine, wrapSink: wrap)
+            ?? world.network.transport(of: id, incarnation: raft.identity.incarnation, on: machine, wrapSink: wrap)
+    }
+
     private func startProgram() throws {
         guard let raft = server?.running, let replicaView = state.withLock({ $0.replicaView }) else { return }
         var options = world.options
-        options.id = id
+        options.id = raft.identity.node
+        options.restoreTime = installation?.restored.map { Microseconds(count: $0.timeMicroseconds) }
         options.mayVote = mayVote
         let cluster = try ActorCluster(
             options,
-            address: runsAlone ? "" : simulatedAddress(of: id),
+            address: runsAlone ? "" : installation?.record.peerAddress ?? simulatedAddress(of: id),
             server: raft,
             replicaView: replicaView,
-            transport: world.network.transport(of: id, incarnation: raft.identity.incarnation, on: machine) {
-                [status = raft.status] in
-                ActorLinks(sink: $0, status: status)
-            },
+            transport: transport(beside: raft),
             process: world.site.draw { $0.next() },
             in: machine.system
         )

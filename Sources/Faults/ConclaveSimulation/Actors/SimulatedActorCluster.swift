@@ -120,7 +120,7 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
         hosts.withLock { $0.append(host) }
     }
 
-    private func actorHost(_ id: NodeID) -> ActorHost<Program> {
+    func actorHost(_ id: NodeID) -> ActorHost<Program> {
         guard let host = hosts.withLock({ $0.first { $0.id == id } }) else {
             preconditionFailure("\(id) is not a server of this cluster")
         }

@@ -15,6 +15,12 @@ package struct CommittedEntriesChecker: Sendable {
 
     package init() {}
 
+    /// For a cluster that begins with another cluster's snapshot.
+    init(after snapshot: LogPosition) {
+        terms = Array(repeating: snapshot.term, count: Int(snapshot.index.rawValue))
+        committedBy = terms
+    }
+
     /// A restarted server learns its commit index again.
     package mutating func restarted(_ server: NodeID) { seen[server] = nil }
 

@@ -116,7 +116,7 @@ package struct DurabilityChecker: Sendable {
         guard core.role == .leader, core.commitIndex > before, let term = core.term(at: core.commitIndex) else {
             return nil
         }
-        let holders = core.configuration.members.filter { holds(core.commitIndex, term, $0) }
+        let holders = core.configuration.members.filter { holds(core.commitIndex, term, core.server(of: $0)) }
         if core.configuration.isQuorum(Set(holders)) { return nil }
         return "committed on a quorum: server \(core.id) committed \(core.commitIndex) of \(term), durable on "
             + "\(holders), no quorum of \(core.configuration)"

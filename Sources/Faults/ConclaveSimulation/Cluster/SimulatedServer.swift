@@ -30,6 +30,9 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
     let diskFaults = DiskFaults()
     private let name: String
     private let site: ClusterSite
+    /// If it is set, `id` is its number, and it has the server's id, address and founders.
+    private let installation: Installation?
+    private let watch: RaftWatch
     private let founders: Configuration
     private let firstIncarnation: UInt64
     private let options: RaftNodeOptions
@@ -51,6 +54,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         on name: String,
         clockPartsPerMillion: Int = 0,
         options: RaftNodeOptions = .simulated,
+        installation: Installation? = nil,
         configure: @escaping @Sendable (inout RaftServerConfiguration) -> Void,
         makeMachine: @escaping @Sendable () -> Machine,
         onStart: @escaping @Sendable (RaftNode<Machine>, ActorSystem) throws -> Void = { _, _ in },
@@ -62,13 +66,16 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         self.founders = founders
         firstIncarnation = incarnation
         self.site = site
+        self.installation = installation
+        watch = installation?.era.watch ?? site.watch
         self.options = options
         self.configure = configure
         self.makeMachine = makeMachine
         self.onStart = onStart
         self.onEnd = onEnd
         self.onRefusal = onRefusal
-        let disk = MemoryDisk(location: "disk of \(id)", medium: Self.medium(of: id, at: site))
+        let disk =
+            installation?.restored?.disk ?? MemoryDisk(location: "disk of \(id)", medium: Self.medium(of: id, at: site))
         state = Mutex(State(incarnation: incarnation, disk: disk))
         let machine = try site.simulation.machine(name, clockPartsPerMillion: clockPartsPerMillion) { [unowned self] in
             try boot($0)
@@ -101,8 +108,10 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
                 machine: replica,
                 disk: site.wrapDisk(disk),
                 network: { handshake in
-                    let transport = site.network.transport(of: id, incarnation: handshake.incarnation, on: machine)
-                    return WatchedTransport(of: id, site.wrapTransport(id, transport), site.watch)
+                    let transport =
+                        installation?.transport(handshake, over: site.network, on: machine)
+                        ?? site.network.transport(of: id, incarnation: handshake.incarnation, on: machine)
+                    return WatchedTransport(of: id, site.wrapTransport(id, transport), watch)
                 },
                 clock: site.isScripted ? nil : clock,
                 random: { site.draw { $0.next() } },
@@ -124,7 +133,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         configuration.logOptions = Self.logOptions
         // So that a cluster tests both background and blocking syncs.
         let syncsInBackground = !id.rawValue.isMultiple(of: 2) && !site.isScripted
-        var hooks = ServerHooks(probe: site.watch.probe(of: id, syncsInBackground: syncsInBackground))
+        var hooks = ServerHooks(probe: watch.probe(of: id, syncsInBackground: syncsInBackground))
         hooks.writesSnapshotsInline = true
         if !site.isScripted { hooks.snapshotDelay = { [delays = site.snapshotDelays] in delays.next() } }
         configuration.hooks = hooks
@@ -134,6 +143,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         configuration.refusesUnconfirmedFounder = false
         configuration.options.limits.needsRollCall = !site.watch.faultInjection.skipsRollCall
         configure(&configuration)
+        installation?.configure(&configuration)
         let start = state.withLock { $0.starts + 1 }
         configuration.onOpen = { [weak self] _ in
             self?.state.withLock { state in
@@ -147,6 +157,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
             self?.failed(start: start, reason)
         }
         let tell = configuration.onEvent
+        let member = configuration.id
         let hasPeers = founders.voters != [id]
         configuration.onEvent = { [weak site, id, name] event in
             let simulation = site?.simulation
@@ -154,7 +165,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
             if hasPeers, case .roleChanged(.leader, let term) = event {
                 simulation?.world.tellElection(of: name, term: term.rawValue)
             }
-            site?.story.record(event, of: id)
+            site?.story.record(event, of: id, member: member)
             simulation?.world.recordDetail("\(id) \(event.traceText)")
             tell(event)
         }
@@ -248,9 +259,10 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         defer { withExtendedLifetime(neighbours) {} }
         // Retain the server until the machine is down, so that none of its parts is deinitialized earlier.
         let server: (any Sendable)? = state.withLock { $0.server.take() ?? $0.otherServer.take() }
+        installation?.closePorts()
         site.network.closeConnections(of: id)
         machine.crash()
-        site.watch.ended(id)
+        watch.ended(id)
         _ = consume server
         diskFaults.forgetFailures()
         return disk
@@ -271,7 +283,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
     }
 }
 
-/// A dummy address for a member's record. The simulated networks find servers by id.
+/// A dummy address for a member's record. Without an `Installation`, the networks find servers by id.
 func simulatedAddress(of id: NodeID) -> String { "127.0.0.1:\(10_000 + id.rawValue % 50_000)" }
 
 extension RaftNodeOptions {
@@ -313,7 +325,8 @@ extension SimulatedServer {
         do {
             let (log, recovered) = try WriteAheadLog.open(
                 disk: disk.copy(),
-                identity: LogIdentity(cluster: Self.cluster, node: id, incarnation: incarnation),
+                identity: installation?.identity
+                    ?? LogIdentity(cluster: Self.cluster, node: id, incarnation: incarnation),
                 ifMissing: .create,
                 ifDamaged: .quarantine,
                 options: Self.logOptions

@@ -115,7 +115,7 @@ extension FaultTarget {
     // MARK: Single faults
 
     /// - Parameter servers: the servers in the fault's places.
-    private func apply(_ fault: Fault, to servers: [NodeID], isRepair: Bool = false) -> String? {
+    func apply(_ fault: Fault, to servers: [NodeID], isRepair: Bool = false) -> String? {
         switch fault {
         case .frames(let frames):
             let faults = NetworkFaults(frames)

@@ -5,6 +5,8 @@ package import ConclaveRaft
 package import RaftCore
 internal import Synchronization
 
+package typealias SinkWrapper = @Sendable (any TransportSink) -> any TransportSink
+
 /// The `Transport` of simulated machines, with faults and under virtual time.
 ///
 /// As over TCP, a server has one outgoing connection to each peer. The first frame opens the connection with a
@@ -94,7 +96,7 @@ package final class SimulatedNetwork: Sendable {
         func ends(of link: Link) -> [Handshake] { [link.from, link.to].compactMap { endpoints[$0]?.handshake } }
     }
 
-    private let world: SimulatedWorld
+    let world: SimulatedWorld
     private let state: Mutex<State>
     private let mayArriveTwice: @Sendable ([UInt8]) -> Bool
     private let linkTimeout: Duration
@@ -225,7 +227,7 @@ package final class SimulatedNetwork: Sendable {
         of peer: NodeID,
         incarnation: UInt64 = 0,
         on machine: SimulatedMachine,
-        wrapSink: @escaping @Sendable (any TransportSink) -> any TransportSink = { $0 }
+        wrapSink: @escaping SinkWrapper = { $0 }
     ) -> any Transport {
         let generation = state.withLock { state in
             let handshake = Handshake(cluster: 0, node: peer, incarnation: incarnation)
@@ -254,6 +256,25 @@ package final class SimulatedNetwork: Sendable {
 
     /// Discards everything that a server has sent. Call this when a server that is down loses its data.
     package func forget(_ peer: NodeID) { state.withLock { $0.endpoints[peer] = nil } }
+
+    /// Whether both servers run, and could exchange their handshakes now.
+    func mayConnect(from: NodeID, to: NodeID) -> Bool {
+        let link = Link(from: from, to: to)
+        let machines = state.withLock { state -> [SimulatedMachine]? in
+            guard !state[link].isEnding, state.listener(of: link) != nil, state.listener(of: link.back) != nil
+            else { return nil }
+            return [from, to].compactMap { state.endpoints[$0]?.machine }
+        }
+        return machines?.contains { $0.isPaused } == false
+    }
+
+    /// Opens a connection without a frame, if `mayConnect` allows it.
+    func open(from: NodeID, to: NodeID) {
+        guard let generation = state.withLock({ $0.endpoints[from]?.generation }) else { return }
+        _ = connection(for: Link(from: from, to: to), generation)
+    }
+
+    func close(from: NodeID, to: NodeID) { end(Link(from: from, to: to)) }
 
     /// Closes a link's connection. The sender notices 0.1 ms later, and does not reconnect until then.
     private func end(_ link: Link) {
@@ -437,13 +458,13 @@ private final class SimulatedTransport: Transport {
     private let network: SimulatedNetwork
     private let peer: NodeID
     private let generation: Int
-    private let wrapSink: @Sendable (any TransportSink) -> any TransportSink
+    private let wrapSink: SinkWrapper
 
     init(
         _ network: SimulatedNetwork,
         _ peer: NodeID,
         _ generation: Int,
-        _ wrapSink: @escaping @Sendable (any TransportSink) -> any TransportSink
+        _ wrapSink: @escaping SinkWrapper
     ) {
         self.wrapSink = wrapSink
         self.network = network

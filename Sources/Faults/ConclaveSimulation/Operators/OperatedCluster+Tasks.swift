@@ -219,7 +219,9 @@ extension OperatedCluster {
         site.story.tell("operators ask \(name(id)) to \(OperatorText.text(command)): \(reply.text)")
         return reply.isDone
     }
+}
 
+extension FaultTarget {
     /// Passes a request to Raft itself. Returns nil if the server is down.
     func administrate(_ command: AdminCommand, at id: NodeID) async -> OperatorReply? {
         guard let server = server(id) else { return nil }

@@ -10,6 +10,8 @@ package enum FaultProfile: String, CaseIterable, Sendable {
     case disk
     /// All faults. Operators also replace and demote servers, and transfer leadership.
     case all
+    /// No plan: operators follow the manual's procedures, and faults aim at those. See `ClusterLife`.
+    case operators
 
     var hasNetworkFaults: Bool { self == .net || self == .all }
     var hasDiskFaults: Bool { self == .disk || self == .all }
@@ -20,6 +22,8 @@ package struct RaftRunOptions: Sendable {
     package var nodes = 3
     package var workload: any SeededWorkload.Type = RegisterWorkload.self
     package var profile = FaultProfile.all
+    /// What the profile `operators` draws from. A procedure that is listed twice is twice as likely.
+    package var procedures = Procedure.usual
     /// Overrides the faults derived from the seed.
     package var plan: FaultPlan?
     /// How long clients work under faults, in virtual time; 30 s by default.
@@ -77,20 +81,22 @@ package struct RaftRunReport: Sendable {
     /// Connections that a server refused, for example from a server that lost its data (rule P28).
     package var refusals: Int
     /// Servers that operators replaced one at a time.
-    package var replacements: Int
+    package var replacements = 0
     /// Changes that replaced two servers at once.
-    package var swaps: Int
+    package var swaps = 0
     /// Servers that operators demoted and promoted again.
-    package var demotions: Int
+    package var demotions = 0
     /// Damaged logs that were repaired (rule P34).
-    package var repairs: Int
+    package var repairs = 0
     /// Batches that were written to the wrong place.
-    package var misdirections: Int
-    package var rottenSnapshots: Int
+    package var misdirections = 0
+    package var rottenSnapshots = 0
     /// Damaged snapshots that a leader found and replaced when it was about to send them.
-    package var replacedSnapshots: Int
+    package var replacedSnapshots = 0
     /// How often each fault or repair of the plan took place, by its first word.
     package var faultCounts: [String: Int] = [:]
+    /// How often the operators of a `ClusterLife` ran each procedure and each of its variants.
+    package var procedureCounts: [String: Int] = [:]
     package var skipped: [SkippedFault] = []
     /// The steps that took place when the clients had stopped.
     package var lateSteps: [FaultPlan.Step] = []

@@ -41,7 +41,8 @@ package enum RaftSimulation {
         let simulation = Simulation(seed: seed, configuration)
         do {
             return try PlantedBug.planting(options.faultInjection.bugAtSite) {
-                try options.workload.run(simulation, options.plan ?? plan(seed: seed, options), options)
+                if options.profile == .operators { return try runLife(simulation, options) }
+                return try options.workload.run(simulation, options.plan ?? plan(seed: seed, options), options)
             }
         } catch let failure as RaftRunFailure {
             throw failure
@@ -50,8 +51,16 @@ package enum RaftSimulation {
         }
     }
 
+    private static func runLife(_ simulation: Simulation, _ options: RaftRunOptions) throws -> RaftRunReport {
+        func run<Workload: ClusterWorkload>(_: Workload.Type) throws -> RaftRunReport {
+            try ClusterLife(RaftProgram<Workload>(simulation, options), options).run()
+        }
+        if let workload = options.workload as? any ClusterWorkload.Type { return try run(workload) }
+        return try ClusterLife(CounterProgram(simulation), options).run()
+    }
+
     package static func plan(seed: UInt64, _ options: RaftRunOptions) -> FaultPlan {
-        options.workload.plan(seed: seed, options)
+        options.profile == .operators ? FaultPlan() : options.workload.plan(seed: seed, options)
     }
 }
 

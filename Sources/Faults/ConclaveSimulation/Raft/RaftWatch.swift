@@ -61,6 +61,8 @@ final class RaftWatch: Sendable {
         var roles = NumberedTable<NodeID, RaftRole>()
         /// What was last checked of each server. Removed when a checker has new information about the server.
         var lastChecked = NumberedTable<NodeID, CheckedState>()
+        /// The latest configuration that a server has known as committed.
+        var members = (index: LogIndex.zero, configuration: Configuration.unknown)
     }
 
     private let checkers = Mutex(Checkers())
@@ -69,11 +71,23 @@ final class RaftWatch: Sendable {
     private let onViolation: @Sendable (String) -> Void
     let faultInjection: FaultInjection
     private let story: RunStory?
+    private let reusesIDs: Bool
 
-    init(faultInjection: FaultInjection, story: RunStory? = nil, onViolation: @escaping @Sendable (String) -> Void) {
+    /// - Parameters:
+    ///   - reusesIDs: whether the servers have the numbers of `Installation`.
+    ///   - snapshot: the end of the snapshot from which the cluster was restored.
+    init(
+        faultInjection: FaultInjection,
+        story: RunStory? = nil,
+        reusesIDs: Bool = false,
+        after snapshot: LogPosition = .start,
+        onViolation: @escaping @Sendable (String) -> Void
+    ) {
+        self.reusesIDs = reusesIDs
         self.story = story
         self.faultInjection = faultInjection
         self.onViolation = onViolation
+        checkers.withLock { $0.committed = CommittedEntriesChecker(after: snapshot) }
     }
 
     func probe(of id: NodeID, syncsInBackground: Bool = false) -> some ServerProbe {
@@ -85,6 +99,9 @@ final class RaftWatch: Sendable {
     var counts: (commits: Int, elections: Int) {
         checkers.withLock { ($0.applied.count, $0.elections.electionCount) }
     }
+
+    var commitIndex: LogIndex { checkers.withLock { LogIndex(UInt64($0.committed.count)) } }
+    var committedConfiguration: Configuration { checkers.withLock { $0.members.configuration } }
 
     private func check(_ body: (inout Checkers) -> String?) {
         let violation = checkers.withLock { checkers -> String? in
@@ -110,7 +127,8 @@ final class RaftWatch: Sendable {
         }
     }
 
-    fileprivate func didStart(_ core: RaftCore) {
+    fileprivate func didStart(_ core: RaftCore, on id: NodeID) {
+        let core = NumberedCore(core: core, id: id, reusesIDs: reusesIDs)
         check { checkers in
             checkers.membership.restarted(core)
             checkers.identities.look(at: core)
@@ -158,16 +176,18 @@ final class RaftWatch: Sendable {
         check { $0.identities.heard(sender, by: receiver) }
     }
 
-    fileprivate func look(at core: borrowing RaftCore, applied: LogIndex) {
+    fileprivate func look(at core: borrowing RaftCore, on id: NodeID, applied: LogIndex) {
         let state = CheckedState(core, applied: applied)
-        let id = core.id
         let isUnchanged = checkers.withLock { $0.violation != nil || $0.lastChecked[id] == state }
-        if !isUnchanged { look(at: copy core, state) }
+        if !isUnchanged { look(at: NumberedCore(core: copy core, id: id, reusesIDs: reusesIDs), state) }
     }
 
-    private func look(at core: RaftCore, _ state: CheckedState) {
+    private func look(at core: NumberedCore, _ state: CheckedState) {
         check { checkers in
             checkers.lastChecked[core.id] = state
+            if state.configuration > checkers.members.index, state.configuration <= state.commit {
+                checkers.members = (state.configuration, core.configuration)
+            }
             if core.role != checkers.roles.updateValue(core.role, forKey: core.id), core.role == .leader {
                 if let violation = checkers.elections.elected(core.id, in: core.term)
                     ?? checkers.committed.elected(core)
@@ -183,7 +203,7 @@ final class RaftWatch: Sendable {
     }
 
     /// Checks the promises behind leases.
-    fileprivate func lookAtLease(of core: RaftCore, after input: CoreInput) {
+    fileprivate func lookAtLease(of core: RaftCore, on id: NodeID, after input: CoreInput) {
         var isTransfer = false
         var isLeadersWord = false
         if case .message(let message) = input {
@@ -195,10 +215,10 @@ final class RaftWatch: Sendable {
             }
         }
         check { checkers in
-            if isLeadersWord { checkers.leases.heard(core.id, at: core.now) }
+            if isLeadersWord { checkers.leases.heard(id, at: core.now) }
             if core.role == .leader, core.holdsLease,
                 let violation = checkers.leases.holdsLease(
-                    core.id,
+                    id,
                     in: core.term,
                     lastCommitIn: checkers.committed.lastCommitTerm
                 )
@@ -206,7 +226,7 @@ final class RaftWatch: Sendable {
                 return violation
             }
             return checkers.leases.look(
-                at: core.id,
+                at: id,
                 core.hardState,
                 now: core.now,
                 timeout: UInt64(core.timing.electionTicks.lowerBound),
@@ -237,16 +257,17 @@ final class RaftWatch: Sendable {
     }
 
     /// Records the vote or acknowledgement in a message when it leaves the server.
-    func promised(_ message: RaftMessage) {
+    func promised(_ message: RaftMessage, by server: NodeID? = nil) {
+        let server = server ?? message.from
         story?.record(message)
         check { checkers in
             switch message.kind {
             case .voteResponse(granted: true):
-                checkers.lastChecked[message.from] = nil
-                return checkers.promises.voted(message.from, for: message.to, in: message.term)
+                checkers.lastChecked[server] = nil
+                return checkers.promises.voted(server, for: message.to, in: message.term)
             case .appendAccepted(let match, _, _):
-                if checkers.promises.acknowledged(message.from, upTo: match, in: message.term) {
-                    checkers.lastChecked[message.from] = nil
+                if checkers.promises.acknowledged(server, upTo: match, in: message.term) {
+                    checkers.lastChecked[server] = nil
                 }
                 return nil
             default: return nil
@@ -319,7 +340,7 @@ private final class WatchedServer: ServerProbe {
         state = faultInjection.restored(state)
     }
 
-    func didStart(_ core: RaftCore) { watch.didStart(core) }
+    func didStart(_ core: RaftCore) { watch.didStart(core, on: id) }
 
     func willReceive(_ message: RaftMessage, _ core: RaftCore) -> RaftMessage? {
         faultInjection.changeMessage(message, core)
@@ -335,8 +356,8 @@ private final class WatchedServer: ServerProbe {
         if let afterInput = faultInjection.afterInput {
             afterInput(input, before.withLock { $0.take() } ?? core, &core)
         }
-        watch.look(at: core, applied: applied)
-        if core.timing.leaseDriftPercent != nil { watch.lookAtLease(of: core, after: input) }
+        watch.look(at: core, on: id, applied: applied)
+        if core.timing.leaseDriftPercent != nil { watch.lookAtLease(of: core, on: id, after: input) }
     }
 
     func willWrite(_ hardState: RaftHardState?, snapshot: LogPosition?, _ entries: [LogEntry]) {
@@ -368,6 +389,8 @@ final class WatchedTransport: Transport {
         watch.faultInjection.omitsIdentity ? .v8 : transport.version(of: peer)
     }
 
+    func incarnation(of peer: NodeID) -> UInt64? { transport.incarnation(of: peer) }
+
     func setPeers(_ peers: [NodeID: HostAddress]) { transport.setPeers(peers) }
 
     func send(_ frame: [UInt8], to receiver: NodeID) {
@@ -384,7 +407,7 @@ final class WatchedTransport: Transport {
         if WireCodec.isPromise(frame),
             case .raft(let message)? = try? frame.withUnsafeBytes({ try WireCodec.decode($0) })
         {
-            watch.promised(message)
+            watch.promised(message, by: id)
         }
     }
 }
@@ -399,6 +422,11 @@ private struct WatchedSink: TransportSink {
         watch.faultInjection.admitsWipedServers ? nil : sink.refusal(of: handshake, isInbound: isInbound)
     }
 
+    func interpret(_ refusal: Handshake.Refusal, by other: Handshake, isInbound: Bool) -> Handshake.Refusal {
+        sink.interpret(refusal, by: other, isInbound: isInbound)
+    }
+
+    func link(to peer: NodeID, speaks version: ProtocolVersion) { sink.link(to: peer, speaks: version) }
     func linkUp(_ peer: NodeID, incarnation: UInt64) { sink.linkUp(peer, incarnation: incarnation) }
     func linkDown(_ peer: NodeID, _ reason: LinkFailure) { sink.linkDown(peer, reason) }
     func bytesArrived(from peer: NodeID) { sink.bytesArrived(from: peer) }

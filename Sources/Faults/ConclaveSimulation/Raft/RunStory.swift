@@ -53,8 +53,9 @@ package final class RunStory: Sendable {
         }
     }
 
-    func record(_ event: RaftEvent, of id: NodeID) {
-        tell(Self.text(of: event, of: id).map { "server-\(id.rawValue) \($0)" })
+    /// - Parameter member: the server's id in Raft, which differs from the number of a replacement.
+    func record(_ event: RaftEvent, of id: NodeID, member: NodeID) {
+        tell(Self.text(of: event, of: member).map { "server-\(id.rawValue) \($0)" })
     }
 
     func record(_ message: RaftMessage) {

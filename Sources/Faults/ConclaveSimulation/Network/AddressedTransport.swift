@@ -1,0 +1,183 @@
+internal import Conclave
+internal import ConclaveActorSimulation
+internal import ConclaveNet
+internal import ConclaveRaft
+internal import RaftCore
+internal import Synchronization
+
+/// Links a simulated server to the addresses of `setPeers`, as `TCPTransport` does.
+///
+/// A link dials until both sides accept the other's handshake, and drops frames until then. A `SimulatedNetwork`
+/// carries the frames. That knows each server by a number of its own, so several servers may have one id.
+final class AddressedTransport: Transport {
+    private struct Link {
+        var address: HostAddress
+        /// The number of the server at the other end, while the link is up.
+        var server: NodeID?
+        var backoff = Backoff.links
+        /// Only the attempt that is due at this time counts.
+        var dialsAt: UInt64?
+        /// When the link to a former peer stops.
+        var stopsAt: UInt64?
+    }
+
+    private struct State {
+        /// Nil before the start and after the stop.
+        var sink: (any TransportSink)?
+        var peers: [NodeID: HostAddress] = [:]
+        var links = NumberedTable<NodeID, Link>()
+        /// The handshakes of the servers that this one has accepted, by their numbers.
+        var accepted = NumberedTable<NodeID, Handshake>()
+    }
+
+    /// How long the link to a former peer stays open for its last frames.
+    private static let grace = Duration.seconds(1)
+    /// A real transport works on its own actors, so nothing takes effect at once.
+    private static let reactionTime = Duration.microseconds(200)
+
+    private let number: NodeID
+    private let handshake: Handshake
+    private let network: SimulatedNetwork
+    private let carrier: any Transport
+    private let portTable: PortTable
+    private let wrapSink: SinkWrapper
+    private let state = Mutex(State())
+
+    init(
+        of number: NodeID,
+        _ handshake: Handshake,
+        over network: SimulatedNetwork,
+        _ portTable: PortTable,
+        on machine: SimulatedMachine,
+        wrapSink: @escaping SinkWrapper = { $0 }
+    ) {
+        self.number = number
+        self.handshake = handshake
+        self.network = network
+        self.portTable = portTable
+        self.wrapSink = wrapSink
+        carrier = network.transport(of: number, incarnation: handshake.incarnation, on: machine)
+    }
+
+    var connectsOnSend: Bool { false }
+    private var sink: (any TransportSink)? { state.withLock { $0.sink } }
+
+    func start<Message>(under context: borrowing Context<Message>, sink: any TransportSink) throws {
+        state.withLock { $0.sink = wrapSink(sink) }
+        try carrier.start(under: context, sink: self)
+    }
+
+    func stop() { state.withLock { $0 = State() } }
+
+    func setPeers(_ peers: [NodeID: HostAddress]) {
+        precondition(peers[handshake.node] == nil, "a server is not its own peer")
+        state.withLock { $0.peers = peers }
+        after(Self.reactionTime) { transport, _ in transport.updateLinks() }
+    }
+
+    func incarnation(of peer: NodeID) -> UInt64? {
+        state.withLock { state in state.links[peer]?.server.flatMap { state.accepted[$0]?.incarnation } }
+    }
+
+    func send(_ frame: [UInt8], to peer: NodeID) {
+        if let server = link(to: peer)?.server { carrier.send(frame, to: server) }
+    }
+
+    func sendUrgent(_ frame: [UInt8], to peer: NodeID, since version: ProtocolVersion) {
+        if let server = link(to: peer)?.server { carrier.sendUrgent(frame, to: server, since: version) }
+    }
+
+    // MARK: Links
+
+    private func link(to peer: NodeID) -> Link? { state.withLock { $0.links[peer] } }
+
+    /// Returns the time of the call, which `body` gets too.
+    @discardableResult
+    private func after(_ delay: Duration, _ body: @escaping @Sendable (AddressedTransport, UInt64) -> Void) -> UInt64 {
+        let time = network.world.now + delay.nanoseconds
+        network.world.at(time) { [weak self] in if let self { body(self, time) } }
+        return time
+    }
+
+    private func updateLinks() {
+        let (wanted, linked) = state.withLock { ($0.peers, $0.links.keys) }
+        for peer in linked where wanted[peer] == nil && link(to: peer)?.stopsAt == nil {
+            let time = after(Self.grace) { if $0.link(to: peer)?.stopsAt == $1 { $0.removeLink(to: peer, .stopped) } }
+            state.withLock { $0.links[peer]?.stopsAt = time }
+        }
+        for (peer, address) in wanted.sorted(by: { $0.key < $1.key }) {
+            state.withLock { $0.links[peer]?.stopsAt = nil }
+            guard link(to: peer)?.address != address else { continue }
+            removeLink(to: peer, .moved)
+            state.withLock { $0.links[peer] = Link(address: address) }
+            dial(peer, after: Self.reactionTime)
+        }
+    }
+
+    private func removeLink(to peer: NodeID, _ reason: LinkFailure) {
+        guard let server = state.withLock({ $0.links[peer].take() })?.server else { return }
+        network.close(from: number, to: server)
+        sink?.linkDown(peer, reason)
+    }
+
+    private func dialAgain(_ peer: NodeID) {
+        if let delay = state.withLock({ $0.links[peer]?.backoff.next() }) { dial(peer, after: delay) }
+    }
+
+    private func dial(_ peer: NodeID, after delay: Duration) {
+        let time = after(delay) { transport, time in
+            guard let link = transport.link(to: peer), link.dialsAt == time, link.server == nil else { return }
+            if !transport.connect(to: peer, at: link.address) { transport.dialAgain(peer) }
+        }
+        state.withLock { $0.links[peer]?.dialsAt = time }
+    }
+
+    private func connect(to peer: NodeID, at address: HostAddress) -> Bool {
+        guard let other = portTable[address], network.mayConnect(from: number, to: other.number) else { return false }
+        let isAccepted = other.accepts(self, expecting: .anyBut(other.handshake.node), isInbound: true)
+        guard accepts(other, expecting: .exactly(peer), isInbound: false), isAccepted else { return false }
+        network.open(from: number, to: other.number)
+        state.withLock { $0.links[peer]?.server = other.number }
+        state.withLock { $0.links[peer]?.backoff.reset() }
+        sink?.linkUp(peer, incarnation: other.handshake.incarnation)
+        sink?.link(to: peer, speaks: version(of: peer))
+        // A peer that connects is alive, so the link to it need not wait for its next attempt.
+        other.dial(handshake.node, after: Self.reactionTime)
+        return true
+    }
+
+    private func accepts(_ other: AddressedTransport, expecting expected: Handshake.Expected, isInbound: Bool) -> Bool {
+        let greeting = other.handshake
+        let refusal =
+            handshake.refusal(of: greeting, expecting: expected) ?? sink?.refusal(of: greeting, isInbound: isInbound)
+        guard let refusal else {
+            state.withLock { $0.accepted[other.number] = greeting }
+            return true
+        }
+        let reported = other.sink?.interpret(refusal, by: handshake, isInbound: !isInbound)
+        portTable.record(reported ?? refusal, of: other.number, by: number)
+        return false
+    }
+}
+
+/// Turns the network's numbers into ids.
+extension AddressedTransport: TransportSink {
+    private func id(of server: NodeID) -> NodeID? { state.withLock { $0.accepted[server]?.node } }
+
+    func received(_ frame: UnsafeRawBufferPointer, from server: NodeID) throws {
+        if let peer = id(of: server) { try sink?.received(frame, from: peer) }
+    }
+
+    func bytesArrived(from server: NodeID) { if let peer = id(of: server) { sink?.bytesArrived(from: peer) } }
+    func bytesDelivered(to server: NodeID) { if let peer = id(of: server) { sink?.bytesDelivered(to: peer) } }
+
+    /// `connect` reports the link.
+    func linkUp(_ server: NodeID, incarnation: UInt64) {}
+
+    func linkDown(_ server: NodeID, _ reason: LinkFailure) {
+        guard let peer = id(of: server), link(to: peer)?.server == server else { return }
+        state.withLock { $0.links[peer]?.server = nil }
+        sink?.linkDown(peer, reason)
+        dialAgain(peer)
+    }
+}

@@ -1,0 +1,82 @@
+import ConclaveTestSupport
+import Testing
+
+@testable import ConclaveSimulation
+@testable import ConclaveSimulator
+
+@Suite("Operators who follow the manual", .admitted(.computing)) struct ClusterLifeTests {
+    private func options(_ workload: WorkloadKind, seconds: Int) -> RaftRunOptions {
+        var options = RaftRunOptions()
+        options.use(workload)
+        options.profile = .operators
+        options.drawsSettings = !workload.isActorCluster
+        options.faultPhase = .seconds(seconds)
+        return options
+    }
+
+    @Test("a cluster is healthy after each procedure", arguments: Procedure.allCases)
+    func procedure(_ procedure: Procedure) throws {
+        let preparations: [Procedure: Procedure] = [
+            .rejoin: .stayAway, .removeAbsent: .addAbsent, .startOldMachine: .shrink,
+        ]
+        var options = options(.register, seconds: 4)
+        options.procedures = [procedure, preparations[procedure] ?? procedure]
+        // A sole founder cannot run most procedures.
+        let hasRun = try (UInt64(0)..<20).contains {
+            try RaftSimulation.run(seed: $0, options).procedureCounts[procedure.rawValue] != nil
+        }
+        #expect(hasRun)
+    }
+
+    @Test("a life repeats its steps, also across new clusters", arguments: [WorkloadKind.store, .register, .durable])
+    func repeats(workload: WorkloadKind) throws {
+        var options = options(workload, seconds: 8)
+        options.procedures = [.grow, .replace, .restore, .recover]
+        options.isRepeated = true
+        for seed in testSeeds(count: 1) { #expect(try RaftSimulation.run(seed: seed, options).answered > 0) }
+    }
+
+    // In release 0.7.0, the replacement of seed 44 elected itself. That of seed 14 never joined at its new address.
+    @Test("a replacement under the same id joins, and does not lead alone", arguments: [(UInt64(44), 5), (14, 14)])
+    func replacement(seed: UInt64, seconds: Int) throws {
+        _ = try RaftSimulation.run(seed: seed, options(.store, seconds: seconds))
+    }
+
+    @Test("the scenario of a life replays it, and the verdict counts its procedures")
+    func scenario() throws {
+        let options = options(.register, seconds: 3)
+        let report = try RaftSimulation.run(seed: 1, options)
+        let scenario = try ClusterScenario(text: ClusterScenario(seed: 1, options).description)
+        var signature: UInt64?
+        let failure = scenario.play(traceCapacity: 10) { signature = $0.signature }
+        #expect(failure == nil && signature == report.signature)
+        var verdict = SimulationVerdict(hasPlan: false)
+        verdict.add(report)
+        #expect(verdict.text.contains("procedures: ") && verdict.text.contains("found-"))
+    }
+
+    @Test("the scenario of a life refuses written faults")
+    func writtenFault() {
+        let text = "> cluster 3 seed=1 milliseconds=10 operators=seed\n> at 5 kill 1\n> run\n"
+        #expect(throws: (any Error).self) { try ClusterScenario(text: text) }
+    }
+
+    @Test("every third seed is a life, unless the run has a plan")
+    func share() {
+        var options = SimulateOptions.defaults
+        #expect((0..<3).map(options.profile(of:)) == [.all, .all, .operators])
+        options.plan = "plan"
+        #expect(options.profile(of: 2) == .all)
+    }
+
+    @Test("the checker of counters finds a lost call, a second history and a repeated call")
+    func counters() {
+        var checker = CounterChecker()
+        let floors = [checker.willCall(), checker.willCall()]
+        #expect(checker.answered(2, floor: floors[0]) == nil)
+        #expect(checker.answered(2, floor: floors[1]) != nil)
+        let floor = checker.willCall()
+        #expect(checker.answered(1, floor: floor) != nil)
+        #expect(checker.answered(4, floor: floor) != nil)
+    }
+}
