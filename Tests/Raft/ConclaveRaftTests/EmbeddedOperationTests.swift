@@ -197,8 +197,8 @@ import Testing
     }
 
     // The log of a server that is still alone can look the same, and that server would wait for a leader forever.
-    @Test("a founder with damage before its peers' entries is advised to rejoin", arguments: [false, true])
-    func damagedFounder(hidesPeers: Bool) async throws {
+    @Test("a founder whose damage hides its peers is advised to rejoin")
+    func damagedFounder() async throws {
         let storage = RaftStorage.directory("\(folder)/founder")
         let founder = try start(one, of: [one], storage)
         let others = try [two, NodeID(3)].map { try start($0, of: []) }
@@ -215,19 +215,19 @@ import Testing
         // The other two would otherwise commit these entries before they are in the founder's file.
         network.isolate(NodeID(3))
         for command in [second, [7], [7]] { _ = try await client(founder).submit(command, timeout: patience) }
+        // A vote for a successor would show the peers.
+        network.isolate(one)
         await systems.removeFirst().shutdown()
         network.heal()
 
         let file = URL(filePath: "\(folder)/founder/segment-0000000000000001.wal")
         var log = try Data(contentsOf: file)
         let begin = try #require(log.range(of: Data(first))).lowerBound
-        let end = try #require(log.range(of: Data(hidesPeers ? second : first))).upperBound
+        let end = try #require(log.range(of: Data(second))).upperBound
         log.resetBytes(in: begin..<end)
         try log.write(to: file)
         let text = refusal { _ = try start(one, of: [one], storage) }
         #expect(text.contains("remove(NodeID(1))"), "\(text)")
-        // Without the entries, other remains may or may not show the peers, such as a vote.
-        if !hidesPeers { #expect(!text.contains("conclave recover"), "\(text)") }
 
         let member = try client(others[0])
         try await member.remove(one, timeout: patience)

@@ -42,12 +42,13 @@ extension Recovered {
     /// Whether a damaged log belongs to its cluster's only voter. The core has only the entries before the damage, but
     /// a later entry or a vote can show that the cluster has grown.
     func showsNoVoter(but core: RaftCore) -> Bool {
-        let readable = entries.last { $0.kind == .configuration && !$0.payload.isEmpty }
-        let newest = readable.flatMap { Configuration(decoding: $0.payload) } ?? core.configuration
-        let isAlone = [core.configuration, newest].allSatisfy {
-            Set($0.voters + $0.outgoing) == [core.id] && core.isNamed(in: $0)
+        func isAlone(in members: Configuration) -> Bool {
+            Set(members.voters + members.outgoing) == [core.id] && core.isNamed(in: members)
         }
-        return isAlone && hardState.vote ?? core.id == core.id
+        guard isAlone(in: core.configuration) else { return false }
+        let last = entries.last { $0.kind == .configuration && $0.index > damaged.last?.index ?? .zero }
+        if let newest = last.flatMap({ Configuration(decoding: $0.payload) }) { return isAlone(in: newest) }
+        return hardState.vote ?? core.id == core.id
     }
 
     /// Problems that were found in the log, for operators, one per element.
