@@ -1,4 +1,4 @@
-/// A durable counter counts each call at most once, and loses no call that it has answered.
+/// A durable counter loses no call that it has answered, and never exceeds the number of calls.
 struct CounterChecker {
     private(set) var callCount = 0
     private(set) var answers: Set<Int> = []
