@@ -57,8 +57,8 @@ struct LinkLines {
         case .wrongSecret, .secretMissing: "\(refusal) with --cluster-secret-file"
         case .incarnation:
             """
-            this id belonged to another data directory. If that server has lost its data, its log says what to do. If \
-            it is healthy, this one is behind and will catch up, or has another cluster's data
+            this id belonged to another data directory. The log of that server says what to do. But if that server is \
+            healthy and this one does not catch up, this one has another cluster's data: move its directory away
             """
         case .encryptionMissing: "\(refusal) with --encryption"
         default: "\(refusal)"

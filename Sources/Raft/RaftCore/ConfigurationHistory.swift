@@ -27,13 +27,16 @@ package struct ConfigurationHistory: Sendable {
         return record.configuration
     }
 
+    /// The current configuration, after its predecessor if that is known.
+    var lastTwo: [Configuration] { records.suffix(2).map(\.configuration) }
+
     func contains(where isWanted: (Configuration) -> Bool) -> Bool { records.contains { isWanted($0.configuration) } }
 
     /// The last configuration known to be committed, and the next one if there is any.
     ///
     /// A restart resets the commit index. But each configuration proves that its predecessor is committed (rule P2).
     func sinceCommitted(_ committed: LogIndex) -> [Configuration] {
-        records.suffix(currentIndex <= committed ? 1 : 2).map(\.configuration)
+        currentIndex <= committed ? [current] : lastTwo
     }
 
     mutating func append(_ configuration: Configuration, at index: LogIndex) {

@@ -11,7 +11,20 @@ extension RaftCore {
         return directory.isNamed(by: listing)
     }
 
-    func hasVote(in configuration: Configuration) -> Bool { configuration.isVoter(id) && isNamed(in: configuration) }
+    /// Whether this directory has a vote in the last configuration known to be committed, or in the next one.
+    var mayBeVoter: Bool {
+        if isAddedWithoutRecord, configuration.isVoter(id) { return true }
+        return directory.isNamed(by: configuration.listing(of: id))
+            && openConfigurations.contains { $0.isVoter(id) && isNamed(in: $0) }
+    }
+
+    /// Whether the log has just added this id, and has not recorded it. Releases up to 0.7.0 may promote such a
+    /// learner, which then looks like a founder. Without its vote, no leader could be elected to record it.
+    private var isAddedWithoutRecord: Bool {
+        let recent = configurations.lastTwo
+        return recent.contains { $0.learners.contains(id) }
+            && recent.allSatisfy { $0.listing(of: id).incarnation == nil }
+    }
 
     /// A joiner catches up through configurations from before it was added. They say nothing about its removal.
     mutating func checkWasAdded() {
@@ -68,6 +81,7 @@ extension RaftCore {
 
     private mutating func checkReceiver(of message: RaftMessage) -> Bool {
         guard let receiver = message.receiver, !directory.isNamed(by: receiver) else { return true }
+        if receiver == .founder, isAddedWithoutRecord, message.shownLog ?? .start >= log.last { return true }
         // In an answer, release 0.7.0 sends the listing of its own configuration, which may be old.
         switch message.kind {
         case .preVoteRequest, .voteRequest: return false
@@ -76,7 +90,7 @@ extension RaftCore {
         default: if !message.isFromLeader { return true }
         }
         guard receiver == .founder else { return false }
-        // A leader of release 0.7.0 may promote its learner before it records it.
+        // This leader has already treated this directory as its learner.
         if message.term == term, hardState.vote == message.from { return true }
         if message.term > max(term, mistakenTerm) {
             mistakenTerm = message.term

@@ -85,8 +85,7 @@ extension RaftCore {
     /// Whether this server may campaign. It may do so until its removal commits: the others may need its vote, but have
     /// logs too short to win that vote (dissertation §4.2.2).
     var mayCampaign: Bool {
-        !awaitsFounding && !isQuarantined && !isDiskStalled && !configuration.voters.isEmpty
-            && directory.isNamed(by: configuration.listing(of: id)) && openConfigurations.contains(where: hasVote)
+        !awaitsFounding && !isQuarantined && !isDiskStalled && !configuration.voters.isEmpty && mayBeVoter
     }
 
     /// Asks the voters whether they would elect this server. No term changes, so a working leader is safe (rule P16).

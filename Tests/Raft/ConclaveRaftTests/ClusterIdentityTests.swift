@@ -128,6 +128,16 @@ struct ClusterIdentityTests {
         #expect(!Server(4, identity: 7).state.refuses(NodeID(2), incarnation: 202, isInbound: false))
     }
 
+    @Test("P28: a founder that was met is refused with another data directory")
+    func metBefore() {
+        var follower = Server(3, recorded: []).state
+        for incarnation in [102, 202] as [UInt64] {
+            _ = follower.receive(nil, from: NodeID(2), sender: incarnation, .none)
+        }
+        #expect(follower.refuses(NodeID(2), incarnation: 202, isInbound: false))
+        #expect(!follower.refuses(NodeID(2), incarnation: 102, isInbound: false))
+    }
+
     @Test("P43: a recorded server is told to leave only by a leader")
     func outdated() {
         var recorded = Server(2, identity: 7).state

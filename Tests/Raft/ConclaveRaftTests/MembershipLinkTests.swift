@@ -15,6 +15,7 @@ struct MembershipLinkTests {
 
         func start<Message>(under context: borrowing Context<Message>, sink: any TransportSink) throws {}
         func setPeers(_ peers: [NodeID: HostAddress]) { self.peers.withLock { $0 = peers } }
+        func redial(_ peer: NodeID) -> Bool { true }
         func send(_ frame: [UInt8], to peer: NodeID) {}
 
         subscript(_ id: NodeID) -> UInt16? { peers.withLock { $0[id]?.port } }
@@ -101,13 +102,16 @@ struct MembershipLinkTests {
         }
     }
 
-    @Test("P43: a removed server that still runs does not take the place of its successor")
-    func addedElsewhere() {
+    @Test(
+        "P43: a removed server that still runs does not take the place of its successor",
+        arguments: [9002, 8002] as [UInt16]
+    )
+    func addedElsewhere(port: UInt16) {
         var core = leader(recording: 7)
         var membership = membership(at: 8001)
         membership.receive(.linkUp(n2, incarnation: 7), &core, deadline: 0)
         membership.receive(.introduced(record(n2, 8002, incarnation: 7)), &core, deadline: 0)
-        for step in [ConfigurationStep.remove(n2), .add(record(n2, 9002))] {
+        for step in [ConfigurationStep.remove(n2), .add(record(n2, port))] {
             _ = core.change([step])
             perform(&core)
             membership.follow(core)
@@ -116,15 +120,15 @@ struct MembershipLinkTests {
         accept(by: 7, &core)
         membership.timePassed(&core, now: 1)
         perform(&core)
-        #expect(links[n2] == 9002 && core.configuration.record(of: n2) == record(n2, 9002))
+        #expect(links[n2] == port && core.configuration.record(of: n2) == record(n2, port))
 
         membership.linkDown(n2, hasMoved: true, core)
         membership.receive(.linkUp(n2, incarnation: 8), &core, deadline: 0)
-        membership.receive(.introduced(record(n2, 9002, incarnation: 8)), &core, deadline: 0)
+        membership.receive(.introduced(record(n2, port, incarnation: 8)), &core, deadline: 0)
         for _ in 0..<2 { accept(by: 8, &core) }
         membership.timePassed(&core, now: 2)
         membership.receive(.introduced(record(n2, 8002, incarnation: 7)), &core, deadline: 0)
-        #expect(links[n2] == 9002 && core.configuration.record(of: n2) == record(n2, 9002, incarnation: 8))
+        #expect(links[n2] == port && core.configuration.record(of: n2) == record(n2, port, incarnation: 8))
     }
 
     @Test("a server that was removed while it was down is no longer dialled")

@@ -113,6 +113,19 @@ struct ReplacementTests {
         await cluster.shutdown()
     }
 
+    @Test("a removed joiner learns of its removal again if its snapshot does not name it")
+    func removedBeforeSnapshot() async throws {
+        let cluster = try await Cluster.overTCP(1)
+        try await join(two, through: one, cluster)
+        try #require(await cluster.insist(.remove(two), on: one) == nil)
+        await cluster.board.wait { [two] in $0.standings[two] == .removed }
+        try await cluster.node(two).takeSnapshot()
+        await cluster.stop(two)
+        try cluster.start(two, joins: true)
+        await cluster.board.wait { [two] in $0.standings[two] == .removed }
+        await cluster.shutdown()
+    }
+
     @Test("a learner that never starts does not keep a later one from its vote")
     func absentLearner() async throws {
         let cluster = try await Cluster.overTCP(1)

@@ -25,6 +25,8 @@ package struct PeerLink: Behavior {
         /// Time to find out whether the peer is alive.
         case check
         case moved(HostAddress)
+        /// Connects again, because the address may now lead to another program.
+        case redial
         case resolved(HostAddress, Resolution)
     }
 
@@ -141,6 +143,7 @@ package struct PeerLink: Behavior {
             fail(.timeout, context)
         case .check: check(context)
         case .moved(let address): move(to: address, context)
+        case .redial: fail(.moved, context)
         }
     }
 

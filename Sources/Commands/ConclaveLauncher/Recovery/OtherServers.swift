@@ -81,6 +81,8 @@ struct OtherServers {
         let isReplacement = commit > lastIndex.rawValue && info.field("standing")?.plainText == "voter"
         // If the server itself is damaged, an intact directory of it is a copy.
         if isRecorded || isReplacement { intact[record.id] = isDamaged ? nil : "at \(record.clientAddress)" }
+        // An unknown directory with a shorter log may belong to another cluster, whose terms mean nothing here.
+        guard isRecorded || info.field("last_index")?.number ?? 0 > own.remains.last.index.rawValue else { return }
         compareLog(in: info, at: "the server at \(record.clientAddress)")
     }
 

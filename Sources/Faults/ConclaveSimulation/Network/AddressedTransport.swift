@@ -75,6 +75,14 @@ final class AddressedTransport: Transport {
         after(Self.reactionTime) { transport, _ in transport.updateLinks() }
     }
 
+    func redial(_ peer: NodeID) -> Bool {
+        after(Self.reactionTime) { transport, _ in
+            transport.removeLink(to: peer, .moved)
+            transport.updateLinks()
+        }
+        return true
+    }
+
     func incarnation(of peer: NodeID) -> UInt64? {
         state.withLock { state in state.links[peer]?.server.flatMap { state.accepted[$0]?.incarnation } }
     }

@@ -392,6 +392,7 @@ final class WatchedTransport: Transport {
     func incarnation(of peer: NodeID) -> UInt64? { transport.incarnation(of: peer) }
 
     func setPeers(_ peers: [NodeID: HostAddress]) { transport.setPeers(peers) }
+    func redial(_ peer: NodeID) -> Bool { transport.redial(peer) }
 
     func send(_ frame: [UInt8], to receiver: NodeID) {
         recordPromise(in: frame)

@@ -49,7 +49,10 @@ struct ClusterIdentity: Sendable {
     private var isLeading = false
     private var hasLeader = false
     private var isCatchingUp = false
+    private var awaitsFounding = false
     private var peerIncarnations: [NodeID: UInt64] = [:]
+    /// The directory under which each unrecorded founder was met.
+    private var metFounders: [NodeID: UInt64] = [:]
     /// A release up to 0.6.0 sends no stamps. These members have shown that they have no entries of another cluster.
     private var cleared: Set<NodeID> = []
     /// The data directories of the members that were removed last.
@@ -75,6 +78,7 @@ struct ClusterIdentity: Sendable {
             formerIncarnations = (formerIncarnations + removed.compactMap(\.incarnation)).suffix(Self.strangerLimit)
             configuration = core.configuration
             cleared.formIntersection(configuration.members)
+            metFounders = metFounders.filter { listing(of: $0.key) == .founder }
             reported = []
             refusing = []
         }
@@ -83,6 +87,7 @@ struct ClusterIdentity: Sendable {
         term = max(term, core.term)
         directory = core.directory
         peerIncarnations = core.peerIncarnations
+        awaitsFounding = core.awaitsFounding
         hasLeader = core.leader != nil
         isCatchingUp = core.isBehindLeader || !core.isNamed(in: configuration)
         isLeading = core.role == .leader
@@ -111,6 +116,7 @@ struct ClusterIdentity: Sendable {
         }
         if evidence == .awaitsFounders, configuration.members == [id] { return once(.reportWaitingFounder, for: peer) }
         refusing.remove(peer)
+        if listing(of: peer) == .founder, awaitsFounding || metFounders[peer] == nil { metFounders[peer] = sender }
         if let leaderTerm, leaderTerm >= term, directory.isNamed(by: other?.receiver ?? .unrecorded) {
             term = leaderTerm
             identity = other?.identity ?? identity
@@ -118,8 +124,12 @@ struct ClusterIdentity: Sendable {
         return .accept
     }
 
-    /// Whether the core takes the id for this directory. See `RaftCore.listing(of:)`.
-    func expects(_ peer: NodeID, incarnation other: UInt64) -> Bool { peerIncarnations[peer] ?? other == other }
+    /// Whether the id stands for this directory. See `RaftCore.listing(of:)`.
+    func expects(_ peer: NodeID, incarnation other: UInt64) -> Bool {
+        // Until the founding, a founder may restart with an empty directory. The others would wait for it forever.
+        let met = awaitsFounding ? nil : metFounders[peer]
+        return peerIncarnations[peer] ?? met ?? other == other
+    }
 
     /// Whether to refuse a connection, which tells the operators of both servers about a wrong directory.
     ///

@@ -21,8 +21,10 @@ struct AddressBook {
     private var introductions: [MemberRecord] = []
     /// The incarnation at the other end of each link that is up.
     private var linked: [NodeID: UInt64] = [:]
-    /// The records of the configurations at the last call of `addresses`.
-    private var logged: [MemberRecord] = []
+    /// The directories that were members, leaders or candidates at the last call of `addresses`.
+    private var known: [UInt64] = []
+    /// What each member's id stood for at the last call of `doubtfulLinks`.
+    private var listings: [NodeID: Listing] = [:]
 
     init(own: MemberRecord?, operatorRecords: [MemberRecord]) {
         self.own = own
@@ -33,6 +35,22 @@ struct AddressBook {
     var linkedRecords: [MemberRecord] { introductions.filter(isLinked) }
 
     mutating func linkUp(_ peer: NodeID, incarnation: UInt64) { linked[peer] = incarnation }
+
+    /// The links that were made before their id got its present meaning, and may lead to its earlier directory. The
+    /// address cannot tell, because a name or a proxy may have moved.
+    mutating func doubtfulLinks(_ core: RaftCore) -> [NodeID] {
+        let members = core.configuration.members
+        let before = exchange(
+            &listings,
+            with: Dictionary(uniqueKeysWithValues: members.map { ($0, core.listing(of: $0)) })
+        )
+        return members.filter { peer in
+            guard let incarnation = linked[peer], let listing = listings[peer], listing != before[peer] else {
+                return false
+            }
+            return listing == .unrecorded || !listing.allows(incarnation)
+        }
+    }
 
     /// Forgets a server that is not needed, unless it has only moved to another address.
     mutating func linkDown(_ peer: NodeID, hasMoved: Bool, _ core: RaftCore) {
@@ -90,10 +108,10 @@ struct AddressBook {
 
     /// A removed server that is down would otherwise be dialled forever.
     private mutating func forgetRemoved(remaining: [MemberRecord], _ core: RaftCore) {
-        let known = exchange(&logged, with: remaining)
+        let before = exchange(&known, with: remaining.compactMap(\.incarnation) + core.peerIncarnations.values)
         introductions = introductions.filter { record in
             isLinked(record) || Self.isNeeded(record, core)
-                || !known.contains { $0.id == record.id && $0.incarnation == record.incarnation }
+                || !before.contains { $0 == record.incarnation }
         }
     }
 

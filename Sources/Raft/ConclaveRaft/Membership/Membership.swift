@@ -53,8 +53,6 @@ struct Membership {
     private var administration: Administration<AdminCompletion>
     /// The addresses that the transport has.
     private var linked: [NodeID: HostAddress]?
-    /// The tick at which a link was given another address, until the transport reports that link again.
-    private var movedAt: [NodeID: UInt64] = [:]
     /// Connected servers that reported an empty log.
     private var emptyPeers: Set<NodeID> = []
     /// What the links were last updated for. Nil after a change of the address book.
@@ -85,7 +83,6 @@ struct Membership {
         switch consume message {
         case .linkUp(let peer, let incarnation):
             addressBook.linkUp(peer, incarnation: incarnation)
-            movedAt[peer] = nil
             core.peerConnected()
             if let own { outbox.send(.introduction(introduction(own, for: peer)), to: peer) }
             // A joining server knows no voters. A founder would take its question for a confirmation.
@@ -109,7 +106,9 @@ struct Membership {
             // The core accepts only a report of an entry after its own configuration. If that configuration is the
             // removal, this server has missed only the commit, so report the next index.
             let confirmsOwnEntry = index == core.configurationIndex && !core.configuration.members.contains(core.id)
-            core.removalReported(of: confirmsOwnEntry ? index.next : index)
+            // A joiner's snapshot may be later than its removal.
+            let isCertain = confirmsOwnEntry || core.standing == .waiting && core.leader == nil
+            core.removalReported(of: isCertain ? core.configurationIndex.next : index)
         case .asked(let command, let completion):
             perform(administration.request(command, by: .client(completion), &core, deadline: deadline))
         case .planned(let step, let configuration, let completion):
@@ -162,6 +161,8 @@ struct Membership {
     /// Answers a non-member's vote request with a removal notice (rule P26). The sender may have been offline when it
     /// was removed.
     private func answerStranger(_ message: RaftMessage, _ core: RaftCore) {
+        // A joiner cannot tell whether an answer is from before it was added, so only the leader gives one.
+        if message.term == .zero, !core.hasCommittedInTerm { return }
         let configuration = core.configuration
         guard core.configurationIndex <= core.commitIndex, !configuration.voters.isEmpty,
             !configuration.isVoter(message.from), !configuration.learners.contains(message.from)
@@ -171,17 +172,15 @@ struct Membership {
 
     /// A server that does not campaign gets no answer from `answerStranger`, so it sends a pre-vote request by itself.
     /// The request names an empty log: no server grants it, and servers of all releases answer it.
+    /// A joiner whose log does not name it asks in term zero.
     private func askAboutRemoval(_ core: RaftCore) {
         let standing = core.standing
-        let isUnrecorded = core.configuration.listing(of: core.id) == .unrecorded
-        let isLearner =
-            standing == .learner
-            || standing == .waiting && isUnrecorded && core.configuration.learners.contains(core.id)
-        guard core.leader == nil, isLearner || standing == .voter && core.isQuarantined else { return }
+        guard core.leader == nil, standing != .removed, standing != .voter || core.isQuarantined else { return }
+        let term = standing == .waiting ? .zero : core.term
         for member in core.configuration.members where member != core.id {
             // The member may have discarded this server's address, and needs it for the answer.
             if let own { outbox.send(.introduction(introduction(own, for: member)), to: member) }
-            outbox.send(RaftMessage(from: core.id, to: member, term: core.term, kind: .preVoteRequest(last: .start)))
+            outbox.send(RaftMessage(from: core.id, to: member, term: term, kind: .preVoteRequest(last: .start)))
         }
     }
 
@@ -209,8 +208,6 @@ struct Membership {
         var records: [NodeID: MemberRecord] = [:]
         records[core.id] = own
         for record in addressBook.linkedRecords {
-            // The link may still lead to the old address. With a route, it stays as it is, and is not reported again.
-            if let since = movedAt[record.id], core.now < since + timeout { continue }
             guard let incarnation = record.incarnation, core.mayRecord(record.id, incarnation: incarnation) else {
                 continue
             }
@@ -256,10 +253,10 @@ struct Membership {
         if let followed, followed == current { return }
         followed = current
         let peers = addressBook.addresses(core)
-        guard peers != linked else { return }
-        movedAt = movedAt.filter { peers[$0.key] != nil }
-        for (peer, address) in peers where linked?[peer] ?? address != address { movedAt[peer] = core.now }
+        if peers != linked { outbox.transport.setPeers(peers) }
         linked = peers
-        outbox.transport.setPeers(peers)
+        for peer in addressBook.doubtfulLinks(core) where outbox.transport.redial(peer) {
+            addressBook.linkDown(peer, hasMoved: true, core)
+        }
     }
 }

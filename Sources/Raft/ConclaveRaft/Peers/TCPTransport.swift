@@ -148,6 +148,14 @@ package final class TCPTransport: Transport {
         group?.send(.peersChanged)
     }
 
+    package func redial(_ peer: NodeID) -> Bool {
+        let (link, address) = state.withLock { ($0.links[peer], $0.peers[peer]) }
+        // The supervisor may not have passed on a new address yet.
+        if let address { link?.send(.moved(address)) }
+        link?.send(.redial)
+        return true
+    }
+
     /// Reports each address once, although the link to an unreachable peer alternates between two.
     private func reportOverride(of peer: NodeID, by address: HostAddress) {
         guard configuration.routes[peer] == nil, let configured = configuration.configured[peer], configured != address,
@@ -430,7 +438,8 @@ private struct ConnectionsFromPeers: PeerConnectionOwner {
             throw refusal
         }
         refusals?.recordAccepted(caller(handshake.node))
-        onPeer(handshake.node, source)
+        // Two servers that refuse each other would otherwise dial in turns, without a pause.
+        if sink.refusal(of: handshake, isInbound: false) == nil { onPeer(handshake.node, source) }
         var peer = AcceptedPeer(peerTimeout: handshake.timing.linkTimeout) { [sink] frame in
             try sink.received(frame, from: handshake.node, incarnation: handshake.incarnation)
         }

@@ -27,6 +27,9 @@ package protocol Transport: AnyObject, Sendable {
     /// Replaces the set of peers. A removed link flushes its frames first.
     func setPeers(_ peers: [NodeID: HostAddress])
 
+    /// Closes the link to `peer` as moved, and connects again. Returns false if this transport finds servers by id.
+    func redial(_ peer: NodeID) -> Bool
+
     /// This server's IP address, if the linked peer is too old to resolve host names. Nil for all other peers.
     func numericAddress(for peer: NodeID) -> SocketAddress?
 
@@ -54,6 +57,8 @@ extension Transport {
     package var encryption: LinkEncryption { .off }
 
     package func isEncrypted(_ peer: NodeID) -> Bool { false }
+
+    package func redial(_ peer: NodeID) -> Bool { false }
 
     package func numericAddress(for peer: NodeID) -> SocketAddress? { nil }
 

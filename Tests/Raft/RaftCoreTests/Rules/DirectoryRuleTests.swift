@@ -64,6 +64,19 @@ import Testing
         #expect(core.lastIndex == LogIndex(2))
     }
 
+    @Test("P43: a joiner that 0.7.0 has promoted without a record votes and campaigns")
+    func electionAfterOlderRelease() {
+        var core = joiner()
+        send(Configuration(voters: [n2], learners: [n1]), commit: 1, to: &core)
+        core.sync()
+        core.hear(vote(.start), from: n3, term: 5, receiver: .founder)
+        core.hear(.preVoteRequest(last: position(2, 1)), from: n2, receiver: .founder)
+        #expect(core.sync().messages.map(\.kind) == [.preVoteResponse(granted: true, campaignTerm: Term(1))])
+        send(Configuration(voters: [n1, n2]), commit: 1, to: &core)
+        core.sync()
+        #expect(core.mayCampaign)
+    }
+
     @Test("P43: an answer of 0.7.0 counts, although it names the leader's predecessor")
     func answerOfOlderRelease() {
         var core = RaftCore.lone()
