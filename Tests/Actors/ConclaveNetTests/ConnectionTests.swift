@@ -52,11 +52,19 @@ private enum Documentation {
 }
 
 private struct Lines: ConnectionBehavior {
-    typealias Message = Never
+    enum Message { case idle }
     let connection: Connection
     var line: [UInt8] = []
 
-    mutating func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Never>) throws {
+    func restartIdleLimit(_ context: borrowing Context<Message>) {
+        context.receiveTimeout(after: .seconds(60)) { .idle }
+    }
+
+    func started(_ context: borrowing Context<Message>) { restartIdleLimit(context) }
+    func receive(_ idle: consuming Message, _ context: borrowing Context<Message>) { context.stop() }
+
+    mutating func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Message>) throws {
+        restartIdleLimit(context)
         for byte in bytes {
             if byte == UInt8(ascii: "\n") {
                 try connection.send(line.reversed() + [byte])
@@ -213,6 +221,28 @@ extension Loopback {
                 _ = send(Array(part.utf8), on: client.socket)
             }
             #expect(client.untilClosed() == Array("cba\nline too long\n".utf8))
+            await system.shutdown()
+        }
+
+        @Test("the guide's server drops a client only once it is idle", arguments: [0, 10])
+        func idleLimit(lines: Int) async throws {
+            let clock = StoppedClock()
+            let timed = clock.makeSystem()
+            let socket = try Socket.listen(on: .loopback(port: 0))
+            try timed.spawn { Listener(on: socket) { Lines(connection: $0) } }
+            let client = try RawClient(to: try #require(socket.localAddress))
+            for _ in 0..<lines {
+                _ = send(Array("a\n".utf8), on: client.socket)
+                try #require(client.read(2) == 2)
+                clock.advance(by: .seconds(59))
+            }
+            // Time does not count until the actor has started, or while it runs.
+            while !Task.isCancelled, !blockUntilReady(client.socket, for: .readable, timeout: .milliseconds(1)) {
+                clock.advance(by: .seconds(1))
+            }
+            #expect(client.untilClosed() == [])
+            clock.resume()
+            await timed.shutdown()
             await system.shutdown()
         }
 

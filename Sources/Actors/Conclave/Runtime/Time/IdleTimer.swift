@@ -4,6 +4,9 @@ extension Context {
     /// Only messages sent to the actor restart the wait, not timers, replies, DOWNs or this message. The actor is not
     /// idle while a handler or hook runs or awaits, or while an ask holds its mailbox. A second call replaces the
     /// first. The timeout ends with the incarnation.
+    ///
+    /// Bytes that arrive on a TCP connection do not restart the wait. To drop only idle clients, call this method again
+    /// in `bytesReceived`.
     public func receiveTimeout(after delay: Duration, send message: @escaping () -> Message) {
         call { cell in
             cell.sideTable?.activities.idleTimer?.cancel()
