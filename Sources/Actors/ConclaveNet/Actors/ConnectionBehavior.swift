@@ -62,6 +62,9 @@ extension ConnectionBehavior {
 
     /// Ends the actor once it has the results of `Context.ask` and `Context.run`, and its output is sent.
     ///
+    /// Work that began in `started` or ``connectionOpened(_:)`` is cancelled instead, and so is work that its results
+    /// began.
+    ///
     /// After a loss, the actor ends at once. The actor of an outgoing connection fails if output was dropped, or if
     /// `connect(toHost:)` could not connect.
     public mutating func inputEnded(_ failure: SocketError?, _ context: borrowing Context<Message>) throws {
@@ -110,11 +113,12 @@ extension ConnectionBehavior {
             while true {
                 let progress = context.progress
                 switch resource.driver.withLock({ $0.nextStep(progress) }) {
-                case .connectionOpened: try connectionOpened(context)
+                case .connectionOpened: try context.continueStart { try connectionOpened(context) }
                 case .bytesReceived(let bytes): try bytesReceived(bytes, context)
                 case .inputEnded(let failure): try inputEnded(failure, context)
                 case .outputDrained: try outputDrained(context)
                 case .outputFailed(let failure): try outputFailed(failure, context)
+                case .cancelInitialWork: context.cancelInitialWork()
                 case .stop: return context.stop()
                 case .fail(let failure):
                     // The actor must end even if `SpawnOptions.onFailure` would let it continue.

@@ -11,6 +11,7 @@ struct ConnectionDriver: @unchecked Sendable {
         case inputEnded(SocketError?)
         case outputDrained
         case outputFailed(SocketError)
+        case cancelInitialWork
         case stop
         case fail(SocketError)
         /// The turn is over.
@@ -58,6 +59,7 @@ struct ConnectionDriver: @unchecked Sendable {
     private var answersLater = false
     /// The actor had not agreed to end with its connection, so it still gets the results of its work.
     private var awaitsResultsAfterLoss = false
+    private var hasCancelledInitialWork = false
     private(set) var hasDroppedResults = false
     private var bufferUse = BufferUse()
     private var buffersExpire: UInt64?
@@ -226,7 +228,10 @@ extension ConnectionDriver {
     private mutating func endOfAnswers(_ actor: ActorProgress) -> Step? {
         guard life.owner == .answering else { return nil }
         if life.failure != nil, !awaitsResultsAfterLoss { return lastStep }
-        guard !needsDrained, owner.now >= answerDeadline(actor) else { return nil }
+        guard !needsDrained else { return nil }
+        // No request has caused that work, and it could take jobs for a client that has left.
+        guard exchange(&hasCancelledInitialWork, with: true) else { return .cancelInitialWork }
+        guard owner.now >= answerDeadline(actor) else { return nil }
         hasDroppedResults = actor.awaitsResult
         return lastStep
     }

@@ -24,6 +24,8 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
     @exclusivity(unchecked) private var isListed = false
     /// The ask holds the mailbox, and the asker has taken its answer from the system mail.
     @exclusivity(unchecked) private var hasArrived = false
+    /// See `ResourceOwner.beginsInitialWork`.
+    @exclusivity(unchecked) private var isInitial = false
     @exclusivity(unchecked) private var newer: Unmanaged<PipedAsk>?
     @exclusivity(unchecked) private var older: Unmanaged<PipedAsk>?
     /// The asker's, for the handler of the reply.
@@ -63,7 +65,10 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
             // cancelled as soon as it is sent.
             if cell.life.phase == .ending { return }
             if holds { cell.beginHold() }
-            cell.withSideTable { $0.asks.insert(ask) }
+            cell.withSideTable { sideTable in
+                sideTable.asks.insert(ask)
+                ask.isInitial = sideTable.resourceOwner?.beginsInitialWork == true
+            }
         }
         if result == nil { ask.isAbandoned = true }
         return ask
@@ -155,6 +160,11 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
         var isEmpty: Bool { first == nil }
         var newest: PipedAsk? { first?.takeUnretainedValue() }
 
+        var initial: [PipedAsk] {
+            guard let newest else { return [] }
+            return sequence(first: newest) { $0.older?.takeUnretainedValue() }.filter { $0.isInitial }
+        }
+
         mutating func releaseSpare() { spare = nil }
 
         fileprivate mutating func insert(_ ask: PipedAsk) {
@@ -211,6 +221,7 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
         override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool {
             withAsk { ask in
                 guard ask.unlist(), let write = ask.writer.write, let outcome = ask.outcome.take() else { return false }
+                if ask.isInitial { ask.asker.setContinuesStart(true) }
                 write(outcome, destination)
                 return true
             }
@@ -218,6 +229,7 @@ final class PipedAsk: AskPromise, @unchecked Sendable {
 
         override func finish(in incarnation: IncarnationPointer) {
             withAsk { $0.cancelTimer() }
+            if withAsk({ $0.isInitial }) { incarnation.call { $0.setContinuesStart(false) } }
             var ask = reference.take()?.takeRetainedValue()
             guard isKnownUniquelyReferenced(&ask) else { return }
             ask?.reset(keeping: self)

@@ -24,6 +24,8 @@ package final class ResourceOwner: @unchecked Sendable {
     fileprivate var resource: (any ActorResource)?
     fileprivate var drainDeadline = UInt64.max
     fileprivate var wakesAfterResult = false
+    /// The running code belongs to the start, although `started` has returned.
+    fileprivate var continuesStart = false
     private var timer: (entry: TimerEntry, time: UInt64)?
 
     private init(_ cell: ActorCell, makeTurn: @escaping @Sendable () -> Signal) {
@@ -72,6 +74,14 @@ package final class ResourceOwner: @unchecked Sendable {
         system.timers.add(entry, deadline: time)
     }
 
+    /// Whether an ask or background work that begins now is *initial work*.
+    ///
+    /// That is work which the actor begins at its start, or while it receives a result of initial work.
+    var beginsInitialWork: Bool {
+        // Relaxed: the caller has the scheduling right.
+        continuesStart || cell.isStarting.load(ordering: .relaxed)
+    }
+
     /// An ask or background work has delivered its result, or was cancelled.
     func resultArrived() { if exchange(&wakesAfterResult, with: false) { wake() } }
 }
@@ -97,9 +107,27 @@ extension Context {
 
     /// Gives the actor's resource a turn after the next result of an ask or of background work.
     package func wakeResourceAfterResult() { call { $0.sideTable?.resourceOwner?.wakesAfterResult = true } }
+
+    /// Runs `body` as a part of the actor's start. See `ResourceOwner.beginsInitialWork`.
+    package func continueStart(_ body: () throws -> Void) rethrows {
+        call { $0.setContinuesStart(true) }
+        defer { call { $0.setContinuesStart(false) } }
+        try body()
+    }
+
+    /// See `ResourceOwner.beginsInitialWork`.
+    package func cancelInitialWork() {
+        call { cell in
+            guard let sideTable = cell.sideTable else { return }
+            for work in sideTable.activities.work.all where work.isInitial { work.cancel() }
+            for ask in sideTable.asks.initial { ask.withdraw(isChosen: false) }
+        }
+    }
 }
 
 extension ActorCell {
+    func setContinuesStart(_ value: Bool) { sideTable?.resourceOwner?.continuesStart = value }
+
     var isDrainingResource: Bool {
         sideTable?.resourceOwner?.isDraining.load(ordering: .sequentiallyConsistent) == true
     }

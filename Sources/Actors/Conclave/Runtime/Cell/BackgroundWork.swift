@@ -43,6 +43,8 @@ final class MessageWork: @unchecked Sendable {
     private var writer: OwnedWriter<Outcome>
     private var task: Task<Void, Never>?
     private var place: WaitingLine<MessageWork>.Ticket = 0
+    /// See `ResourceOwner.beginsInitialWork`.
+    private(set) var isInitial = false
 
     fileprivate init(target: ActorCell, _ write: @escaping MessageWriter<Outcome>) {
         self.target = target
@@ -54,6 +56,7 @@ final class MessageWork: @unchecked Sendable {
     fileprivate func start<Value: Sendable>(_ work: @escaping @Sendable () async throws -> Value) {
         ThreadState.current.recordSend(in: target.owningSystem)
         place = target.ensureSideTable().activities.work.join(self)
+        isInitial = target.sideTable?.resourceOwner?.beginsInitialWork == true
         let baggage = target.packBaggage()
         // A simulation must run all tasks itself. In production, work must not occupy the actors' worker threads.
         let executor: (any TaskExecutor)? = target.system.onOutsider == nil ? nil : target.system.scheduler
@@ -81,11 +84,32 @@ final class MessageWork: @unchecked Sendable {
     }
 
     private func finish(_ outcome: Outcome, _ baggage: Baggage?) {
-        target.deliver(baggage: baggage) { [self] destination in
-            guard let write = writer.write else { return false }
-            leave()
+        target.deliver(ResultSignal(self, outcome, baggage))
+    }
+
+    private final class ResultSignal: Signal {
+        private let work: MessageWork
+        private let outcome: Outcome
+        private let packed: Baggage?
+
+        init(_ work: MessageWork, _ outcome: Outcome, _ baggage: Baggage?) {
+            self.work = work
+            self.outcome = outcome
+            packed = baggage
+        }
+
+        override var baggage: Baggage? { packed }
+
+        override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool {
+            guard let write = work.writer.write else { return false }
+            work.leave()
+            if work.isInitial { work.target.setContinuesStart(true) }
             write(outcome, destination)
             return true
+        }
+
+        override func finish(in incarnation: IncarnationPointer) {
+            if work.isInitial { incarnation.call { $0.setContinuesStart(false) } }
         }
     }
 }

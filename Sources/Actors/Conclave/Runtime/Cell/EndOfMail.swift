@@ -20,7 +20,7 @@ extension ActorCell {
         let isLast = !keepsMail && delegate == nil && countEndOfMail()
         // A parent that is ending has forwarded all its messages.
         let isParentEnding = delegate != nil && parent?.isEndingChildren == true
-        let signal = MessageSignal(baggage: nil) { [self] _ in
+        let signal = MessageSignal { [self] _ in
             if isParentEnding { delegate?.hasFinishedMail = true }
             if isLast { ensureSideTable().ending.hasReachedEndOfMail = true }
             ensureSideTable().ending.needsLastBatchEnd = true

@@ -22,13 +22,9 @@ struct OwnedWriter<Input> {
 
 /// A signal whose `makeMessage` is a closure. Only the receiving actor calls it.
 final class MessageSignal: Signal {
-    private let packed: Baggage?
     private let receive: (UnsafeMutableRawPointer) -> Bool
 
-    init(baggage: Baggage? = nil, receive: @escaping (UnsafeMutableRawPointer) -> Bool) {
-        packed = baggage
-        self.receive = receive
-    }
+    init(receive: @escaping (UnsafeMutableRawPointer) -> Bool) { self.receive = receive }
 
     /// A message that travels as a signal: a full mailbox accepts it, and it never becomes a dead letter.
     convenience init<Message>(_ message: Message) {
@@ -37,8 +33,6 @@ final class MessageSignal: Signal {
             return true
         })
     }
-
-    override var baggage: Baggage? { packed }
 
     override func makeMessage(at destination: UnsafeMutableRawPointer) -> Bool { receive(destination) }
 }
@@ -52,7 +46,7 @@ extension ActorCell {
     }
 
     /// See `Signal.makeMessage`.
-    func deliver(baggage: Baggage? = nil, _ makeMessage: @escaping (UnsafeMutableRawPointer) -> Bool) {
-        deliver(MessageSignal(baggage: baggage, receive: makeMessage))
+    func deliver(_ makeMessage: @escaping (UnsafeMutableRawPointer) -> Bool) {
+        deliver(MessageSignal(receive: makeMessage))
     }
 }
