@@ -4,6 +4,12 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
+# Release 0.7.0 made ActorBehavior a SendableMetatype: see "From 0.6.0" in Upgrading.md. The compiler no longer prints
+# the requirement for the other three declarations, because ActorBehavior implies it.
+METATYPE_GAINED = "ActorBehavior: protocol ActorBehavior : BehaviorRuntime"
+METATYPE_IMPLIED = ("AsyncBehavior: protocol ", "ConnectionBehavior: protocol ",
+                    "ActorCluster: func singleton<Instance>(")
+
 
 def exports(root: Path, module: str) -> list[str]:
     """The lines by which a module offers other modules, or some of their types."""
@@ -31,12 +37,11 @@ def offered(lists: dict[str, list[str]], name: str) -> set[str]:
     return lines
 
 
-def without_metatypes(line: str) -> str:
-    """Every type is a SendableMetatype. The requirement refuses only a conformance that is isolated to an actor.
-
-    The compiler also stops printing it where another requirement implies it.
-    """
-    return re.sub(r", (\w+ : )?SendableMetatype\b", "", line)
+def with_metatype_change(line: str) -> str:
+    """A released line as it reads since 0.7.0. Any other new SendableMetatype refuses programs, and so is a loss."""
+    if line == METATYPE_GAINED:
+        return f"{line}, SendableMetatype"
+    return re.sub(r", (Instance : )?SendableMetatype\b", "", line) if line.startswith(METATYPE_IMPLIED) else line
 
 
 def losses(root: Path, lists: dict[str, list[str]]) -> Iterator[str]:
@@ -51,7 +56,6 @@ def losses(root: Path, lists: dict[str, list[str]]) -> Iterator[str]:
         if not any("open class " in line for line in present):
             present |= {line.replace(": convenience init", ": init") for line in present}
             present |= {line.replace(": init", ": convenience init") for line in present}
-        present = {without_metatypes(line) for line in present}
         for line in file.read_text().splitlines():
-            if without_metatypes(line) not in present:
+            if line not in present and with_metatype_change(line) not in present:
                 yield f"{file.relative_to(root)}: gone: {line}"

@@ -27,8 +27,19 @@ class ReleaseAPITests(unittest.TestCase):
     def test_a_result_that_becomes_discardable_is_no_loss(self):
         self.assertEqual(losses({"Old": ["World: @discardableResult func run()"]}), [])
 
-    def test_a_sendable_metatype_is_no_loss_but_sendable_is(self) -> None:
-        released = "World: protocol World : Place"
+    def test_any_other_change_of_a_sendable_metatype_is_a_loss(self) -> None:
+        for plain, added in [("World: protocol World : Place", ", SendableMetatype"),
+                             ("World: func run<T>(_: T) where T : Place", ", T : SendableMetatype")]:
+            with self.subTest(plain):
+                self.assertEqual(len(losses({"Old": [plain + added]}, plain)), 1)
+                self.assertEqual(len(losses({"Old": [plain]}, plain + added)), 1)
+
+    def test_a_sendable_metatype_that_actor_behavior_implies_is_no_loss(self) -> None:
+        present = "AsyncBehavior: protocol AsyncBehavior : ActorBehavior"
+        self.assertEqual(losses({"Old": [present]}, f"{present}, SendableMetatype"), [])
+
+    def test_actor_behavior_may_gain_a_sendable_metatype_but_not_sendable(self) -> None:
+        released = "ActorBehavior: protocol ActorBehavior : BehaviorRuntime"
         self.assertEqual(losses({"Old": [f"{released}, SendableMetatype"]}, released), [])
         self.assertEqual(len(losses({"Old": [f"{released}, Sendable"]}, released)), 1)
 
