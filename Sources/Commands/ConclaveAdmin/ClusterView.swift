@@ -40,11 +40,16 @@ struct ClusterView {
             guard let members = list.reply, !members.elements.isEmpty else { continue }
             views.append(ClusterView(list.endpoint, info: server.info, members: members))
         }
-        let clusters = clusters(of: views).sorted { $0.count > $1.count }
+        let clusters = clusters(of: views).sorted { weight(of: $0) > weight(of: $1) }
         for view in clusters.dropFirst().joined() {
             errors[view.endpoint] = "not in the same cluster as \(clusters[0][0].endpoint): compare their members"
         }
         return errors
+    }
+
+    /// Of two clusters of one size, that with a leader comes first: after a recovery, an old survivor has none.
+    static func weight(of cluster: [ClusterView]) -> (servers: Int, led: Int) {
+        (cluster.count, cluster.count { $0.info.field("leader_id")?.number != nil })
     }
 
     /// A server that is behind may share members with only some of the others, so a chain of servers is enough.

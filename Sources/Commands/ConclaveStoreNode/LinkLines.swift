@@ -44,9 +44,10 @@ struct LinkLines {
         switch refusal {
         case .incarnation:
             """
-            \(own) is refused by \(name(of: peer)): this id belonged to another data directory. If that one is lost, remove the \
-            server and add it again: 'conclave remove \(id.rawValue)', start it with --join and an empty directory, \
-            'conclave add \(id.rawValue) …'
+            \(own) is refused by \(name(of: peer)): this id belonged to another data directory, or has a new one. If \
+            this server was replaced, only stop it. If it has lost its data, remove it and add it again: \
+            'conclave remove \(id.rawValue)', start it with --join and an empty directory, \
+            'conclave add \(id.rawValue) …'. If the others are no majority, see 'conclave recover --help'
             """
         default: "\(name(of: peer)) refuses \(own): \(reason(refusal))"
         }

@@ -119,6 +119,15 @@ struct AdminTests {
         #expect(ClusterView.clusters(of: views).count == count)
     }
 
+    @Test("a recovered server outweighs an old survivor that has no leader")
+    func recoveredView() {
+        let weights = [RESPReply.null, .integer(1)].map { leader in
+            let info = RESPReply.map([.init(.bulk(text: "leader_id"), leader)])
+            return ClusterView.weight(of: [ClusterView("", info: info, members: .array([]))])
+        }
+        #expect(weights[0] < weights[1])
+    }
+
     @Test("add, promote, transfer and remove work through a follower")
     func orders() async throws {
         let cluster = try TestCluster.ofStore(3, others: 1)

@@ -55,7 +55,7 @@ package enum ProgramSubcommand: String, CaseIterable {
         case .torture: "conclave torture [--seconds N] [--nodes N] [--clients N] [--seed S] [--faults LIST] [options]"
         case .check: "conclave check FILE [--timeline FILE]"
         case .sim:
-            "conclave sim [--seed S] [--runs N] [--minutes M] [--nodes N] [--profile calm|net|disk|all] [--plan FILE]"
+            "conclave sim [--seed S] [--runs N] [--minutes M] [--nodes N] [--profile NAME] [--plan FILE]"
                 + "\n       conclave sim --scenario FILE"
                 + "\n       conclave sim --planted [--scenarios DIR]"
         case .client: "conclave client [-h HOST] [-p PORT] [--resp3] [COMMAND [ARGUMENT…]]"

@@ -167,6 +167,8 @@ struct Membership {
         guard core.configurationIndex <= core.commitIndex, !configuration.voters.isEmpty,
             !configuration.isVoter(message.from), !configuration.learners.contains(message.from)
         else { return }
+        // The link may lead to the sender's successor.
+        if let linked = outbox.transport.incarnation(of: message.from), linked != message.sender { return }
         outbox.send(.notMember(core.configurationIndex), to: message.from)
     }
 

@@ -74,7 +74,8 @@ extension RaftNodeEvent: CustomStringConvertible {
         case .snapshotDamaged(let reason): "the snapshot is unreadable, and the node takes a new one: \(reason)"
         case .standingChanged(let standing): "the node's standing is \(standing)"
         case .refused(let peer):
-            "\(peer) knows this id from different storage. If that is lost, remove the node and add it again"
+            "\(peer) knows this id from different storage. If this node was replaced, only stop it. If its storage "
+                + "was lost, remove the node and add it again"
         case .timingDiffers(let peer): "\(peer) is refused: its timing or lease options differ from this node's"
         case .timingConflicts(let peer): "the timing of \(peer) causes needless elections. Use the same on all nodes"
         }

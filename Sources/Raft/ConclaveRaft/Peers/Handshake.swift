@@ -84,7 +84,8 @@ extension LinkRefusal {
     /// Never sent. It replaces `incarnation` if the server that refuses may have missed a replacement.
     package static let outdated = LinkRefusal(
         9,
-        "the two servers know different data directories under this id, until the one that is behind has caught up"
+        "the two servers know different data directories under this id. If one of them was replaced, stop it. "
+            + "A member that is behind catches up by itself"
     )
 
     package static let ofServers: [LinkRefusal] = [.wrongCluster, .wrongNode, .unknownNode, .incarnation, .timing]
