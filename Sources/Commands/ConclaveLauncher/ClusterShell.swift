@@ -25,7 +25,7 @@ struct ClusterShell {
     }
 
     private var plan: ClusterPlan
-    private let directory: DataDirectory
+    private let directory: ClusterDirectory
     private var launcher: ClusterLauncher
     private var display: ClusterDisplay
     private var dataWatch: DataWatch
@@ -47,7 +47,7 @@ struct ClusterShell {
     /// Started with `nohup`: the launcher and its servers keep running when the terminal closes.
     private let ignoresHangup = ProcessSignal.hangUp.isIgnored
 
-    init(_ plan: ClusterPlan, options: ClusterOptions, _ directory: DataDirectory) throws(CommandFailure) {
+    init(_ plan: ClusterPlan, options: ClusterOptions, _ directory: ClusterDirectory) throws(CommandFailure) {
         self.plan = plan
         self.directory = directory
         launcher = ClusterLauncher(plan)

@@ -10,12 +10,12 @@ package func runCluster(_ options: ClusterOptions) async throws -> ExitCode {
         for warning in options.access.warnings { StandardStreams.writeError("conclave: warning: \(warning)\n") }
         try options.access.requireLibrary()
         if let file = options.restoreFile {
-            let index = try DataDirectory.restore(file, options)
+            let index = try ClusterDirectory.restore(file, options)
             StandardStreams.writeError(
                 "conclave: restored \(file), up to entry \(index.rawValue). From now on, start without --restore\n"
             )
         }
-        let directory = try DataDirectory(path: options.dataDirectory, nodes: options.nodes)
+        let directory = try ClusterDirectory(path: options.dataDirectory, nodes: options.nodes)
         if let notice = directory.notice { StandardStreams.writeError("conclave: \(notice)\n") }
         var plan = ClusterPlan(options, clusterID: directory.clusterID)
         if plan.resources.memoryBytes == nil {

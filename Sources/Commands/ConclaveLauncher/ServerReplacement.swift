@@ -68,7 +68,7 @@ struct ServerReplacement: Sendable {
     func setDataAside() throws(CommandFailure) {
         let names = ServerDirectory.dataFiles(in: server.directory)
         let old = "\(server.directory).replaced"
-        let looksEmpty = !DataDirectory.hasData(server.directory) && !names.contains { $0.hasPrefix("snapshot-") }
+        let looksEmpty = !ClusterDirectory.hasData(server.directory) && !names.contains { $0.hasPrefix("snapshot-") }
         let hasOldData = [old, "\(server.directory)/replaced"].contains { FileManager.default.fileExists(atPath: $0) }
         // After an interrupted replacement, an empty log must not displace the data that was set aside.
         // Otherwise the log is kept, because damage can make it look empty.

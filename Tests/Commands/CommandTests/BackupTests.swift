@@ -40,20 +40,20 @@ import Testing
     @Test("an interrupted restore starts no cluster, and can be repeated", arguments: [1, 4])
     func interrupted(last: Int) throws {
         var steps = 0
-        _ = try? DataDirectory.restore(file, options) {
+        _ = try? ClusterDirectory.restore(file, options) {
             steps += 1
             if steps == last { throw Crash() }
         }
-        let refusal = failure { try DataDirectory(path: options.dataDirectory, nodes: 3) }
+        let refusal = failure { try ClusterDirectory(path: options.dataDirectory, nodes: 3) }
         #expect(refusal?.message.contains("incomplete restore") == true)
 
         options.nodes = 2
-        #expect(try DataDirectory.restore(file, options) == LogIndex(9))
-        let directory = try DataDirectory(path: options.dataDirectory, nodes: 2)
+        #expect(try ClusterDirectory.restore(file, options) == LogIndex(9))
+        let directory = try ClusterDirectory(path: options.dataDirectory, nodes: 2)
         #expect(directory.isFounded && directory.serversWithoutData.isEmpty && directory.clusterID != .unnamed)
-        let scan = ServerScan(path: directory.path, names: try DataDirectory.list(directory.path))
+        let scan = ServerScan(path: directory.path, names: try ClusterDirectory.list(directory.path))
         #expect(scan.servers == [directory.clusterID: [1, 2]])
-        #expect(failure { try DataDirectory.restore(file, options) }?.message.contains("never replaces") == true)
+        #expect(failure { try ClusterDirectory.restore(file, options) }?.message.contains("never replaces") == true)
     }
 
     @Test("snapshot status describes a backup without a server")
@@ -72,7 +72,7 @@ import Testing
             for content in [changed, intact.prefix(place)] {
                 try FileManager.default.removeItem(atPath: file)
                 try content.write(to: URL(filePath: file))
-                #expect(failure { try DataDirectory.restore(file, options) }?.code == .dataError)
+                #expect(failure { try ClusterDirectory.restore(file, options) }?.code == .dataError)
                 #expect(SubcommandOutcome.run(["snapshot", "status", file]).code == .dataError)
             }
         }
@@ -147,7 +147,7 @@ import Testing
         options.timeouts.secondsByServer = [addresses[0]: 1, addresses[1]: 3600]
         let code = try await onOwnThread { [options, file] in try saveBackup(to: file, options) { _ in } }
         #expect(code == .success)
-        #expect(try DataDirectory.list(path).count == 1)
+        #expect(try ClusterDirectory.list(path).count == 1)
         await cluster.shutdown()
     }
 
@@ -160,7 +160,7 @@ import Testing
         #expect(try refused.error.contains("another cluster") && openBackup(file).info == old)
         #expect(await cluster.conclave("snapshot", "save", file, "--force", endpoints: endpoints).error.isEmpty)
         #expect(await cluster.conclave("snapshot", "save", file, endpoints: endpoints).error.isEmpty)
-        #expect(try openBackup(file).info != old && DataDirectory.list(path).count == 1)
+        #expect(try openBackup(file).info != old && ClusterDirectory.list(path).count == 1)
         await cluster.shutdown()
     }
 
@@ -172,7 +172,7 @@ import Testing
         let outcome = await cluster.conclave("snapshot", "save", file, endpoints: [cluster.clientAddress(leader)])
         #expect(outcome.error.hasPrefix("no backup was saved"))
         #expect(try openBackup(file).info.position.index == LogIndex(9))
-        #expect(try DataDirectory.list(path).count == 1)
+        #expect(try ClusterDirectory.list(path).count == 1)
         await cluster.shutdown()
     }
 }

@@ -16,9 +16,9 @@ import Testing
     deinit { try? FileManager.default.removeItem(atPath: path) }
 
     /// Gives each of the servers a log with the same members.
-    private func makeCluster(voters: [UInt64], learners: [UInt64] = []) throws -> (DataDirectory, ClusterPlan) {
+    private func makeCluster(voters: [UInt64], learners: [UInt64] = []) throws -> (ClusterDirectory, ClusterPlan) {
         let options = ClusterOptions(nodes: voters.count + learners.count, dataDirectory: path)
-        let directory = try DataDirectory(path: path, nodes: options.nodes)
+        let directory = try ClusterDirectory(path: path, nodes: options.nodes)
         try directory.recordFounding()
         let plan = ClusterPlan(options, clusterID: directory.clusterID)
         let members = Configuration(voters: voters.map { NodeID($0) }, learners: learners.map { NodeID($0) })

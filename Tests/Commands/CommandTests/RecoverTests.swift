@@ -15,7 +15,7 @@ import Testing
 
     /// Makes the directory of a cluster of three servers, of which the third one has data.
     private func makeCluster(_ path: String) throws -> ClusterID {
-        let directory = try DataDirectory(path: path, nodes: 3)
+        let directory = try ClusterDirectory(path: path, nodes: 3)
         try directory.recordFounding()
         let disk = try PosixDisk(directory: "\(path)/node-3", createIfMissing: true)
         let (log, _) = try WriteAheadLog.openServer(NodeID(3), of: directory.clusterID, on: disk)
@@ -236,7 +236,7 @@ import Testing
         }
         #expect(text.contains("conclave add 1"))
 
-        let directory = try DataDirectory(path: path, nodes: 3)
+        let directory = try ClusterDirectory(path: path, nodes: 3)
         let disk = try PosixDisk(directory: "\(path)/node-3", createIfMissing: false)
         #expect(directory.clusterID != old && directory.notice == nil && directory.serversWithoutData == [1, 2])
         #expect(try WriteAheadLog.identity(on: disk)?.cluster == directory.clusterID)

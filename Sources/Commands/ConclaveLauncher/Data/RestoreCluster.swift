@@ -11,7 +11,7 @@ import RaftCore
     import Foundation
 #endif
 
-extension DataDirectory {
+extension ClusterDirectory {
     /// This file marks a directory whose restore has not finished. No cluster starts from such a
     /// directory, so its content can be discarded.
     private static let restoreMarker = "RESTORING"

@@ -10,7 +10,7 @@ struct DataWatch {
     /// How often the directory of a refused server is checked for whether the operator has emptied it.
     private static let interval = DispatchTimeInterval.milliseconds(250)
 
-    private let directory: DataDirectory
+    private let directory: ClusterDirectory
     private let send: @Sendable (LauncherEvent) -> Void
     private var lost: Set<NodeID> = []
     /// The servers in `lost` about which the operator needs no more advice.
@@ -27,7 +27,7 @@ struct DataWatch {
     /// Set if the launcher stops because all data is gone.
     private(set) var exitCode: ExitCode?
 
-    init(_ options: ClusterOptions, _ directory: DataDirectory, send: @escaping @Sendable (LauncherEvent) -> Void) {
+    init(_ options: ClusterOptions, _ directory: ClusterDirectory, send: @escaping @Sendable (LauncherEvent) -> Void) {
         self.directory = directory
         self.send = send
         replaceable = Set(options.replacedServers.map { NodeID(UInt64($0)) })
@@ -62,10 +62,10 @@ struct DataWatch {
     mutating func prepare(_ server: ServerPlan, _ plan: inout ClusterPlan) -> [Announcement] {
         timers.removeValue(forKey: server.id)?.cancel()
         guard directory.isFounded, exitCode == nil, Self.hasNoLog(server.directory) else { return [] }
-        guard let contact = plan.servers.first(where: { DataDirectory.hasData($0.directory) }) else {
+        guard let contact = plan.servers.first(where: { ClusterDirectory.hasData($0.directory) }) else {
             exitCode = .dataError
             send(.stopRequested)
-            return [.error(DataDirectory.totalLoss(at: directory.path))]
+            return [.error(ClusterDirectory.totalLoss(at: directory.path))]
         }
         damaged.remove(server.id)
         for index in plan.servers.indices where plan.servers[index].id == server.id {

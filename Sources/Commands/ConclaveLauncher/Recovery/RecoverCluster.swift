@@ -109,7 +109,7 @@ package func askPerson(_ question: String) -> Bool {
 /// The directory of `conclave cluster` that the server belongs to. Locked, so that the launcher cannot start meanwhile.
 struct LaunchedCluster {
     let path: String
-    let directory: DataDirectory
+    let directory: ClusterDirectory
     let nodes: Int
 
     /// Nil if the server was started by hand.
@@ -117,7 +117,7 @@ struct LaunchedCluster {
         self.path = parentDirectory(of: path)
         guard let manifest = Self.manifest(of: path, cluster) else { return nil }
         nodes = manifest.nodes
-        directory = try DataDirectory(path: self.path, nodes: nodes)
+        directory = try ClusterDirectory(path: self.path, nodes: nodes)
     }
 
     static func manifest(of path: String, _ cluster: ClusterID) -> ClusterManifest? {

@@ -12,7 +12,7 @@ import Testing
 @testable import ConclaveStoreNode
 
 @Suite("The cluster's directory", .admitted(.realTime))
-struct DataDirectoryTests {
+struct ClusterDirectoryTests {
     /// Runs the body with the path of a directory that does not exist yet.
     private func withFreshPath(_ body: (String) throws -> Void) rethrows {
         let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
@@ -22,7 +22,7 @@ struct DataDirectoryTests {
 
     private func failure(_ path: String, nodes: Int = 3) -> CommandFailure? {
         do throws(CommandFailure) {
-            _ = try DataDirectory(path: path, nodes: nodes)
+            _ = try ClusterDirectory(path: path, nodes: nodes)
             return nil
         } catch {
             return error
@@ -34,13 +34,13 @@ struct DataDirectoryTests {
         let files = FileManager.default
         let path = files.temporaryDirectory.path + "/conclave-\(UUID().uuidString)/"
         defer { try? files.removeItem(atPath: path) }
-        let directory = try DataDirectory(path: path, nodes: 3)
+        let directory = try ClusterDirectory(path: path, nodes: 3)
         defer { withExtendedLifetime(directory) {} }
         for (name, mode) in ["": 0o700, "lock": 0o600, "cluster.json": 0o600] {
             #expect(try files.attributesOfItem(atPath: path + name)[.posixPermissions] as? Int == mode)
         }
         try files.removeItem(atPath: path + "lock")
-        #expect(throws: CommandFailure.self) { try DataDirectory(path: path, nodes: 3) }
+        #expect(throws: CommandFailure.self) { try ClusterDirectory(path: path, nodes: 3) }
     }
 
     @Test("a new pid file is private only in a private directory", arguments: [(0o700, 0o600), (0o755, 0o644)])
@@ -61,9 +61,9 @@ struct DataDirectoryTests {
     @Test("a new directory gets an identity and keeps it")
     func keepsIdentity() throws {
         try withFreshPath { path in
-            let first = try DataDirectory(path: path + "/deep", nodes: 3).clusterID
-            #expect(try DataDirectory(path: path + "/deep", nodes: 3).clusterID == first)
-            #expect(try DataDirectory(path: path + "/other", nodes: 3).clusterID != first)
+            let first = try ClusterDirectory(path: path + "/deep", nodes: 3).clusterID
+            #expect(try ClusterDirectory(path: path + "/deep", nodes: 3).clusterID == first)
+            #expect(try ClusterDirectory(path: path + "/other", nodes: 3).clusterID != first)
         }
     }
 
@@ -74,22 +74,22 @@ struct DataDirectoryTests {
                 try FileManager.default.createDirectory(atPath: "\(path)/node-\(id)", withIntermediateDirectories: true)
                 try Data().write(to: URL(filePath: "\(path)/node-\(id)/IDENTITY"))
             }
-            #expect(try DataDirectory(path: path, nodes: 3).isNewCluster)
-            #expect(try DataDirectory(path: path, nodes: 3).isNewCluster)
+            #expect(try ClusterDirectory(path: path, nodes: 3).isNewCluster)
+            #expect(try ClusterDirectory(path: path, nodes: 3).isNewCluster)
             try store(1)
-            let interrupted = try DataDirectory(path: path, nodes: 3)
+            let interrupted = try ClusterDirectory(path: path, nodes: 3)
             #expect(!interrupted.isNewCluster && interrupted.serversWithoutData.isEmpty)
             try interrupted.recordFounding()
         }
         try withFreshPath { path in
-            try DataDirectory(path: path, nodes: 3).recordFounding()
+            try ClusterDirectory(path: path, nodes: 3).recordFounding()
             try FileManager.default.createDirectory(atPath: "\(path)/node-2", withIntermediateDirectories: true)
             try Data().write(to: URL(filePath: "\(path)/node-2/IDENTITY"))
-            let directory = try DataDirectory(path: path, nodes: 3)
+            let directory = try ClusterDirectory(path: path, nodes: 3)
             #expect(!directory.isNewCluster && directory.serversWithoutData == [1, 3])
         }
         try withFreshPath { path in
-            try DataDirectory(path: path, nodes: 3).recordFounding()
+            try ClusterDirectory(path: path, nodes: 3).recordFounding()
             #expect(failure(path)?.code == .dataError)
             #expect(failure(path)?.message.contains("that of all its servers is gone") == true)
         }
@@ -99,7 +99,7 @@ struct DataDirectoryTests {
     func waitsToBeAdded() throws {
         try withFreshPath { path in
             let cluster = try {
-                let directory = try DataDirectory(path: path, nodes: 3)
+                let directory = try ClusterDirectory(path: path, nodes: 3)
                 try directory.recordFounding()
                 return directory.clusterID
             }()
@@ -111,14 +111,14 @@ struct DataDirectoryTests {
                 try log.append(hardState: RaftHardState(term: Term(1)))
                 try log.sync()
             }
-            #expect(try DataDirectory(path: path, nodes: 3).serversWithoutData == [2])
+            #expect(try ClusterDirectory(path: path, nodes: 3).serversWithoutData == [2])
         }
     }
 
     @Test("only one launcher can use a directory")
     func isLocked() throws {
         try withFreshPath { path in
-            let holder = try DataDirectory(path: path, nodes: 3)
+            let holder = try ClusterDirectory(path: path, nodes: 3)
             let refusal = failure(path)
             #expect(refusal?.code == .unavailable)
             #expect(refusal?.message.contains("another 'conclave cluster' is running") == true)
@@ -129,7 +129,7 @@ struct DataDirectoryTests {
     @Test("another number of servers is refused, and the error has the right one")
     func otherSize() throws {
         try withFreshPath { path in
-            _ = try DataDirectory(path: path, nodes: 3)
+            _ = try ClusterDirectory(path: path, nodes: 3)
             let refusal = failure(path, nodes: 5)
             #expect(refusal?.code == .dataError)
             #expect(refusal?.message.contains("--nodes 3") == true)
@@ -201,19 +201,19 @@ struct DataDirectoryTests {
     )
     func recoversManifest(content: String?) throws {
         try withFreshPath { path in
-            let cluster = try DataDirectory(path: path, nodes: 3).clusterID
+            let cluster = try ClusterDirectory(path: path, nodes: 3).clusterID
             // The third server was wiped, so its directory is empty.
             try makeServers(path, with: [1: cluster, 2: cluster])
             try write(content, path)
             #expect(failure(path, nodes: 5)?.message.contains("--nodes 3") == true)
             #expect(failure(path, nodes: 1)?.message.contains("--nodes 3") == true)
-            let recovered = try DataDirectory(path: path, nodes: 3)
+            let recovered = try ClusterDirectory(path: path, nodes: 3)
             #expect(recovered.clusterID == cluster && recovered.notice?.contains("rebuilt") == true)
         }
         try withFreshPath { path in
-            let cluster = try DataDirectory(path: path, nodes: 3).clusterID
+            let cluster = try ClusterDirectory(path: path, nodes: 3).clusterID
             try makeServers(path, with: [1: cluster])
-            #expect(try DataDirectory(path: path, nodes: 3).notice == nil)
+            #expect(try ClusterDirectory(path: path, nodes: 3).notice == nil)
         }
     }
 
@@ -237,7 +237,7 @@ struct DataDirectoryTests {
     func manifestWithoutData() throws {
         for (content, isKept) in [("", false), ("\0\0", false), ("{\"mine\": 1}", true)] {
             try withFreshPath { path in
-                _ = try DataDirectory(path: path, nodes: 3)
+                _ = try ClusterDirectory(path: path, nodes: 3)
                 try write(content, path)
                 #expect((failure(path)?.code == .dataError) == isKept)
             }
@@ -247,7 +247,7 @@ struct DataDirectoryTests {
     @Test("a manifest with a later format is refused")
     func laterManifest() throws {
         try withFreshPath { path in
-            let cluster = try DataDirectory(path: path, nodes: 3).clusterID
+            let cluster = try ClusterDirectory(path: path, nodes: 3).clusterID
             try makeServers(path, with: [1: cluster, 2: cluster, 3: cluster])
             try write(#"{"formatVersion":99,"name":"x"}"#, path)
             #expect(failure(path)?.message.contains("format version 99") == true)

@@ -13,7 +13,7 @@ import ConclaveSystem
 /// A cluster's directory. Only this launcher can use it while this value lives.
 ///
 /// `cluster.json` identifies the cluster, `lock` is locked, and `node-<id>/` belongs to a server.
-package final class DataDirectory {
+package final class ClusterDirectory {
     static let lockName = "lock"
 
     let path: String
@@ -203,7 +203,7 @@ package final class DataDirectory {
 extension DirectoryLock {
     /// Locks the directory of a cluster.
     static func ofLauncher(_ path: String) throws(CommandFailure) -> DirectoryLock {
-        let file = "\(path)/\(DataDirectory.lockName)"
+        let file = "\(path)/\(ClusterDirectory.lockName)"
         do throws(Errno) {
             return try DirectoryLock(try? .open(path, .directory)) { () throws(Errno) in
                 try .open(file, [.readWrite, .create], permissions: 0o600)
