@@ -18,6 +18,12 @@ extension Operators {
         }
         stopAll()
         let position = try SnapshotReader(copy: "backup", on: files).info.position
+        guard position.index >= era.watch.commitIndex else {
+            // A paused leader handles its waiting messages while its machine ends, and may commit another entry.
+            record("backup-outdated")
+            for member in present { try life.start(member) }
+            return try await restore()
+        }
         try await beginCluster(on: pick(members), after: position) { cluster, member, storage in
             let backup = try SnapshotReader(copy: "backup", on: files)
             try storage.begin(cluster, of: member, term: position.term, snapshot: backup, storesTime: false)
