@@ -42,10 +42,10 @@ import Testing
         _ = try RaftSimulation.run(seed: seed, options(.store, seconds: seconds))
     }
 
-    // In release 0.7.0, the leader promoted a replacement before it had recorded its directory.
+    // A recovery adds empty servers under the old ids. Release 0.7.0 promoted one before it had recorded it.
     @Test("replacements in an actor cluster lose no turn, and repeat no singleton's token")
     func durableReplacement() throws {
-        #expect(try RaftSimulation.run(seed: 14, options(.durable, seconds: 6)).procedureCounts["replace"] != nil)
+        #expect(try RaftSimulation.run(seed: 14, options(.durable, seconds: 6)).procedureCounts["recover"] != nil)
     }
 
     @Test("the scenario of a life replays it, and the verdict counts its procedures")

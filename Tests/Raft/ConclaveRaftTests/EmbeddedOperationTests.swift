@@ -17,6 +17,7 @@ import Testing
     private let folder = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
     private let network = RaftNetwork()
     private var systems: [ActorSystem] = []
+    private var electionTimeout = Duration.milliseconds(200)
 
     init() throws { try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true) }
 
@@ -33,8 +34,8 @@ import Testing
         options.members = members
         options.isNewCluster = cluster == "old" && members.count == 1
         options.heartbeat = .milliseconds(20)
-        options.electionTimeout = .milliseconds(200)
-        options.requestTimeout = .milliseconds(500)
+        options.electionTimeout = electionTimeout
+        options.requestTimeout = electionTimeout * 2.5
         let system = ActorSystem.pauseless("node-\(systems.count)")
         systems.append(system)
         let transport = transport ?? .inMemory(network)
@@ -199,14 +200,18 @@ import Testing
     // The log of a server that is still alone can look the same, and that server would wait for a leader forever.
     @Test("a founder whose damage hides its peers is advised to rejoin")
     func damagedFounder() async throws {
+        // The founder must stay the leader.
+        electionTimeout = .seconds(2)
         let storage = RaftStorage.directory("\(folder)/founder")
         let founder = try start(one, of: [one], storage)
         let others = try [two, NodeID(3)].map { try start($0, of: []) }
         let first = Array("the first command".utf8)
         let second = Array("the second command".utf8)
         _ = try await client(founder).submit(first, timeout: patience)
+        // After an automatic promotion, the leader writes one more configuration, which could follow the damage.
         for id in [two, NodeID(3)] {
-            try await client(founder).add(id, timeout: patience)
+            try await client(founder).add(id, as: .learner, timeout: patience)
+            try await client(founder).promote(id, timeout: patience)
         }
         // The status is published at each tick.
         while others.contains(where: { $0.status.voters.count < 3 }) {
