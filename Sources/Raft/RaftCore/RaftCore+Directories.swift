@@ -33,7 +33,7 @@ extension RaftCore {
         let isCurrent = log.term(at: commitIndex) == term && commitIndex >= state.follower?.goal.latest ?? .zero
         wasAdded =
             configurations.contains(where: isNamed)
-            || isCurrent && leader != nil && configuration.learners.contains(id)
+            || isCurrent && leader != nil && configurationIndex <= commitIndex && configuration.learners.contains(id)
     }
 }
 

@@ -48,6 +48,12 @@ import Testing
         #expect(try RaftSimulation.run(seed: 14, options(.durable, seconds: 6)).procedureCounts["recover"] != nil)
     }
 
+    // The leader is cut off after it has sent that entry only to the joiner. Operators then repeat their request.
+    @Test("a joiner does not report its removal if the entry that adds it is lost")
+    func lostAddition() throws {
+        #expect(try RaftSimulation.run(seed: 1331, options(.durable, seconds: 38)).answered > 0)
+    }
+
     @Test("the scenario of a life replays it, and the verdict counts its procedures")
     func scenario() throws {
         let options = options(.register, seconds: 3)

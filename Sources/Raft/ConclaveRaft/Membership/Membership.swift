@@ -105,10 +105,10 @@ struct Membership {
             guard core.openConfigurations.contains(where: { $0.members.contains(peer) }) else { return }
             // The core accepts only a report of an entry after its own configuration. If that configuration is the
             // removal, this server has missed only the commit, so report the next index.
-            let confirmsOwnEntry = index == core.configurationIndex && !core.configuration.members.contains(core.id)
             // A joiner's snapshot may be later than its removal.
-            let isCertain = confirmsOwnEntry || core.standing == .waiting && core.leader == nil
-            core.removalReported(of: isCertain ? core.configurationIndex.next : index)
+            let isOwnEntry = index == core.configurationIndex || core.standing == .waiting && core.leader == nil
+            let confirmsOwnEntry = isOwnEntry && !core.configuration.members.contains(core.id)
+            core.removalReported(of: confirmsOwnEntry ? core.configurationIndex.next : index)
         case .asked(let command, let completion):
             perform(administration.request(command, by: .client(completion), &core, deadline: deadline))
         case .planned(let step, let configuration, let completion):
