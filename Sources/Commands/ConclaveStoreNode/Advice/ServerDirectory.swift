@@ -97,7 +97,7 @@ package struct ServerDirectory {
     /// Whether these members accept a server with this directory.
     package func isMember(of members: Configuration?) -> Bool {
         guard let own = remains.identity, let members, members.members.contains(own.node) else { return false }
-        return members.record(of: own.node)?.incarnation ?? own.incarnation == own.incarnation
+        return members.listing(of: own.node).allows(own.incarnation)
     }
 
     private static func names(in directory: String) -> [String] {

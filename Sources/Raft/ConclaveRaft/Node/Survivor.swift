@@ -32,10 +32,7 @@ package struct Survivor {
     package func close() { log.close() }
 
     /// The last entry that is kept.
-    package var last: LogPosition {
-        let entry = recovered.intactEntries.last.map { LogPosition(index: $0.index, term: $0.term) }
-        return max(entry ?? .start, recovered.snapshot?.position ?? .start)
-    }
+    package var last: LogPosition { recovered.lastIntact }
 
     /// Entries that the server had, and has lost.
     package var missing: ClosedRange<LogIndex>? { recovered.missing }

@@ -51,10 +51,7 @@ package struct LogRemains: Sendable {
         let stored = try Self.lastConfiguration(in: entries)?.payload ?? snapshot?.configuration()
         members = stored.flatMap { Configuration(decoding: $0) }
         vote = recovered.hardState.vote
-        last = max(
-            entries.last.map { LogPosition(index: $0.index, term: $0.term) } ?? .start,
-            snapshot?.info.position ?? .start
-        )
+        last = recovered.lastIntact
         reached = max(reached, recovered.lost?.upperBound ?? .zero)
         isIntact = isRecoverable && recovered.lostEnd == nil && recovered.lost == nil && recovered.hardState.lost == nil
     }

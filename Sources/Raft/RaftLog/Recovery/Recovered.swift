@@ -24,6 +24,12 @@ package struct Recovered: Sendable {
         damaged.first.map { Array(entries[..<($0.index - start.index - 1)]) } ?? entries
     }
 
+    /// The last of the `intactEntries`, or the snapshot's last entry if that is newer.
+    package var lastIntact: LogPosition {
+        let entry = intactEntries.last.map { LogPosition(index: $0.index, term: $0.term) }
+        return max(entry ?? .start, snapshot?.position ?? .start)
+    }
+
     /// Removes the entries that the snapshot covers, to free memory for reading the snapshot.
     package mutating func dropEntriesInSnapshot() {
         guard let position = snapshot?.position, position.index > start.index else { return }
