@@ -493,9 +493,10 @@ let package = Package(
         .testTarget(
             name: "ConclaveSimulationTests",
             dependencies: [
-                "ClockTestSupport", "Conclave", "ConclaveActorSimulation", "ConclaveFaultSites", "ConclaveKeyValue",
-                "ConclaveLinearizability", "ConclaveNet", "ConclavePlantedBugs", "ConclaveRaft", "ConclaveRaftLog",
-                "ConclaveSimulation", "ConclaveSimulator", "ConclaveTestSupport", "ConclaveText", "RaftCore",
+                "ClockTestSupport", "Conclave", "ConclaveActorSimulation", "ConclaveCluster", "ConclaveFaultSites",
+                "ConclaveKeyValue", "ConclaveLinearizability", "ConclaveNet", "ConclavePlantedBugs", "ConclaveRaft",
+                "ConclaveRaftLog", "ConclaveSimulation", "ConclaveSimulator", "ConclaveTestSupport", "ConclaveText",
+                "RaftCore",
             ],
             path: "Tests/Faults/ConclaveSimulationTests"
         ),

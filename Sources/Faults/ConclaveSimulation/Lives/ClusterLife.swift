@@ -65,11 +65,7 @@ final class ClusterLife<Program: LifeProgram>: FaultTarget {
             self?.frameArrives(at: receiver)
             return true
         }
-        defer {
-            // Running servers and their transports refer to each other.
-            for id in ids { host(id)?.kill() }
-            try? simulation.advance(by: .seconds(1))
-        }
+        defer { end() }
         do {
             let operators = try simulation.run(deadline: options.faultPhase + RaftRunOptions.overtime) { [self] in
                 var operators = Operators(self)
@@ -87,6 +83,12 @@ final class ClusterLife<Program: LifeProgram>: FaultTarget {
         } catch {
             throw RaftRunFailure(error, in: simulation, trace: site.story.lines.map { $0 + "\n" }.joined())
         }
+    }
+
+    /// Frees the running servers and their transports, which refer to each other.
+    func end() {
+        for id in ids { host(id)?.kill() }
+        try? simulation.advance(by: .seconds(1))
     }
 
     /// Runs every second client, one after the other. The gaps keep a run cheap, and let a backup stay current.

@@ -32,10 +32,12 @@ final class CounterProgram: LifeProgram {
     private let hosts = Mutex<[NodeID: ActorHost<Void>]>([:])
     private let checkers = Mutex(Array(repeating: CounterChecker(), count: CounterProgram.keyCount))
 
-    init(_ simulation: Simulation) throws {
+    /// `hostMore` runs at each start of a server.
+    init(_ simulation: Simulation, hostMore: @escaping @Sendable (ActorCluster) throws -> Void = { _ in }) throws {
         let lastToken = Mutex<UInt64>(0)
         let fail: @Sendable (String) -> Void = { [weak simulation] in simulation?.fail($0) }
         let setUp: @Sendable (ActorCluster) async throws -> Void = { cluster in
+            try hostMore(cluster)
             _ = try cluster.host(Counter.self)
             _ = try cluster.singleton("singleton") { token in
                 let last = lastToken.withLock { exchange(&$0, with: token) }
@@ -54,6 +56,8 @@ final class CounterProgram: LifeProgram {
         checkers.withLock { $0 }.reduce((0, 0)) { ($0.0 + $1.callCount, $0.1 + $1.answers.count) }
     }
 
+    func host(_ server: NodeID) -> ActorHost<Void>? { hosts.withLock { $0[server] } }
+
     func install(_ installation: Installation) throws -> SimulatedServer<Machine> {
         let host = try ActorHost(
             installation.number,
@@ -70,7 +74,7 @@ final class CounterProgram: LifeProgram {
     }
 
     func request(_ step: ConfigurationStep, at server: NodeID, of cluster: some FaultTarget) async -> OperatorReply? {
-        await hosts.withLock { $0[server] }?.request(step)
+        await host(server)?.request(step)
     }
 
     func work(as client: Int, on servers: RunningServers<Machine>, _ random: SimulationRandom, until end: Duration)
@@ -94,7 +98,7 @@ final class CounterProgram: LifeProgram {
     func finish(on servers: RunningServers<Machine>) {}
 
     private func add(to key: Int, through server: NodeID) async -> Bool {
-        guard let host = hosts.withLock({ $0[server] }) else { return false }
+        guard let host = host(server) else { return false }
         let floor = checkers.withLock { $0[key].willCall() }
         let answer = await host.call { cluster -> Int? in
             try? await cluster.host(Counter.self).ask("\(key)", timeout: .seconds(1)) { .add($0) }

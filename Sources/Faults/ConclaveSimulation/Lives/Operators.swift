@@ -24,6 +24,8 @@ struct Operators<Program: LifeProgram>: Sendable {
     /// The `--peers` of the current era's founders.
     var founders: [NodeID: UInt16] = [:]
     var hasLateFounder = false
+    /// See `Era.replaysLog`. Nil lets the seed choose.
+    var replaysLog: Bool?
     private(set) var eras: [Era] = []
     private(set) var counts: [String: Int] = [:]
     /// How many directories each id has had.
@@ -108,7 +110,7 @@ struct Operators<Program: LifeProgram>: Sendable {
             after: snapshot,
             onViolation: { [weak simulation] in simulation?.fail($0) }
         )
-        let next = Era(cluster: ClusterID(name: "era-\(eras.count)"), watch: watch, replaysLog: oneIn(2))
+        let next = Era(cluster: ClusterID(name: "era-\(eras.count)"), watch: watch, replaysLog: replaysLog ?? oneIn(2))
         eras.append(next)
     }
 
