@@ -8,6 +8,8 @@ package struct MemberRecord: Hashable, Sendable {
     /// A random number from when the data directory was created (rule P28). Nil if unknown.
     package var incarnation: UInt64?
     /// The leader promotes this learner as soon as it has caught up. No effect for a voter.
+    ///
+    /// In an introduction: the sender is a joiner that a leader takes for a founder.
     package var isToBePromoted: Bool
 
     package init(

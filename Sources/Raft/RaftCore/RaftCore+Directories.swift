@@ -42,7 +42,11 @@ extension RaftCore {
 extension RaftCore {
     /// The directory that `peer` stands for now. This server exchanges messages only with that one.
     package func listing(of peer: NodeID) -> Listing {
-        if let place = place(of: peer) { return leading.peers[place].listing }
+        if let place = place(of: peer) {
+            let listing = leading.peers[place].listing
+            // Until a founder's demotion is committed, another leader may still count on that founder's vote.
+            return listing == .unrecorded && openConfigurations[0].listing(of: peer) == .founder ? .founder : listing
+        }
         let newer = newerPeers.incarnation(of: peer, newerThan: log.last)
         return newer.map(Listing.recorded) ?? configuration.listing(of: peer)
     }
@@ -95,9 +99,9 @@ extension RaftCore {
         if message.term > max(term, mistakenTerm) {
             mistakenTerm = message.term
             output.events.append(
-                .error(
-                    "server \(message.from.rawValue) takes this server for a founder, but it was started to join, so "
-                        + "it takes no part. Remove server \(id.rawValue) from the cluster, and add it again"
+                .warning(
+                    "server \(message.from.rawValue) takes this joining server for a founder. If this server does not "
+                        + "become a member soon, remove server \(id.rawValue) from the cluster, and add it again"
                 )
             )
         }

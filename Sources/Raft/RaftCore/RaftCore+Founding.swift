@@ -22,6 +22,8 @@ extension RaftCore {
     /// Whether this server may tell other founders that its log is empty.
     package var isEmptyFounder: Bool { hasNoLog && !directory.isJoiner }
 
+    package var isEmptyJoiner: Bool { hasNoLog && directory.isJoiner }
+
     /// All founders have said that their logs are empty. This server may take part in elections.
     package mutating func foundersAgreed() { awaitsFounding = false }
 

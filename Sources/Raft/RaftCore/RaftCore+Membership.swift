@@ -25,6 +25,16 @@ extension RaftCore {
         return changed
     }
 
+    /// Makes a founder that has never answered a learner, so that the joiner with its id can earn the vote (rule P43).
+    ///
+    /// Returns the index of that change, or nil if it is not possible now.
+    package mutating func demoteFounder(for joiner: MemberRecord) -> LogIndex? {
+        guard role == .leader, listing(of: joiner.id) == .founder else { return nil }
+        let learner = MemberRecord(joiner.id, peerAddress: joiner.peerAddress, isToBePromoted: true)
+        let changed = try? checkedConfiguration(after: [.demote(joiner.id)]).changed(by: [.describe(learner)])
+        return changed.map { append($0) }
+    }
+
     /// A learner can be promoted without delaying commits if it has all that was committed shortly before. Under load
     /// it may never have the latest commit, so it may be behind by two of the longest round trips.
     private func checkPromotion(of id: NodeID) throws(ChangeRefusal) {

@@ -115,7 +115,8 @@ package struct RaftCore: Sendable {
         do { try restored.check() } catch { preconditionFailure("\(id) cannot start: \(error)") }
         self.id = id
         self.directory = directory
-        wasAdded = !directory.isJoiner
+        // A directory that joined under release 0.7.0 or older has no mark, but it starts without founders.
+        wasAdded = !directory.isJoiner && !configuration.voters.isEmpty
         self.timing = timing
         self.limits = limits
         random = SplitMix64(seed: seed)

@@ -1,3 +1,4 @@
+import Conclave
 import ConclaveRaftLog
 import ConclaveTestSupport
 import RaftCore
@@ -89,6 +90,25 @@ struct ReplacementTests {
         await cluster.shutdown()
     }
 
+    @Test("P43: a joiner gets the vote of a founder that has never run")
+    func joiningFounder() async throws {
+        let cluster = try Cluster(
+            founders: 3,
+            starting: 2,
+            links: .tcp,
+            program: { Cluster.Program(CountingMachine()) }
+        ) {
+            $0.isNewCluster = !$0.founders.voters.isEmpty
+            $0.options.tick = .milliseconds(40)
+        }
+        let leader = await cluster.leader(among: [one, two])
+        #expect(await cluster.count(7, on: leader) == 1)
+        try cluster.start(three, joins: true)
+        await cluster.board.wait { [three] in $0.standings[three] == .voter }
+        #expect(await cluster.awaitRead(7, on: three) == 1)
+        await cluster.shutdown()
+    }
+
     @Test("a directory that was started to join, and never added, can still found a cluster")
     func neverAdded() async throws {
         let cluster = try Cluster(1, starting: 0)
@@ -124,6 +144,27 @@ struct ReplacementTests {
         try cluster.start(two, joins: true)
         await cluster.board.wait { [two] in $0.standings[two] == .removed }
         await cluster.shutdown()
+    }
+
+    // Otherwise two servers that refuse each other dial in turns, without a pause.
+    @Test("a connection from a replaced directory does not make the link dial again")
+    func noEarlyDial() throws {
+        let wakes = Guarded(0)
+        let connections = ConnectionsFromPeers(
+            own: Handshake(cluster: 1, node: one, incarnation: 1),
+            expected: .anyBut(one),
+            sink: CollectingSink(),
+            check: { _ in nil },
+            census: LinkCensus(),
+            refusals: nil,
+            onEvent: { _ in },
+            onPeer: { _, _ in wakes.withLock { $0 += 1 } }
+        )
+        for (incarnation, expected) in [(HandshakeTests.strangeIncarnation, 0), (2, 1)] {
+            let handshake = Handshake(cluster: 1, node: two, incarnation: incarnation)
+            _ = try connections.accept(handshake.greeting().introduction, isEncrypted: false)
+            #expect(wakes.withLock { $0 } == expected)
+        }
     }
 
     @Test("a learner that never starts does not keep a later one from its vote")

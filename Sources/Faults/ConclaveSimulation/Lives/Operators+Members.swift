@@ -169,6 +169,9 @@ extension Operators {
 
     mutating func rejoin() throws {
         guard let member = away.take() else { return }
+        if life.host(member.number) == nil, chooses("late-founder-joins", oneIn: 2) {
+            member.options = Installation.Options(port: member.options.port)
+        }
         aim(at: member)
         try life.start(member)
     }

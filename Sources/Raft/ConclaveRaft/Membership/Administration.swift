@@ -279,6 +279,12 @@ struct Administration<Client> {
 
     // MARK: Housekeeping
 
+    /// Operators' requests go first. The joiner asks again at each heartbeat.
+    mutating func demoteFounder(for joiner: MemberRecord, _ core: inout RaftCore) {
+        guard waiting.isEmpty, let index = core.demoteFounder(for: joiner) else { return }
+        ownChange = index
+    }
+
     /// Proposes the records that connected members reported (`known`). If the log already has them, promotes a
     /// caught-up learner that has `isToBePromoted` set.
     mutating func proposeOwnChange(_ known: [NodeID: MemberRecord], _ core: inout RaftCore) {

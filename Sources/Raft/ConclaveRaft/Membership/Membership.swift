@@ -91,6 +91,7 @@ struct Membership {
             }
         case .introduced(let record):
             addressBook.add(introduction: record, core)
+            if record.isToBePromoted { administration.demoteFounder(for: record, &core) }
             followed = nil
             follow(core)
         case .saidEmpty(let peer, let isQuestion):
@@ -149,11 +150,16 @@ struct Membership {
     }
 
     /// The core has handled a peer's message. The answer to a candidate may need a link to another directory.
+    /// A joiner that a leader takes for a founder asks to become a learner.
     mutating func handled(_ message: RaftMessage, _ core: RaftCore) {
         switch message.kind {
         case .preVoteRequest, .voteRequest:
             follow(core)
             answerStranger(message, core)
+        case .appendEntries, .installSnapshot:
+            guard message.receiver == .founder, core.isEmptyJoiner, var own else { return }
+            own.isToBePromoted = true
+            outbox.send(.introduction(introduction(own, for: message.from)), to: message.from)
         default: break
         }
     }

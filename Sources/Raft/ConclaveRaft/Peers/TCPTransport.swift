@@ -414,7 +414,7 @@ private struct LinkToPeer: PeerLinkOwner {
     func bytesDelivered() { sink.bytesDelivered(to: peer) }
 }
 
-private struct ConnectionsFromPeers: PeerConnectionOwner {
+struct ConnectionsFromPeers: PeerConnectionOwner {
     let own: Handshake
     let expected: Handshake.Expected
     let sink: any TransportSink

@@ -56,6 +56,28 @@ import Testing
         #expect(output.ticket == nil && output.messages.isEmpty && output.events.count == 1)
     }
 
+    @Test("P43: a founder's id is free for a joiner only when its demotion is committed")
+    func demotedFounder() {
+        var core = RaftCore.lone(voters: 3)
+        core.win()
+        core.sync()
+        #expect(core.demoteFounder(for: MemberRecord(n3)) == nil)
+        core.hear(accepted(1), from: n2, sender: 5)
+        #expect(core.demoteFounder(for: MemberRecord(n2)) == nil)
+        #expect(core.demoteFounder(for: MemberRecord(n3, incarnation: 7)) == LogIndex(2))
+        core.sync()
+        #expect(core.configuration.learners == [n3] && core.listing(of: n3) == .founder)
+        core.hear(accepted(2), from: n2, sender: 5)
+        #expect(core.listing(of: n3) == .unrecorded)
+    }
+
+    @Test("a joiner of 0.7.0, which has no mark, is not removed before it is added")
+    func unmarkedJoiner() {
+        var core = RaftCore(id: n1, configuration: .unknown, seed: 1)
+        send(Configuration(voters: [n2]), commit: 5, to: &core)
+        #expect(!core.isRemoved)
+    }
+
     @Test("P43: a joiner follows a leader of 0.7.0 that promotes it without a record")
     func promotedByOlderRelease() {
         var core = joiner()
