@@ -1,7 +1,8 @@
 /// Waits for the next value from any of several channels, or returns nil once all are closed and empty.
 ///
 /// Takes one value from one channel. If several have a value, the first in `cases` is served. So a channel that always
-/// has a value starves the later channels: `select(fairly:)` lets them take turns.
+/// has a value starves the later channels: `select(fairly:)` lets them take turns. A value never overtakes one that was
+/// sent before it on an earlier channel.
 ///
 /// - Throws: `CancellationError` if the task is cancelled, or the error of a timeout's clock. No value is lost
 ///   in these cases.
@@ -30,13 +31,20 @@ public func select<Output: Sendable>(fairly cases: [SelectCase<Output>]) async t
 /// Takes the first waiting value. Tries a second time after a pause, if a channel favours that and the caller may wait.
 @inlinable
 func selectAtOnce<Output: Sendable>(_ cases: [SelectCase<Output>], turn: UInt64?) -> Output? {
-    for position in cases.indices {
-        if let output = cases[position].receiveAtOnce(turn) { return output }
-    }
+    if let output = takeFirstReady(cases, turn: turn) { return output }
     guard !cases.contains(where: { $0.isDue }), cases.contains(where: { $0.favorsRetry() }) else { return nil }
     Pause.backOff()
+    return takeFirstReady(cases, turn: turn)
+}
+
+@inlinable @inline(__always)
+func takeFirstReady<Output: Sendable>(_ cases: [SelectCase<Output>], turn: UInt64?) -> Output? {
     for position in cases.indices {
-        if let output = cases[position].receiveAtOnce(turn) { return output }
+        // An earlier channel may have got a value since it was read. A fair `select` has no priorities.
+        let output = cases[position].receiveAtOnce(turn) {
+            turn == nil && (0..<position).contains { cases[$0].isReady() }
+        }
+        if let output { return output }
     }
     return nil
 }
@@ -47,7 +55,9 @@ public struct SelectCase<Output: Sendable>: Sendable {
     fileprivate var channel: SelectedChannel<Output>?
     fileprivate var timeout: SelectTimeout<Output>?
     /// Takes a waiting value of the channel, which then records `turn`. The turn is nil unless the `select` is fair.
-    @usableFromInline let receiveAtOnce: @Sendable (_ turn: UInt64?) -> Output?
+    @usableFromInline let receiveAtOnce: @Sendable (_ turn: UInt64?, _ isOutranked: () -> Bool) -> Output?
+    /// See `Channel.isReady`.
+    @usableFromInline let isReady: @Sendable () -> Bool
     /// See `ChannelState.favorsRetry`.
     @usableFromInline let favorsRetry: @Sendable () -> Bool
     /// This is a timeout of zero or less.
@@ -59,10 +69,43 @@ public struct SelectCase<Output: Sendable>: Sendable {
         from channel: Channel<Element>,
         _ transform: @escaping @Sendable (Element) -> Output
     ) -> SelectCase {
-        receive(from: channel, transform) { turn in
-            guard let value = channel.tryReceive() else { return nil }
-            if let turn { channel.recordTurn(turn) }
-            return .some(transform(value))
+        receive(from: channel, transform, end: nil)
+    }
+
+    /// Like `receive(from:_:)`, but also runs `transform` with nil if `channel` is closed and empty.
+    ///
+    /// Closing a channel can thus signal an end to any number of tasks. From then on this case is always ready, so
+    /// `select` neither waits nor returns nil. Leave the loop, or remove the case.
+    @inlinable
+    public static func receiveOrEnd<Element>(
+        from channel: Channel<Element>,
+        _ transform: @escaping @Sendable (Element?) -> Output
+    ) -> SelectCase {
+        receive(from: channel, { transform(.some($0)) }, end: { transform(.none) })
+    }
+
+    /// - Parameter end: nil if the case ignores the channel's end.
+    @inlinable @inline(__always)
+    static func receive<Element>(
+        from channel: Channel<Element>,
+        _ transform: @escaping @Sendable (Element) -> Output,
+        end: (@Sendable () -> Output)?
+    ) -> SelectCase {
+        let takesEnd = end != nil
+        return receive(from: channel, transform, end: end) { turn, isOutranked in
+            switch channel.receiveAtOnce(takesEnd: takesEnd, unless: isOutranked) {
+            case .empty: return nil
+            case .take(let value, _):
+                if let turn { channel.recordTurn(turn) }
+                return .some(transform(value))
+            case .finished:
+                // Asks again, because a later `close` may have failed the sender whose value was found.
+                guard let end, !isOutranked() else { return nil }
+                if let turn { channel.recordTurn(turn) }
+                return .some(end())
+            }
+        } isReady: {
+            channel.isReady(takesEnd: takesEnd)
         } favorsRetry: {
             channel.favorsRetry
         }
@@ -72,20 +115,24 @@ public struct SelectCase<Output: Sendable>: Sendable {
     static func receive<Element>(
         from channel: Channel<Element>,
         _ transform: @escaping @Sendable (Element) -> Output,
-        atOnce: @escaping @Sendable (UInt64?) -> Output?,
+        end: (@Sendable () -> Output)?,
+        atOnce: @escaping @Sendable (UInt64?, () -> Bool) -> Output?,
+        isReady: @escaping @Sendable () -> Bool,
         favorsRetry: @escaping @Sendable () -> Bool
     ) -> SelectCase {
         let selected = SelectedChannel<Output> {
             channel.lastTurn
         } join: { selection, turn in
-            let receiver = SelectingReceiver(selection) { (value: Element) in
+            let receiver = SelectingReceiver<Element, Output>(selection, takesEnd: end != nil) { value in
                 if let turn { channel.recordTurn(turn) }
-                return transform(value)
+                if let value { return transform(value) }
+                guard let end else { preconditionFailure("a case has got an end that it does not take") }
+                return end()
             }
             channel.join(receiver)
             return { _ = channel.leave(receiver) }
         }
-        return SelectCase(channel: selected, receiveAtOnce: atOnce, favorsRetry: favorsRetry)
+        return SelectCase(channel: selected, receiveAtOnce: atOnce, isReady: isReady, favorsRetry: favorsRetry)
     }
 
     /// Makes `select` return `output()` if no channel has had a value for `duration`. Then no value is taken.
@@ -108,7 +155,13 @@ public struct SelectCase<Output: Sendable>: Sendable {
             let deadline = clock.now.advanced(by: duration)
             return { try await sleep(until: deadline, on: clock) }
         }
-        return SelectCase(timeout: timeout, receiveAtOnce: { _ in nil }, favorsRetry: { false }, isDue: timeout.isDue)
+        return SelectCase(
+            timeout: timeout,
+            receiveAtOnce: { _, _ in nil },
+            isReady: { false },
+            favorsRetry: { false },
+            isDue: timeout.isDue
+        )
     }
 }
 
@@ -249,19 +302,23 @@ private final class Selection<Output: Sendable>: @unchecked Sendable {
 private final class SelectingReceiver<Element: Sendable, Output: Sendable>: ChannelWaiter<Element?>,
     @unchecked Sendable
 {
-    // SAFETY: both properties are constant.
+    // SAFETY: all properties are constant.
     private let selection: Selection<Output>
-    private let transform: @Sendable (Element) -> Output
+    private let takesEnd: Bool
+    private let transform: @Sendable (Element?) -> Output
 
-    init(_ selection: Selection<Output>, _ transform: @escaping @Sendable (Element) -> Output) {
+    init(_ selection: Selection<Output>, takesEnd: Bool, _ transform: @escaping @Sendable (Element?) -> Output) {
         self.selection = selection
+        self.takesEnd = takesEnd
         self.transform = transform
     }
 
     override func claim() -> Bool { selection.claim() }
 
+    override func claimForEnd() -> Bool { !takesEnd || selection.claim() }
+
     override func resume(returning value: Element?) {
-        guard let value else { return selection.channelIsFinished() }
+        guard value != nil || takesEnd else { return selection.channelIsFinished() }
         selection.resume { [transform] in transform(value) }
     }
 }

@@ -1,5 +1,6 @@
 import Conclave
 import ConclaveTestSupport
+import Foundation
 import Testing
 
 @Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct SelectTests {
@@ -20,6 +21,58 @@ import Testing
         #expect(try await select(both) == .number(1))
         #expect(words.count == 1)
         #expect(try await select(both) == .word("b"))
+    }
+
+    @Test("a value does not overtake one that was sent before it on an earlier channel", .proves("channel-4"))
+    func order() async throws {
+        // The silent channels lengthen the time between the reads of the other two.
+        let silent: [SelectCase<String>] = (0..<64).map { _ in .receive(from: Channel<String>(capacity: 1)) { $0 } }
+        for _ in 0..<200 {
+            let results = Channel<String>(capacity: 1)
+            let done = Channel<String>(capacity: 1)
+            let last: [SelectCase<String>] = [.receive(from: done) { $0 }, .timeout(after: .zero) { "" }]
+            let cases = [.receive(from: results) { $0 }] + silent + last
+            Thread.detachNewThread { _ = results.trySend("result") && done.trySend("done") }
+            var event: String? = ""
+            while event == "" { event = try await select(cases) }
+            try #require(event == "result")
+        }
+    }
+
+    @Test("a channel's end follows its values and those of earlier channels", .proves("channel-8"))
+    func end() async throws {
+        let numbers = Channel<Int>(capacity: 2)
+        let done = Channel<Int?>(capacity: 1)
+        let cases: [SelectCase<Event>] = [
+            .receive(from: numbers, Event.number), .receiveOrEnd(from: done) { .word($0 == nil ? "end" : "value") },
+        ]
+        #expect(done.trySend(nil))
+        done.close()
+        #expect(numbers.trySend(1))
+        for event in [Event.number(1), .word("value"), .word("end")] { #expect(try await select(cases) == event) }
+        #expect(numbers.trySend(2) && numbers.trySend(3))
+        numbers.close()
+        for event in [Event.number(2), .word("end"), .number(3), .word("end"), .word("end")] {
+            #expect(try await select(fairly: cases) == event)
+        }
+    }
+
+    @Test("closing a channel wakes each select that takes its end", .proves("channel-8"))
+    func endWhileWaiting() {
+        let tasks = SteppedExecutor()
+        let numbers = Channel<Int>(capacity: 0)
+        let done = Channel<Never>(capacity: 0)
+        let cases: [SelectCase<Event>] = [
+            .receive(from: numbers, Event.number), .receiveOrEnd(from: done) { _ in .word("end") },
+        ]
+        let events = Journal<Event?>()
+        for _ in 0..<3 { Task(executorPreference: tasks) { events.note(try? await select(cases)) } }
+        tasks.runTasks()
+        #expect(numbers.trySend(1))
+        done.close()
+        #expect(!numbers.trySend(2))
+        tasks.runTasks()
+        #expect(events.entries == [.number(1), .word("end"), .word("end")])
     }
 
     @Test("select ends when all channels are closed and empty", .proves("channel-4"))
