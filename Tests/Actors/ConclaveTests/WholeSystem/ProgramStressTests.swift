@@ -6,7 +6,10 @@ import Testing
 
 /// Seeded programs that combine all kinds of actors, mailboxes, links, restarts, stops and callers: see `Program`.
 @Suite(.admitted(.alone)) struct ProgramStressTests {
-    @Test("generated programs keep the contract in a simulation", .proves("mail-1", "mail-4", "ask-8", "stop-8"))
+    @Test(
+        "generated programs keep the contract in a simulation",
+        .proves("mail-1", "mail-4", "mail-13", "ask-8", "stop-8")
+    )
     func simulatedPrograms() throws {
         for seed in testSeeds(count: testSize(quick: 100, full: 1000)) {
             let record = ProgramRecord(Program(seed: seed, isSimulated: true))

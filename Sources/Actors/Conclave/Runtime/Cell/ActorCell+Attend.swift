@@ -59,6 +59,8 @@ extension ActorCell {
         // Set once the actor has a task. A job releases the lock, and a hook that is suspended takes it.
         var lock: HandlerLock?
         defer { lock?.release(ThreadState.current) }
+        // `isAwaiting` comes first, because a task may change `intake`: see `HandlerLock`.
+        if !incarnation.pointee.isAwaiting, header.pointee.intake == .overtaken { markDueMail() }
         while true {
             if incarnation.pointee.isAwaiting {
                 if lock == nil { lock = handlerLock }
@@ -143,6 +145,7 @@ extension ActorCell {
             sideTable.unreadMail = []
         }
         if isAsynchronous { sideTable?.ending.isCancellationUnread = mail.contains { $0.mayCancelHandler } }
+        if incarnation.pointee.isAwaiting, life.phase == .running { keepPriority(of: &mail) }
         while let next = mail.popFirst() {
             let holder = next.runsCode && !mail.isEmpty ? ensureSideTable() : nil
             if let holder { swap(&mail, &holder.unreadMail) }

@@ -38,7 +38,9 @@ final class ActorCell: @unchecked Sendable {
     let onRestart: OnRestart
     /// Counts the nodes since the mailbox was idle or a block ended early. Relaxed: a hint, which may miss some.
     @usableFromInline let backlog = Atomic<UInt8>(0)
-    @exclusivity(unchecked) var life: Lifecycle { didSet { header.pointee.isReceiving = life.phase == .running } }
+    @exclusivity(unchecked) var life: Lifecycle {
+        didSet { header.pointee.intake = life.phase == .running ? .open : .closed }
+    }
     /// The parent's child table counts this actor, and holds its name if it has one.
     @exclusivity(unchecked) var holdsPlace = false
     /// Set while the actor takes only system mail, which then needs no node in the mailbox: see `push`.

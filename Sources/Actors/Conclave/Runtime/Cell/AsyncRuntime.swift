@@ -35,16 +35,20 @@ extension AsyncBehavior {
             return .needsAttention
         }
         let thread = ThreadState.current
+        var due = DueWork(takingFrom: header)
         var node = header.pointee.head.unsafelyUnwrapped
         while true {
             // Relaxed: as in `Behavior.runBatch`.
-            if header.pointee.systemLane.load(ordering: .relaxed) != 0 {
+            if header.pointee.systemLane.load(ordering: .relaxed) != 0, !(due.endsBatch && header.maySystemMailWait()) {
                 header.pointee.head = node
+                header.pointee.intake = .overtaken
                 return .needsAttention
             }
             if node.pointee.kind != .stub || incarnation.pointee.needsBatchEnd {
                 header.pointee.head = node
-                incarnation.beginHandler { await serve(runnable, probe) }
+                // The node precedes the system mail that arrives while the task starts.
+                due.takesFirstNode = node.pointee.kind != .stub
+                incarnation.beginHandler { [due] in await serve(runnable, due, probe) }
                 return .needsAttention
             }
             let next = node.pointee.next.load(ordering: .acquiring)
@@ -68,17 +72,18 @@ extension AsyncBehavior {
 
     /// The task's body. It uses the mailbox only in its turn.
     @inlinable
-    static func serve(_ runnable: RunnableCell, _ probe: BatchProbe) async {
+    static func serve(_ runnable: RunnableCell, _ due: DueWork, _ probe: BatchProbe) async {
         let incarnation = runnable.incarnation
         let header = runnable.header
         let behavior = incarnation.behavior(Self.self)
+        var due = due
         var received = 0
         // Timing starts before the first message, so the clock can be checked after just one message.
         var nextClockCheck = 1
         var baggage: Baggage?
         loop: while true {
             do {
-                switch nextStep(incarnation, received, &nextClockCheck, &baggage, probe) {
+                switch nextStep(incarnation, received, &nextClockCheck, &due, &baggage, probe) {
                 case .receive(let message):
                     received += 1
                     if let baggage = baggage.take() {
@@ -105,6 +110,7 @@ extension AsyncBehavior {
         _ incarnation: IncarnationPointer,
         _ received: Int,
         _ nextClockCheck: inout Int,
+        _ due: inout DueWork,
         _ baggage: inout Baggage?,
         _ probe: BatchProbe
     ) -> AsyncStep<Message> {
@@ -121,19 +127,19 @@ extension AsyncBehavior {
         while true {
             // `needsAttention` comes first, because the actor may have continued without this incarnation.
             if incarnation.pointee.needsAttention || !header.pointee.isReceiving { return .finish }
+            let isNodeDue = exchange(&due.takesFirstNode, with: false)
             // Relaxed: a hint, as in `Behavior.runBatch`.
-            if header.pointee.systemLane.load(ordering: .relaxed) != 0 { return .finish }
+            if header.pointee.systemLane.load(ordering: .relaxed) != 0 {
+                guard isNodeDue || due.endsBatch, header.maySystemMailWait() else { return .finish }
+                if !isNodeDue { return lastStep(incarnation, thread) }
+            }
             let node = header.pointee.head.unsafelyUnwrapped
             let next = node.pointee.next.load(ordering: .acquiring)
             if node.pointee.kind == .stub, next != 0 {
                 NodePool.free(node, thread)
                 header.pointee.head = NodePointer.at(next)
             } else if node.pointee.kind == .stub || isBatchOver(received, &nextClockCheck, thread) {
-                if !incarnation.pointee.needsBatchEnd { return .finish }
-                incarnation.pointee.needsBatchEnd = false
-                incarnation.pauseIdleTimer()
-                thread.enterCode()
-                return .endBatch
+                return lastStep(incarnation, thread)
             } else {
                 incarnation.pointee.needsBatchEnd = true
                 if let message = takeMessage(node, header, thread, &baggage, probe) {
@@ -148,6 +154,16 @@ extension AsyncBehavior {
                 }
             }
         }
+    }
+
+    /// Ends the batch, with `batchEnded` if it has received messages.
+    @inlinable @inline(__always)
+    static func lastStep(_ incarnation: IncarnationPointer, _ thread: ThreadPointer) -> AsyncStep<Message> {
+        if !incarnation.pointee.needsBatchEnd { return .finish }
+        incarnation.pointee.needsBatchEnd = false
+        incarnation.pauseIdleTimer()
+        thread.enterCode()
+        return .endBatch
     }
 
     /// Measures time from when the task last resumed, because a suspended task holds no worker.

@@ -65,10 +65,12 @@ struct Batch {
     @usableFromInline var nextClockCheck: Int
     /// 0 until the clock is read.
     @usableFromInline var start: UInt64 = 0
+    @usableFromInline let due: DueWork
 
     @inlinable @inline(__always)
     init(_ incarnation: IncarnationPointer, _ header: CellPointer, _ thread: ThreadPointer) {
         node = header.pointee.head.unsafelyUnwrapped
+        due = DueWork(takingFrom: header)
         isFlushed = !incarnation.pointee.needsBatchEnd
         nextClockCheck = thread.pointee.batch.messagesToFirstCheck
         if header.pointee.isSlow { (nextClockCheck, start) = header.timeFromFirstMessage(thread) }
@@ -131,8 +133,10 @@ extension Behavior {
             // Relaxed: only a hint; an acquiring exchange takes the mail. If this load misses mail, its sender also
             // enqueues a stub node, so the mailbox cannot become idle before the mail is handled.
             if header.pointee.systemLane.load(ordering: .relaxed) != 0 {
-                batch.save(to: header, incarnation)
-                return .needsAttention
+                guard batch.received == 0, batch.due.takesFirstNode, header.maySystemMailWait() else {
+                    interrupt(&batch, header, behavior, context, thread)
+                    return .needsAttention
+                }
             }
             let next = batch.node.pointee.next.load(ordering: .acquiring)
             if batch.node.pointee.kind == .stub {
@@ -169,6 +173,25 @@ extension Behavior {
                 endBatch(behavior, context, thread)
                 return incarnation.pointee.needsAttention ? .needsAttention : .yielded
             }
+        }
+    }
+
+    /// Leaves the batch for system mail.
+    @inlinable @inline(__always)
+    static func interrupt(
+        _ batch: inout Batch,
+        _ header: CellPointer,
+        _ behavior: UnsafeMutablePointer<Self>,
+        _ context: borrowing Context<Message>,
+        _ thread: ThreadPointer
+    ) {
+        let flushes = batch.due.endsBatch && !batch.isFlushed && header.maySystemMailWait()
+        if flushes { batch.isFlushed = true }
+        batch.save(to: header, context.incarnation)
+        if flushes {
+            endBatch(behavior, context, thread)
+        } else if batch.received == 0 {
+            header.pointee.intake = .overtaken
         }
     }
 

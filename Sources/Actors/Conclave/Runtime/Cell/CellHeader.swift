@@ -31,8 +31,8 @@ struct CellHeader: ~Copyable {
     @usableFromInline let isInstrumented: Bool
     @usableFromInline let runsOnOwnThread: Bool
     let standby: Standby
-    /// Whether `ActorCell.life` is in the phase `running`. A copy for the mailbox loop.
-    @usableFromInline var isReceiving = false
+    /// Each change of `ActorCell.life` resets it.
+    @usableFromInline var intake = Intake.closed
     /// The batch was over its time limit when it last read the clock. The next one is timed from its first message.
     @usableFromInline var isSlow = false
     /// Set before another thread knows the actor.
@@ -40,6 +40,7 @@ struct CellHeader: ~Copyable {
     /// The cell has a `Mapping`. Set before another thread knows it.
     @usableFromInline var isMapped = false
 
+    @inlinable var isReceiving: Bool { intake != .closed }
     @inlinable var cell: ActorCell { cellReference.takeUnretainedValue() }
 
     /// The current incarnation. Only the holder of the scheduling right may use it, and not from the actor's code,

@@ -204,7 +204,20 @@ extension RunnableCell {
     }
 
     @inline(__always)
-    private func runDirectly() -> Bool {
+    private func runDirectly() -> Bool { runStep() && RunnableCell(header).runDueMail() }
+
+    /// Continues a turn that has handled only system mail.
+    ///
+    /// A simulation leaves this to the actor's next step, so that others can act in between, as real threads can.
+    @inline(never)
+    private func runDueMail() -> Bool {
+        // `isAwaiting` comes first, because a task may change `intake`: see `HandlerLock`.
+        guard !incarnation.pointee.isAwaiting, header.pointee.intake == .due else { return true }
+        return ThreadState.current.pointee.batch.yieldsAtCheck || runStep()
+    }
+
+    @inline(__always)
+    private func runStep() -> Bool {
         let thread = ThreadState.current
         let before = thread.replaceCurrent(with: incarnation)
         defer { thread.pointee.current = before }

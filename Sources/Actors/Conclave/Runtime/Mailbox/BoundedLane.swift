@@ -105,12 +105,13 @@ final class BoundedLane: @unchecked Sendable {
 
     /// Takes the oldest message or signal. Requires the scheduling right. The doorbell stays while `more` is true.
     ///
-    /// - Parameter header: nothing is taken if this actor is paused or has system mail. An exit in this queue may refer
-    ///   to that mail, which must be handled first.
+    /// - Parameter header: nothing is taken if this actor is paused, or has system mail that may be older than the
+    ///   node. An exit in this queue may refer to that mail. The caller has checked the system lane after it found the
+    ///   doorbell, which covers the node that was the oldest then.
     func take(unlessMailFor header: CellPointer? = nil) -> (node: NodePointer?, more: Bool) {
         lock.lock()
         // Relaxed: the lock makes visible what was posted before any message in the queue was added.
-        if let header, header.pointee.systemLane.load(ordering: .relaxed) != 0 {
+        if let header, queue.isFirstReplaced, header.pointee.systemLane.load(ordering: .relaxed) != 0 {
             lock.unlock()
             return (nil, true)
         }
@@ -126,6 +127,9 @@ final class BoundedLane: @unchecked Sendable {
         served?.resume()
         return (node, more)
     }
+
+    /// See `ActorCell.markDueMail`.
+    func markOldestDue() { lock.withLock { queue.markFirstDue() } }
 
     /// Removes and returns all messages, oldest first. Signals stay in the queue.
     func takeMessages(of cell: ActorCell) -> [NodePointer] {

@@ -29,6 +29,8 @@ struct BoundedQueue {
     private var hasDoorbell = false
     /// The receiver has been told to fail and has not done so yet.
     private var isFailing = false
+    /// A message was discarded, so `first` may be newer than the receiver's last look at its system lane.
+    private(set) var isFirstReplaced = false
 
     enum Verdict {
         case accepted
@@ -117,6 +119,7 @@ struct BoundedQueue {
     ///
     /// When the queue is empty, the caller removes its doorbell, and the next sender rings again.
     mutating func take() -> (node: NodePointer?, served: CapacityWaiter?) {
+        isFirstReplaced = false
         guard let node = first else {
             hasDoorbell = false
             return (nil, nil)
@@ -166,6 +169,9 @@ struct BoundedQueue {
         while let waiter = serveWaiter() { served.append(waiter) }
         return served
     }
+
+    /// The receiver reads its system lane next.
+    mutating func markFirstDue() { if first != nil { isFirstReplaced = false } }
 
     mutating func recordFailure() { isFailing = false }
 
@@ -227,6 +233,7 @@ struct BoundedQueue {
         guard let oldest else { preconditionFailure("a bounded mailbox counts a message that is not in it") }
         remove(oldest, after: previous)
         lastLeadingSignal = previous
+        isFirstReplaced = true
         return oldest
     }
 }

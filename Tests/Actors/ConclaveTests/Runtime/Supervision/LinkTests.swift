@@ -196,8 +196,10 @@ import Testing
                 throw Planned()
             }
             world.settle()  // link and exit arrive after the mailbox loop looked for mail
+            for _ in 0..<4 { b.act { _ in } }  // the exit becomes the oldest entry
             #expect(context.header.takeWaiting(behind: context.header.pointee.head.unsafelyUnwrapped) == nil)
         }
+        b.act { _ in }  // keeps the doorbell
         world.settle()
         #expect(journal.entries == ["b failed(Planned())"])
         await world.shutdown()

@@ -34,6 +34,8 @@ struct Program: Sendable {
         var key = 0
         /// Those of the receiver. If it cannot await, only `isolatedDeinit` applies.
         var scopes: [Scope] = []
+        /// The member gets a flood of system mail first.
+        var floods = false
 
         var isFault: Bool { work == .fail || Way.stops.contains(way) }
     }
@@ -83,6 +85,7 @@ struct Program: Sendable {
             members[index].options.restartsWithoutLimit = true
         }
         if !isSimulated, random.below(4) == 0 { hungChild = HungChild(&random) }
+        if random.below(3) == 0 { addFloods(&random) }
     }
 
     private static func makeMember(_ random: inout TestRandom) -> Member {
@@ -106,6 +109,12 @@ struct Program: Sendable {
                 members[new].links.append(old)
                 if members[new].options.restart == .permanent, random.below(2) == 0 { members[old].links.append(new) }
             }
+        }
+    }
+
+    private mutating func addFloods(_ random: inout TestRandom) {
+        for caller in callers.indices {
+            for step in callers[caller].steps.indices { callers[caller].steps[step].floods = random.below(4) == 0 }
         }
     }
 
@@ -178,7 +187,8 @@ extension Program: CustomStringConvertible {
             let steps = caller.steps.map { step in
                 let key = members[step.member].kind == .keyed ? "[\(step.key)]" : ""
                 let work = step.work == .nothing ? "" : "\(step.work)"
-                return "m\(step.member)\(key).\(step.way)(\(work)\(Scope.describe(step.scopes)))"
+                let flood = step.floods ? ".flood()" : ""
+                return "m\(step.member)\(flood)\(key).\(step.way)(\(work)\(Scope.describe(step.scopes)))"
             }
             lines.append(
                 "caller \(index), \(caller.kind)\(Scope.describe(caller.scopes)): \(steps.joined(separator: " "))"

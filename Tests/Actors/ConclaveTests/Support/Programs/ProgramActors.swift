@@ -1,7 +1,8 @@
 // The members of a `Program`, and the ways to reach each kind.
 
-import Conclave
 import Dispatch
+
+@testable import Conclave
 
 extension Program {
     typealias Letter = ProgramRecord.Letter
@@ -102,6 +103,7 @@ extension Program {
 
 /// A member as its callers see it. If a kind or a caller lacks a way to send, it uses the nearest one.
 protocol ProgramTarget: Sendable {
+    var cell: ActorCell? { get }
     func stop(_ way: Program.Way)
     /// For a thread, and for all that needs no waiting.
     func perform(_ letter: Program.Letter)
@@ -131,6 +133,8 @@ extension Program {
         let actor: ActorRef<Message>
         var isOpen = false
         let wrap: @Sendable (Mail) -> Message
+
+        var cell: ActorCell? { actor.cell }
 
         func stop(_ way: Way) {
             if way == .kill { actor.kill() } else if way == .stop { actor.stop() } else { actor.stopAfterMail() }
@@ -175,6 +179,8 @@ extension Program {
     struct AgentTarget: ProgramTarget {
         let agent: Agent<[ProgramRecord.LetterID]>
         let scene: Scene
+
+        var cell: ActorCell? { agent.ref?.cell }
 
         func stop(_ way: Way) { agent.stop() }
 
@@ -223,6 +229,8 @@ extension Program {
 
     struct PoolTarget: ProgramTarget {
         let pool: WorkerPool<Letter, ProgramRecord.LetterID>
+
+        var cell: ActorCell? { pool.ref.cell }
 
         func stop(_ way: Way) { pool.stop() }
 

@@ -126,6 +126,7 @@ struct ProgramRun: Sendable {
     /// Performs a step that stops a member. For another step, returns its letter.
     private func begin(_ index: Int, of caller: Int, _ targets: [any ProgramTarget]) -> Program.Letter? {
         let step = program.callers[caller].steps[index]
+        if step.floods { flood(step.member, targets[step.member]) }
         guard Program.Way.stops.contains(step.way) else {
             return .init(record, .init(caller: caller, step: index), step)
         }
