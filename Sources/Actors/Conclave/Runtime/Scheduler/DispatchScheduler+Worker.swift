@@ -37,6 +37,7 @@ extension DispatchScheduler {
         var batches = worker.pointee.batches.load(ordering: .relaxed)
         var nextSlotRuns = 0
         var lastSteal: UInt64?
+        var nextBalance = sliceEnd
         var spinBackoff = SpinBackoff()
         // Shared work that has waited for a long batch. It overtakes the run queue, but never twice in a row.
         var urgent: WorkItem?
@@ -45,7 +46,7 @@ extension DispatchScheduler {
             // Relaxed: the watchdog only checks whether the count changes.
             worker.pointee.batches.store(batches, ordering: .relaxed)
             let isUrgent = urgent != nil
-            let next = urgent.take() ?? take(worker, batches, &nextSlotRuns)
+            let next = urgent.take() ?? take(worker, batches, &nextSlotRuns, &nextBalance)
             guard let item = next ?? search(worker, &isSearching, &lastSteal) else {
                 isSearching = true
                 if (hasWorked && spin(worker, &spinBackoff)) || park(slot) { continue } else { return }
@@ -64,6 +65,7 @@ extension DispatchScheduler {
                     if !isUrgent { urgent = takeShared() }
                     worker.flushSpawnStack()
                     admitWaiting(worker)
+                    balance(worker, due: &nextBalance)
                     worker.queue(bits: item.bits)
                 }
             } else if let standbySlot = item.takeSlot() {
@@ -122,8 +124,11 @@ extension DispatchScheduler {
 
     /// Returns the next item without searching other workers' queues.
     @inline(__always)
-    private func take(_ worker: WorkerPointer, _ batch: UInt32, _ nextSlotRuns: inout Int) -> WorkItem? {
+    private func take(_ worker: WorkerPointer, _ batch: UInt32, _ nextSlotRuns: inout Int, _ nextBalance: inout UInt64)
+        -> WorkItem?
+    {
         if batch % Self.sharedQueueInterval == 0 {
+            balance(worker, due: &nextBalance)
             if hasPoller.load(ordering: .relaxed) { admitWaiting(worker) }
             if let item = takeShared() { return item }
         }

@@ -24,6 +24,9 @@ struct RunQueue: ~Copyable {
 
     var isEmpty: Bool { count(from: loadHead()) <= 0 }
 
+    /// Only a hint, because the two ends are read at different times.
+    var length: Int { Int(min(UInt32(clamping: count(from: loadHead())), Self.capacity)) }
+
     /// Only the queue's owner may read this. Relaxed: no other thread changes `tail`.
     var hasCapacity: Bool { tail.load(ordering: .relaxed) &- loadHead().position < Self.capacity }
 
