@@ -47,12 +47,20 @@ struct HookServer {
         _ hooks: Hooks = Hooks(),
         _ watcher: Watcher? = nil,
         limitBytes: Int = Connection.defaultOutputLimitBytes,
+        readAheadBytes: Int? = nil,
         system: ActorSystem = ActorSystem("hooks", workers: 2, failureOutput: .none)
     ) throws {
         let socket = try Socket.listen(on: .loopback(port: 0))
         let events = try watcher?.make(for: system)
         try system.spawn {
-            Listener(on: socket, 1000, limitBytes, events: events, { _ in }) { Hooked(connection: $0, hooks: hooks) }
+            if let readAheadBytes {
+                return Listener(on: socket, readAheadLimitBytes: readAheadBytes) {
+                    Hooked(connection: $0, hooks: hooks)
+                }
+            }
+            return Listener(on: socket, 1000, limitBytes, events: events, { _ in }) {
+                Hooked(connection: $0, hooks: hooks)
+            }
         }
         self.system = system
         self.hooks = hooks

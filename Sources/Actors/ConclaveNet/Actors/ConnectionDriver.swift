@@ -40,6 +40,7 @@ struct ConnectionDriver: @unchecked Sendable {
     /// Nil until the connection is open, and after the actor's end.
     private(set) var io: ConnectionIO?
     private var input: InputQueue
+    private var pace: InputPace
     /// What the actor has sent while `io` is nil.
     private var earlyOutput: [UInt8] = []
     /// Accepted by `send`, and never written.
@@ -57,6 +58,8 @@ struct ConnectionDriver: @unchecked Sendable {
     private var hasSentAfterClose = false
     /// The last `bytesReceived` has left an ask or background work open, so later output may be an answer.
     private var answersLater = false
+    /// So far, all output came from `bytesReceived`.
+    private var onlyAnswersAtOnce = true
     /// The actor had not agreed to end with its connection, so it still gets the results of its work.
     private var awaitsResultsAfterLoss = false
     private var hasCancelledInitialWork = false
@@ -73,6 +76,8 @@ struct ConnectionDriver: @unchecked Sendable {
     var drainsAtShutdown = true
     /// See `ListenerResource`.
     var closingGroup: ClosingSockets.Group?
+    /// Nil for an outgoing connection.
+    var readAheadShare: ReadAheadBudget.Share?
 
     init(accepted socket: Socket, _ limits: ConnectionLimits, _ events: any SocketEvents, _ owner: ResourceOwner) throws
     {
@@ -85,6 +90,7 @@ struct ConnectionDriver: @unchecked Sendable {
         self.owner = owner
         self.dialer = dialer
         input = InputQueue(limitBytes: limits.sendBytes)
+        pace = InputPace(outputLimitBytes: limits.sendBytes)
         isAccepted = dialer == nil
         isForHost = dialer?.isForHost == true
         pollsForLoss = events is DispatchSocketEvents
@@ -127,6 +133,8 @@ extension ConnectionDriver {
         if let io { _ = io.outgoing.append(bytes) } else { earlyOutput += bytes }
         let followsInput = turn.isReceiving || answersLater
         input.countAnswer(sizeBytes: bytes.count, mayBeRequest: !(isAccepted && followsInput))
+        pace.countAnswer(sizeBytes: bytes.count)
+        if !turn.isReceiving { onlyAnswersAtOnce = false }
         needsDrained = true
         return nil
     }
@@ -166,6 +174,8 @@ extension ConnectionDriver {
         if exchange(&turn.isReceiving, with: false) { answersLater = actor.awaitsResult }
         write()
         input.update(unsentBytes: pausesAutomatically ? bufferedBytes : 0)
+        updateShare()
+        updatePace()
         if actor.isEnding { return .wait(needsResult: false) }
         if case .unhandled = life.output, life.owner == .running, hasLostOutput || life.input != .reported {
             awaitsResultsAfterLoss = true
@@ -198,7 +208,8 @@ extension ConnectionDriver {
             life.handle(.openingReported)
             return .connectionOpened
         }
-        if !turn.hasReceived, !isPaused, let bytes = input.takeChunk() {
+        if !turn.hasReceived, takesInput, let bytes = input.takeChunk() {
+            if isPaced { pace.countInput(sizeBytes: bytes.count) }
             turn.hasReceived = true
             turn.isReceiving = true
             return .bytesReceived(bytes)
@@ -242,7 +253,7 @@ extension ConnectionDriver {
 
     private mutating func endTurn(_ actor: ActorProgress) -> Step {
         isTurnDue = false
-        if life.owner != .finishing, isDrainedDue || isInputEndDue || (!isPaused && input.hasChunk) { requestTurn() }
+        if life.owner != .finishing, isDrainedDue || isInputEndDue || (takesInput && input.hasChunk) { requestTurn() }
         updateReading()
         limitBuffers()
         let polls = pollsForLoss && io?.isPaused == true && life.failure == nil
@@ -253,7 +264,8 @@ extension ConnectionDriver {
         }
         let needsResult = life.owner == .answering && !needsDrained
         let answers = needsResult ? answerDeadline(actor) : .max
-        let next = min(min(answers, nextPoll ?? .max), min(buffersExpire ?? .max, dialer?.stepDeadline ?? .max))
+        let nextInput = min(nextPoll ?? .max, pace.deadline ?? .max)
+        let next = min(min(answers, nextInput), min(buffersExpire ?? .max, dialer?.stepDeadline ?? .max))
         owner.wake(at: next < .max ? next : nil)
         return .wait(needsResult: needsResult)
     }
@@ -268,6 +280,25 @@ extension ConnectionDriver {
         case .startTimer: buffersExpire = owner.now + BufferUse.keepTime.nanoseconds
         case .free: io?.freeEmptyBuffers()
         }
+    }
+}
+
+// MARK: - Input that was read ahead
+
+extension ConnectionDriver {
+    private var takesInput: Bool { !isPaused && pace.allowsInput }
+
+    private var isPaced: Bool {
+        input.backlogBytes > 0 && isAccepted && pausesAutomatically && !onlyAnswersAtOnce && life.output == .open
+    }
+
+    private mutating func updatePace() {
+        if !isPaced { pace.suspend() } else if !pace.allowsInput { pace.wait(now: owner.now) }
+    }
+
+    private mutating func updateShare() {
+        guard let hasRoom = readAheadShare?.update(bytes: input.backlogBytes, for: owner) else { return }
+        input.update(hasSharedRoom: hasRoom)
     }
 }
 
@@ -372,6 +403,7 @@ extension ConnectionDriver {
         dialer = nil
         earlyOutput = []
         input.removeAll()
+        updateShare()
         return droppedBytes
     }
 }

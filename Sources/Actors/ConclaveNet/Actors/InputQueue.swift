@@ -2,11 +2,14 @@
 ///
 /// The actor gets no input while too many of its answers are unsent. But the other side may write before it reads
 /// again, and then both would wait. So the connection continues to read into this queue, up to `readAheadBytes`. Beyond
-/// that, the actor gets input in short chunks for as long as its unsent answers hardly grow.
+/// that, the actor gets input in short chunks for as long as its unsent answers hardly grow. The same happens
+/// earlier if the listener's `ReadAheadBudget` has no room.
 struct InputQueue: Sendable {
     private enum State: Equatable {
         case flowing
         case held
+        /// Like `overflowing`, but only the budget has stopped the queue so far.
+        case crowded(answerLimitBytes: Int)
         /// Held, and the queue has been full. It passes on its excess while fewer bytes of answers are unsent.
         case overflowing(answerLimitBytes: Int)
     }
@@ -23,20 +26,28 @@ struct InputQueue: Sendable {
     private var answerBytes = 0
     /// The size of the answers since the output was last empty, or the limit if some of them may be requests.
     private var readAheadBytes = 0
+    /// The queue is held, or has not been empty since.
+    private var hasBacklog = false
+    private var hasSharedRoom = true
 
     init(limitBytes: Int) { self.limitBytes = limitBytes }
 
     var isEmpty: Bool { count == 0 }
     var isHeld: Bool { state != .flowing }
-    var wantsInput: Bool { isHeld ? count < readAheadBytes : isEmpty }
+    var wantsInput: Bool { isHeld ? !isFull : isEmpty }
     var hasChunk: Bool { !isEmpty && allowedBytes > 0 }
+    /// The input that was read ahead.
+    var backlogBytes: Int { hasBacklog ? count : 0 }
+
+    private var isFull: Bool { count >= readAheadBytes || !hasSharedRoom }
+    private var highWaterBytes: Int { min(limitBytes / 2, 1 << 20) }
 
     private var allowedBytes: Int {
         switch state {
         case .flowing: .max
         case .held: 0
-        case .overflowing(let answerLimitBytes):
-            count < readAheadBytes ? 0 : min(answerLimitBytes - answerBytes, Self.shortChunkBytes)
+        case .crowded(let answerLimitBytes), .overflowing(let answerLimitBytes):
+            isFull ? min(answerLimitBytes - answerBytes, Self.shortChunkBytes) : 0
         }
     }
 
@@ -77,11 +88,19 @@ struct InputQueue: Sendable {
     mutating func update(unsentBytes: Int) {
         answerBytes = min(answerBytes, unsentBytes)
         if answerBytes == 0 { readAheadBytes = 0 }
-        let highWaterBytes = min(limitBytes / 2, 1 << 20)
         if answerBytes <= highWaterBytes / 4 { state = .flowing }
         if state == .flowing, answerBytes > highWaterBytes { state = .held }
-        if state == .held, count >= readAheadBytes {
+        hasBacklog = isHeld || (hasBacklog && !isEmpty)
+        if case .overflowing = state { return }
+        if isHeld, count >= readAheadBytes {
             state = .overflowing(answerLimitBytes: answerBytes + min(limitBytes - unsentBytes, readAheadBytes) / 8)
         }
+    }
+
+    /// Takes the budget's answer for `backlogBytes`.
+    mutating func update(hasSharedRoom: Bool) {
+        self.hasSharedRoom = hasSharedRoom
+        guard state == .held, !hasSharedRoom else { return }
+        state = .crowded(answerLimitBytes: answerBytes + min(limitBytes - answerBytes, highWaterBytes) / 8)
     }
 }

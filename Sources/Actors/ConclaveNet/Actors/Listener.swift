@@ -95,23 +95,56 @@ extension Listener where Accepted: ConnectionBehavior {
         acceptor.logsEvents = true
     }
 
+    /// Makes the behaviour of a listener with its own limit for reading ahead.
+    ///
+    /// While a client does not read, its connection reads ahead up to `outputLimitBytes`. The connections share
+    /// `readAheadLimitBytes` for that, and two at a time may exceed it. It must not be negative, and `.max` means no
+    /// shared limit. Other listeners have 32 MiB, or twice the output limit if that is more.
+    ///
+    /// For the other parameters, see ``init(on:maximumConnections:outputLimitBytes:onEvent:makeActor:)``.
+    public init(
+        on socket: Socket,
+        maximumConnections: Int = 10_000,
+        outputLimitBytes: Int = Connection.defaultOutputLimitBytes,
+        readAheadLimitBytes: Int,
+        onEvent: @escaping @Sendable (ListenerEvent) -> Void = { _ in },
+        makeActor: @escaping @Sendable (Connection) throws -> Accepted
+    ) {
+        self.init(
+            on: socket,
+            maximumConnections,
+            outputLimitBytes,
+            readAheadLimitBytes: readAheadLimitBytes,
+            events: nil,
+            onEvent,
+            makeActor
+        )
+        acceptor.logsEvents = true
+    }
+
     /// - Parameter events: if nil, those of the system.
     package init(
         on socket: Socket,
         _ maximumConnections: Int,
         _ outputLimitBytes: Int,
+        readAheadLimitBytes: Int? = nil,
         events: (any SocketEvents)?,
         _ onEvent: @escaping @Sendable (ListenerEvent) -> Void,
         _ makeActor: @escaping @Sendable (Connection) throws -> Accepted
     ) {
         let limits = ConnectionLimits(outputBytes: outputLimitBytes)
         let group = ClosingSockets.Group()
+        let sharedBytes = readAheadLimitBytes ?? ReadAheadBudget.defaultLimitBytes(outputLimitBytes: outputLimitBytes)
+        let budget = ReadAheadBudget(limitBytes: sharedBytes)
         self.init(socket, maximumConnections, [], events, onEvent) { accepted, system in
             let events = try events ?? system.socketEvents()
             let connection = try Accepted.makeConnection {
                 try ConnectionDriver(accepted: accepted, limits, events, $0)
             }
-            connection.resource.driver.withLock { $0.closingGroup = group }
+            connection.resource.driver.withLock { driver in
+                driver.closingGroup = group
+                driver.readAheadShare = ReadAheadBudget.Share(of: budget)
+            }
             return try makeActor(connection)
         }
         attachResource = {

@@ -1,0 +1,43 @@
+/// Hands the backlog of an `InputQueue` to the actor no faster than the actor answers. A pure value.
+///
+/// Otherwise an actor that answers later would get the whole backlog before its first answer could pause the input.
+/// Input need not cause any output, and no event tells that from a late answer. So a wait has a deadline.
+struct InputPace: Sendable {
+    private static let waitNanoseconds: UInt64 = 100_000_000
+
+    private let initialWindowBytes: Int
+    /// Grows at each deadline, until answers catch up. So an actor that never answers waits only a few times in all.
+    private var windowBytes: Int
+    private var unansweredBytes = 0
+    private(set) var deadline: UInt64?
+
+    init(outputLimitBytes: Int) {
+        initialWindowBytes = max(1, min(outputLimitBytes / 4, 512 << 10))
+        windowBytes = initialWindowBytes
+    }
+
+    var allowsInput: Bool { unansweredBytes < windowBytes }
+
+    mutating func countInput(sizeBytes: Int) { unansweredBytes += sizeBytes }
+
+    mutating func countAnswer(sizeBytes: Int) {
+        guard unansweredBytes > 0 else { return }
+        unansweredBytes = max(0, unansweredBytes - sizeBytes)
+        if unansweredBytes == 0 { windowBytes = initialWindowBytes }
+        if allowsInput { deadline = nil }
+    }
+
+    /// Call it in each turn, unless `allowsInput` is true.
+    mutating func wait(now: UInt64) {
+        guard let time = deadline else { return deadline = now + Self.waitNanoseconds }
+        guard now >= time else { return }
+        deadline = nil
+        windowBytes = 4 * unansweredBytes
+    }
+
+    /// No input is paced for now.
+    mutating func suspend() {
+        unansweredBytes = 0
+        deadline = nil
+    }
+}
