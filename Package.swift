@@ -388,6 +388,7 @@ let package = Package(
             dependencies: ["Conclave", "ConclaveNet", "SocketTestSupport"],
             path: "Tests/Programs/SocketLoad"
         ),
+        .executableTarget(name: "EchoLoad", dependencies: ["ConclaveNet"], path: "Tests/Programs/EchoLoad"),
         .executableTarget(name: "SeedLoad", dependencies: ["ConclaveSimulation"], path: "Tests/Programs/SeedLoad"),
         .executableTarget(
             name: "InspectedBank",
