@@ -1,4 +1,5 @@
 // Measures the same work on Conclave's actors, Swift's actors, AsyncStream and dispatch queues in one run.
+// Scripts/bench/against-release also builds this folder with the last release, so use only what that release offers.
 
 @main
 struct ActorBench {
