@@ -78,25 +78,35 @@ struct Consumer: Behavior {
     }
 }
 
-// MARK: Dining philosophers: a refused philosopher asks again at once
+// MARK: Dining philosophers: the first request for each meal is refused, and the second waits for the forks
 
 struct Arbitrator: Behavior {
-    enum Message { case hungry(Int, ActorRef<Philosopher.Message>), done(Int) }
+    enum Message { case hungry(ActorRef<Philosopher.Message>), retry(Int, ActorRef<Philosopher.Message>), done(Int) }
     static let seats = 20
     static let meals = 25_000
     var isTaken = Array(repeating: false, count: seats)
+    var waiting: [ActorRef<Philosopher.Message>?] = Array(repeating: nil, count: seats)
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         switch message {
-        case .hungry(let seat, let philosopher):
-            if isTaken[seat] || isTaken[(seat + 1) % Self.seats] { return philosopher.send(.denied) }
-            isTaken[seat] = true
-            isTaken[(seat + 1) % Self.seats] = true
-            philosopher.send(.eat)
+        case .hungry(let philosopher): philosopher.send(.denied)
+        case .retry(let seat, let philosopher):
+            waiting[seat] = philosopher
+            serve(seat)
         case .done(let seat):
             isTaken[seat] = false
             isTaken[(seat + 1) % Self.seats] = false
+            serve((seat + Self.seats - 1) % Self.seats)
+            serve((seat + 1) % Self.seats)
         }
+    }
+
+    mutating func serve(_ seat: Int) {
+        let right = (seat + 1) % Self.seats
+        guard !isTaken[seat], !isTaken[right], let philosopher = waiting[seat].take() else { return }
+        isTaken[seat] = true
+        isTaken[right] = true
+        philosopher.send(.eat)
     }
 
     static func start(_ system: ActorSystem, _ results: Results) throws {
@@ -114,7 +124,8 @@ struct Philosopher: Behavior {
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         switch message {
-        case .start, .denied: arbitrator.send(.hungry(seat, context.myself))
+        case .start: arbitrator.send(.hungry(context.myself))
+        case .denied: arbitrator.send(.retry(seat, context.myself))
         case .eat:
             meals += 1
             arbitrator.send(.done(seat))
@@ -125,12 +136,11 @@ struct Philosopher: Behavior {
     }
 }
 
-// MARK: Sleeping barber: a customer who finds the room full comes back at once
+// MARK: Sleeping barber: the room accepts each 101st entry, and a refused customer retries at once
 
 struct Street: Behavior {
     enum Message { case start, returned(ActorRef<Customer.Message>), done }
     static let haircuts = 10_000
-    static let chairs = 1000
     let room: ActorRef<Room.Message>, results: Results
     var served = 0
 
@@ -159,34 +169,36 @@ struct Street: Behavior {
 
 struct Room: Behavior {
     enum Message { case enter(ActorRef<Customer.Message>), next }
-    let barber: ActorRef<Barber.Message>
+    static let entriesPerHaircut = 101
+    let barber: ActorRef<Barber.Cut>
     var waiting: ArraySlice<ActorRef<Customer.Message>> = []
     var barberSleeps = true
+    var entries = 0
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         switch message {
         case .enter(let customer):
-            guard waiting.count < Street.chairs else { return customer.send(.full) }
+            entries += 1
+            guard entries.isMultiple(of: Self.entriesPerHaircut) else { return customer.send(.full) }
             waiting.append(customer)
             if barberSleeps { context.myself.send(.next) } else { customer.send(.wait) }
             barberSleeps = false
         case .next:
             barberSleeps = waiting.isEmpty
-            barber.send(waiting.popFirst().map { .cut($0, context.myself) } ?? .sleep)
+            if let customer = waiting.popFirst() { barber.send(Barber.Cut(customer: customer, room: context.myself)) }
         }
     }
 }
 
 struct Barber: Behavior {
-    enum Message { case cut(ActorRef<Customer.Message>, ActorRef<Room.Message>), sleep }
+    struct Cut { let customer: ActorRef<Customer.Message>, room: ActorRef<Room.Message> }
     var random = Random(seed: 2)
 
-    mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
-        guard case .cut(let customer, let room) = message else { return }
-        customer.send(.start)
+    mutating func receive(_ cut: consuming Cut, _ context: borrowing Context<Cut>) {
+        cut.customer.send(.start)
         busy(random.next(below: 1000) + 10, seed: 1)
-        customer.send(.done)
-        room.send(.next)
+        cut.customer.send(.done)
+        cut.room.send(.next)
     }
 }
 

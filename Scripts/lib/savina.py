@@ -3,16 +3,8 @@
 A ratio is the best peer's time divided by Conclave's: above 1, Conclave is faster. Seconds cover the measured part.
 Processor seconds and peak memory cover the whole process, and memory never reads below this script's own.
 
-Differences from the original suite:
-- Most sizes are larger. All busy work is steps of one xorshift generator.
-- Actors report their results to one collector. Servers are not told to exit afterwards.
-- The dictionary starts empty, radix sort has 32 stages instead of 60, and queens uses bit masks on a board of 14.
-- The tree has no urgent nodes, and it ends from the leaves up, counting its nodes.
-- In logistic-map and bank an actor waits for its reply, as in Savina's "await" variants. In their rows with
-  "-held", Conclave's actors hold their mailbox instead of awaiting. The mean leaves these two rows out.
-
-In philosophers and barber, refused actors try again at once, so the number of messages depends on the scheduler.
-The barber's retries can grow quadratically in Conclave and in Go: do not make it much larger.
+Sources/Manual/Reference/Measurements.md lists the differences from the original suite. A program's number of messages
+must not depend on the scheduler, or its row compares unequal work.
 """
 
 import os
@@ -28,6 +20,8 @@ HELD = "-held"
 BENCHMARKS = ["throughput", "creation", "fibonacci", "chameneos", "dictionary", "buffer", "philosophers", "barber",
               "smokers", "logistic-map", "logistic-map-held", "bank", "bank-held", "radix-sort", "queens", "quicksort",
               "tree"]
+# These have a fixed number of retries, unlike the originals.
+FIXED_RETRIES = ["barber", "philosophers"]
 
 
 class Sample(NamedTuple):
@@ -59,6 +53,22 @@ def measure(command: list[str], name: str, time_bound: int) -> Sample:
     return Sample(float(output.split()[1]), usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024)
 
 
+def means(ratios: dict[str, float]) -> list[str]:
+    """Returns a line for the mean of the programs, and one for each other choice of rows that `ratios` allows."""
+    programs = [name for name in ratios if not name.endswith(HELD)]
+    choices = {
+        "": programs,
+        f", without {' and '.join(FIXED_RETRIES)}": [name for name in programs if name not in FIXED_RETRIES],
+        f", with the {HELD} rows instead": [name + HELD if name + HELD in ratios else name for name in programs],
+    }
+    lines = []
+    for title, names in choices.items():
+        if names and (not title or names != programs):
+            mean = statistics.geometric_mean(ratios[name] for name in names)
+            lines.append(f"geometric mean of {len(names)} ratios{title}: {mean:.2f}")
+    return lines
+
+
 def compare(program: str, names: list[str], folder: str, rounds: int, time_bound: int) -> None:
     """Prints a row for each benchmark. The peers are built in `folder`."""
     peers = build_peers(folder)
@@ -72,5 +82,5 @@ def compare(program: str, names: list[str], folder: str, rounds: int, time_bound
         ratios[name] = min(peer.seconds for peer in theirs) / ours.seconds
         cells = "".join(f"{m.seconds:13.3f}{m.processor:7.2f}{m.megabytes:6.0f}" for m in [ours, *theirs])
         print(f"{name:17}{cells}{ratios[name]:8.2f}", flush=True)
-    if counted := [ratio for name, ratio in ratios.items() if not name.endswith(HELD)]:
-        print(f"geometric mean of {len(counted)} ratios: {statistics.geometric_mean(counted):.2f}")
+    for line in means(ratios):
+        print(line)

@@ -236,9 +236,10 @@ const seats, meals = 20, 25_000
 
 func philosophers(results chan<- int) {
 	const start, denied, eat = 0, 1, 2
+	const hungry, retry, done = 0, 1, 2
 	type message struct {
-		seat   int
-		hungry chan int // nil when the meal is done
+		kind, seat int
+		from       chan int
 	}
 	arbitrator := make(chan message, 2*seats)
 	for seat := 0; seat < seats; seat++ {
@@ -246,61 +247,77 @@ func philosophers(results chan<- int) {
 		go func(seat int) {
 			eaten := 0
 			for eaten < meals {
-				if <-inbox != eat {
-					arbitrator <- message{seat, inbox}
-					continue
+				switch <-inbox {
+				case start:
+					arbitrator <- message{hungry, seat, inbox}
+				case denied:
+					arbitrator <- message{retry, seat, inbox}
+				case eat:
+					eaten++
+					arbitrator <- message{done, seat, nil}
+					inbox <- start
 				}
-				eaten++
-				arbitrator <- message{seat, nil}
-				inbox <- start
 			}
 			results <- eaten
 		}(seat)
 		inbox <- start
 	}
 	var isTaken [seats]bool
+	var waiting [seats]chan int
+	serve := func(seat int) {
+		if right := (seat + 1) % seats; !isTaken[seat] && !isTaken[right] && waiting[seat] != nil {
+			isTaken[seat] = true
+			isTaken[right] = true
+			waiting[seat] <- eat
+			waiting[seat] = nil
+		}
+	}
 	for m := range arbitrator {
-		switch left, right := &isTaken[m.seat], &isTaken[(m.seat+1)%seats]; {
-		case m.hungry == nil:
-			*left, *right = false, false
-		case *left || *right:
-			m.hungry <- denied
-		default:
-			*left, *right = true, true
-			m.hungry <- eat
+		switch m.kind {
+		case hungry:
+			m.from <- denied
+		case retry:
+			waiting[m.seat] = m.from
+			serve(m.seat)
+		case done:
+			isTaken[m.seat] = false
+			isTaken[(m.seat+1)%seats] = false
+			serve((m.seat + seats - 1) % seats)
+			serve((m.seat + 1) % seats)
 		}
 	}
 }
 
-const haircuts, chairs = 10_000, 1000
+const haircuts, entriesPerHaircut = 10_000, 101
 
 func barber(results chan<- int) {
 	const full, wait, start, done = 0, 1, 2, 3
 	type customer = chan int
-	// Nil means "done" to the street, "next" to the room and "sleep" to the barber.
+	// Nil means "done" to the street, and "next" to the room.
 	street, lounge, chair := make(chan customer, haircuts), make(chan customer, haircuts+1), make(chan customer, 2)
 	go func() {
 		r := random(2)
 		for c := range chair {
-			if c != nil {
-				c <- start
-				busy(r.below(1000)+10, 1)
-				c <- done
-				lounge <- nil
-			}
+			c <- start
+			busy(r.below(1000)+10, 1)
+			c <- done
+			lounge <- nil
 		}
 	}()
 	go func() {
 		var waiting []customer
 		barberSleeps := true
+		entries := 0
 		for c := range lounge {
+			if c != nil {
+				entries++
+			}
 			switch {
 			case c == nil && len(waiting) > 0:
 				chair <- pop(&waiting)
 			case c == nil:
 				barberSleeps = true
-				chair <- nil
-			case len(waiting) == chairs:
+			case entries%entriesPerHaircut != 0:
 				c <- full
 			case barberSleeps:
 				waiting, barberSleeps = append(waiting, c), false

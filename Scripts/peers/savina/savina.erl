@@ -18,7 +18,7 @@
 -define(SEATS, 20).
 -define(MEALS, 25000).
 -define(HAIRCUTS, 10000).
--define(CHAIRS, 1000).
+-define(ENTRIES_PER_HAIRCUT, 101).
 -define(SMOKERS, 200).
 -define(ROUNDS, 250000).
 -define(SERIES, 10).
@@ -221,16 +221,21 @@ consumer(Buffer, Sum) ->
 philosophers(Results) ->
     Arbitrator = self(),
     broadcast(spawn_each(?SEATS, fun(Seat) -> Results ! philosopher(Arbitrator, Seat, 0) end), start),
-    arbitrator(0).
+    arbitrator({0, erlang:make_tuple(?SEATS, none)}).
 
-arbitrator(Taken) ->
+arbitrator({Taken, Waiting} = Table) ->
     receive
-        {hungry, Seat, From} ->
-            case Taken band forks(Seat) of
-                0 -> From ! eat, arbitrator(Taken bor forks(Seat));
-                _ -> From ! denied, arbitrator(Taken)
-            end;
-        {done, Seat} -> arbitrator(Taken bxor forks(Seat))
+        {hungry, From} -> From ! denied, arbitrator(Table);
+        {retry, Seat, From} -> arbitrator(serve(Seat, {Taken, setelement(Seat + 1, Waiting, From)}));
+        {done, Seat} ->
+            Served = serve((Seat + ?SEATS - 1) rem ?SEATS, {Taken bxor forks(Seat), Waiting}),
+            arbitrator(serve((Seat + 1) rem ?SEATS, Served))
+    end.
+
+serve(Seat, {Taken, Waiting} = Table) ->
+    case {Taken band forks(Seat), element(Seat + 1, Waiting)} of
+        {0, From} when is_pid(From) -> From ! eat, {Taken bor forks(Seat), setelement(Seat + 1, Waiting, none)};
+        _ -> Table
     end.
 
 forks(Seat) -> (1 bsl Seat) bor (1 bsl ((Seat + 1) rem ?SEATS)).
@@ -239,7 +244,8 @@ philosopher(_, _, ?MEALS = Meals) -> Meals;
 philosopher(Arbitrator, Seat, Meals) ->
     receive
         eat -> Arbitrator ! {done, Seat}, self() ! start, philosopher(Arbitrator, Seat, Meals + 1);
-        _StartOrDenied -> Arbitrator ! {hungry, Seat, self()}, philosopher(Arbitrator, Seat, Meals)
+        start -> Arbitrator ! {hungry, self()}, philosopher(Arbitrator, Seat, Meals);
+        denied -> Arbitrator ! {retry, Seat, self()}, philosopher(Arbitrator, Seat, Meals)
     end.
 
 %%% Sleeping barber
@@ -259,17 +265,19 @@ street(Room, Served) ->
         done -> street(Room, Served + 1)
     end.
 
-room(Barber, Waiting, Count, State) ->
+room(Barber, Waiting, Entries, State) ->
     receive
-        {enter, Customer} when Count =:= ?CHAIRS -> Customer ! full, room(Barber, Waiting, Count, State);
+        {enter, Customer} when (Entries + 1) rem ?ENTRIES_PER_HAIRCUT =/= 0 ->
+            Customer ! full,
+            room(Barber, Waiting, Entries + 1, State);
         {enter, Customer} ->
             case State of asleep -> self() ! next; awake -> Customer ! wait end,
-            room(Barber, queue:in(Customer, Waiting), Count + 1, awake);
-        next when Count =:= 0 -> Barber ! sleep, room(Barber, Waiting, 0, asleep);
+            room(Barber, queue:in(Customer, Waiting), Entries + 1, awake);
         next ->
-            {{value, Customer}, Rest} = queue:out(Waiting),
-            Barber ! {cut, Customer, self()},
-            room(Barber, Rest, Count - 1, awake)
+            case queue:out(Waiting) of
+                {{value, Customer}, Rest} -> Barber ! {cut, Customer, self()}, room(Barber, Rest, Entries, awake);
+                {empty, _} -> room(Barber, Waiting, Entries, asleep)
+            end
     end.
 
 cut(Seed) ->
@@ -280,8 +288,7 @@ cut(Seed) ->
             busy(Random rem 1000 + 10, 1),
             Customer ! done,
             Room ! next,
-            cut(Random);
-        sleep -> cut(Seed)
+            cut(Random)
     end.
 
 customer(Street) ->

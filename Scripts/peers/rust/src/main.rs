@@ -300,6 +300,11 @@ fn main() {
     let [_, bench, divisor] = arguments.as_slice() else { panic!("usage: peerbench BENCH DIVISOR") };
     let divisor: usize = divisor.parse().expect("the divisor is a number above 0");
     let runtime = tokio::runtime::Builder::new_multi_thread().build().unwrap();
+    if bench == "agent-send" {
+        // The sender is outside the workers, as ours is. On a worker, it would keep the reader in that worker's
+        // LIFO slot until the last send.
+        return runtime.block_on(run(bench.clone(), divisor));
+    }
     // In its own task, because the thread that calls block_on is not one of the workers.
     let task = runtime.spawn(run(bench.clone(), divisor));
     runtime.block_on(task).unwrap();
