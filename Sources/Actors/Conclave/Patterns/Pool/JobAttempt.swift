@@ -37,12 +37,14 @@ final class JobAttempt: Sendable {
         /// The worker's task; nil if the worker is synchronous.
         var task: Task<Void, Never>?
         var timers: [TimerCallback] = []
-        var interruptedAt: UInt64 = 0
     }
 
     private let state = Guarded(State())
     private let options: PoolOptions
     private let timers: TimerService
+    /// An interruption counts as progress there. It is recorded under the lock of `state`, so that a caller that finds
+    /// its job interrupted causes no warning of a stall.
+    private let sharedQueue: SharedPoolQueue
     private let ask: AskPromise
     private let askDeadline: UInt64?
     private let isLast: Bool
@@ -52,18 +54,17 @@ final class JobAttempt: Sendable {
         _ job: PooledJob,
         _ options: PoolOptions,
         _ timers: TimerService,
+        _ sharedQueue: SharedPoolQueue,
         onOverdue: @escaping @Sendable () -> Void
     ) {
         self.options = options
         self.timers = timers
+        self.sharedQueue = sharedQueue
         self.onOverdue = onOverdue
         ask = job.ask
         askDeadline = job.askDeadline
         isLast = job.retriesLeft == 0
     }
-
-    /// When the job was last cancelled or reached its time limit. 0 if neither has happened.
-    var interruptedAt: UInt64 { state.withLock { $0.interruptedAt } }
 
     /// Starts the time limit, or throws if the worker must skip the job. The worker calls `end` in either case.
     func begin(in task: Task<Void, Never>?) throws(CancellationError) {
@@ -94,7 +95,7 @@ final class JobAttempt: Sendable {
         let now = timers.now
         let task: Task<Void, Never>? = state.withLock { state in
             guard state.phase.cancel(), let task = state.task else { return nil }
-            state.interruptedAt = now
+            sharedQueue.withLock { $0.stall.recordProgress(at: now) }
             return task
         }
         task?.cancel()
@@ -116,7 +117,7 @@ final class JobAttempt: Sendable {
     private func expire(_ limit: Duration) {
         let now = timers.now
         let (expires, task) = state.withLock { state in
-            state.interruptedAt = now
+            sharedQueue.withLock { $0.stall.recordProgress(at: now) }
             return (state.phase.expire(), state.task)
         }
         guard expires else { return }
@@ -124,6 +125,22 @@ final class JobAttempt: Sendable {
         if isLast { ask.end(throwing: PoolError.workerFailed(JobTimeLimitExceeded(limit: limit))) }
         task?.cancel()
     }
+}
+
+/// Leads a caller that gives up to the current attempt at its job.
+@usableFromInline
+final class JobCanceller: Sendable {
+    private struct State {
+        /// Weak, because the attempt retains the ask, whose closure may retain this object.
+        weak var attempt: JobAttempt?
+    }
+
+    private let state = Guarded(State())
+
+    /// Called before the attempt begins.
+    func follow(_ attempt: JobAttempt) { state.withLock { $0.attempt = attempt } }
+
+    func cancel() { state.withLock { $0.attempt }?.cancelIfUnwanted() }
 }
 
 // Never inlined: the task may resume on another thread, and the compiler must not reuse the old thread's state.

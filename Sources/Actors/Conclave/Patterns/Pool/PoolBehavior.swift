@@ -183,10 +183,11 @@ struct PoolBehavior: Behavior, QueueingBehavior {
         guard let assignment else { preconditionFailure("worker \(worker) has no job") }
         var attempt: JobAttempt?
         if interruptsJobs {
-            let made = JobAttempt(job, options, context.system.timers) { [pool = context.myself] in
+            let made = JobAttempt(job, options, context.system.timers, sharedQueue) { [pool = context.myself] in
                 pool.send(.overdue(worker: worker, assignment: assignment))
             }
             sharedQueue.start(made, on: worker)
+            job.canceller?.follow(made)
             attempt = made
         }
         let message = PoolAssignment(job: job, number: assignment, isLast: job.retriesLeft == 0, attempt: attempt)
@@ -211,11 +212,9 @@ struct PoolBehavior: Behavior, QueueingBehavior {
     private mutating func checkForStall(expiredTimeout: Duration? = nil, _ context: borrowing Context<Message>) {
         guard suspectedAt == nil else { return }
         let now = context.cell.now
-        let interruption = sharedQueue.attempts.map(\.interruptedAt).max()
         let length: UInt64? = sharedQueue.withLock { state in
-            guard state.stall.isReportable(at: now), let jobs = state.queue.jobsIfAllRun else { return nil }
-            if let interruption { state.stall.recordProgress(at: interruption) }
-            let isAwaited = jobs.contains { $0.isAwaited }
+            guard state.stall.isReportable(at: now), state.queue.areAllWorkersBusy else { return nil }
+            let isAwaited = state.queue.runsJob { $0.isAwaited }
             return state.stall.check(at: now, isAnyJobAwaited: isAwaited, expiredTimeout: expiredTimeout?.nanoseconds)
         }
         guard let length else { return }

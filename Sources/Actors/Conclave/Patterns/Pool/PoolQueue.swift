@@ -9,6 +9,9 @@ struct PoolQueue<Job> {
     private var idle: [Int] = []
     private var isIdle: [Bool]
     private var running: [(assignment: UInt64, job: Job)?]
+    private var runningCount = 0
+    /// The worker at which `runsJob` has last found a job.
+    private var lastFound = 0
     /// The number of the last assignment of a job to a worker.
     private var lastAssignment: UInt64 = 0
     private(set) var isDraining = false
@@ -20,10 +23,9 @@ struct PoolQueue<Job> {
     }
 
     var waitingCount: Int { waiting.count + again.count }
-    /// The job of each worker. Nil if a worker has none.
-    var jobsIfAllRun: [Job]? { running.contains { $0 == nil } ? nil : running.compactMap { $0?.job } }
+    var areAllWorkersBusy: Bool { runningCount == running.count }
     /// Whether no job is left and none will be accepted.
-    var isDrained: Bool { isDraining && waitingCount == 0 && !running.contains { $0 != nil } }
+    var isDrained: Bool { isDraining && waitingCount == 0 && runningCount == 0 }
 
     enum Submission: Equatable {
         /// This idle worker must run the job now.
@@ -73,7 +75,17 @@ struct PoolQueue<Job> {
     /// Ends an assignment and returns its job. Returns nil if `assignment` is not the worker's current one.
     mutating func finish(_ worker: Int, _ assignment: UInt64) -> Job? {
         guard running[worker]?.assignment == assignment else { return nil }
+        runningCount -= 1
         return running[worker].take()?.job
+    }
+
+    /// Whether a running job is wanted. Continues the last search, so that many calls pass each unwanted job once.
+    mutating func runsJob(where isWanted: (Job) -> Bool) -> Bool {
+        for _ in running.indices {
+            if let job = running[lastFound]?.job, isWanted(job) { return true }
+            lastFound = (lastFound + 1) % running.count
+        }
+        return false
     }
 
     mutating func drain() { isDraining = true }
@@ -87,6 +99,7 @@ struct PoolQueue<Job> {
 
     private mutating func assign(_ job: Job, to worker: Int) {
         lastAssignment += 1
+        runningCount += 1
         running[worker] = (lastAssignment, job)
     }
 }

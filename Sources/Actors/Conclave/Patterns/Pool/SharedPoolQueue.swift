@@ -4,13 +4,19 @@ class PooledJob: @unchecked Sendable {
     // SAFETY: only the pool's actor changes the variables, while the job is neither queued nor assigned. Workers read
     // them under the shared queue's lock. So they need no exclusivity checks.
     final let ask: AskPromise
+    /// Nil without `PoolOptions.cancelsJobWhenCallerGivesUp`.
+    final let canceller: JobCanceller?
     @exclusivity(unchecked) final var retriesLeft = 0
     /// A time at which the ask has timed out, if its caller may not be there to cancel the job then.
     @exclusivity(unchecked) final var askDeadline: UInt64?
     /// The submitter's. Set by the pool, which may start the job while it handles another message.
     @exclusivity(unchecked) final var baggage: Baggage?
 
-    @usableFromInline init(_ ask: AskPromise) { self.ask = ask }
+    @usableFromInline
+    init(_ ask: AskPromise, _ canceller: JobCanceller?) {
+        self.ask = ask
+        self.canceller = canceller
+    }
 
     final var isAwaited: Bool { ask.isPending }
 
@@ -24,10 +30,10 @@ final class TypedJob<Job: Sendable, Output: Sendable>: PooledJob, @unchecked Sen
     @usableFromInline let reply: Reply<Output>
 
     @inlinable
-    init(_ job: Job, _ reply: Reply<Output>) {
+    init(_ job: Job, _ reply: Reply<Output>, _ canceller: JobCanceller?) {
         self.job = job
         self.reply = reply
-        super.init(reply.token.promise)
+        super.init(reply.token.promise, canceller)
     }
 
     @usableFromInline override func fail(_ error: any Error) { reply(throwing: error) }
@@ -55,8 +61,7 @@ final class SharedPoolQueue: Sendable, Unreflected {
     }
 
     private let state: Guarded<State>
-    /// The attempt of each worker, if the pool interrupts jobs. The pool writes it, and callers that give up read it.
-    /// So a job is cancelled even while its pool stops and receives no messages.
+    /// The attempt of each worker, if the pool interrupts jobs.
     private let running: Guarded<[JobAttempt?]>
 
     init(workers: Int, limit: Int) {
@@ -67,8 +72,6 @@ final class SharedPoolQueue: Sendable, Unreflected {
     func withLock<Result: Sendable>(_ body: (inout State) -> Result) -> Result { state.withLock { body(&$0) } }
 
     func assignment(of worker: Int) -> UInt64? { withLock { $0.queue.assignment(of: worker) } }
-
-    var attempts: [JobAttempt] { running.withLock { $0.compactMap(\.self) } }
 
     func start(_ attempt: JobAttempt, on worker: Int) { running.withLock { $0[worker] = attempt } }
 

@@ -31,6 +31,7 @@ public protocol AsyncPoolWorker: SendableMetatype {
 public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
     @usableFromInline let ref: ActorRef<PoolMessage>
     private let sharedQueue: SharedPoolQueue
+    private let cancelsJobs: Bool
 
     /// Starts a pool whose workers are made by `make`.
     /// - Throws: `SpawnError`, or the error of `make`. Then no actor is left behind.
@@ -75,6 +76,7 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
         precondition(options.jobTimeLimit.map { $0 > .zero } ?? true, "the time limit of a job must be above zero")
         let sharedQueue = SharedPoolQueue(workers: workers, limit: options.queueLimit)
         self.sharedQueue = sharedQueue
+        cancelsJobs = options.cancelsJobWhenCallerGivesUp
         ref = try system.spawn(name, options: SpawnOptions(shutdown: .infinite, intensity: options.intensity)) {
             PoolBehavior(workers: workers, options: options, sharedQueue, startWorker: startWorker)
         }
@@ -115,20 +117,24 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
     /// - Throws: `PoolError`; `AskError`, such as `noProcess`; `CancellationError` if the task is cancelled.
     @inlinable
     public func submit(_ job: Job, timeout: Duration = .seconds(5)) async throws -> Output {
+        let canceller = makeCanceller()
         do {
-            return try await ref.ask(timeout: timeout) { .submit(TypedJob(job, $0)) }
+            return try await ref.ask(timeout: timeout) { .submit(TypedJob(job, $0, canceller)) }
         } catch {
-            askFailed(error, timeout: timeout)
+            askFailed(error, timeout: timeout, canceller)
             throw error
         }
     }
 
+    @usableFromInline
+    func makeCanceller() -> JobCanceller? { cancelsJobs ? JobCanceller() : nil }
+
     /// Called after an ask of this pool has failed with `error`. Does nothing unless the caller has given up.
     @usableFromInline
-    func askFailed(_ error: any Error, timeout: Duration) {
+    func askFailed(_ error: any Error, timeout: Duration, _ canceller: JobCanceller?) {
         let hasTimedOut = if case AskError.timeout = error { true } else { false }
         guard hasTimedOut || error is CancellationError else { return }
-        for attempt in sharedQueue.attempts { attempt.cancelIfUnwanted() }
+        canceller?.cancel()
         if hasTimedOut { ref.cell.deliver(MessageSignal(PoolMessage.callerTimedOut(after: timeout))) }
     }
 
@@ -161,10 +167,11 @@ extension Context {
         timeout: Duration = .seconds(5),
         _ message: @escaping (Result<Output, any Error>) -> Message
     ) {
+        let canceller = pool.makeCanceller()
         ask(pool.ref, timeout: timeout) {
-            .submit(TypedJob(job, $0), timeout: timeout)
+            .submit(TypedJob(job, $0, canceller), timeout: timeout)
         } _: { (result: Result<Output, any Error>) in
-            if case .failure(let error) = result { pool.askFailed(error, timeout: timeout) }
+            if case .failure(let error) = result { pool.askFailed(error, timeout: timeout, canceller) }
             return message(result)
         }
     }
