@@ -58,6 +58,15 @@ extension ActorRef<AsyncPuppet.Message> {
     func settle() async throws { _ = try await ask(timeout: .seconds(45)) { .count($0) } }
 }
 
+extension Array where Element: Sendable {
+    /// Calls `body` for all elements at the same time.
+    func inChildTasks(_ body: @escaping @Sendable (Element) async -> Void) async {
+        await withDiscardingTaskGroup { group in
+            for element in self { group.addTask { await body(element) } }
+        }
+    }
+}
+
 /// Lets tasks wait until it is opened. Waiting ignores cancellation.
 final class AsyncGate: Sendable {
     private let state = Guarded((isOpen: false, waiting: [CheckedContinuation<Void, Never>]()))

@@ -32,7 +32,7 @@ struct CostTests {
         return try await steps(Self.sizes.many) / few
     }
 
-    private func expectLinear(
+    func expectLinear(
         _ location: SourceLocation = #_sourceLocation,
         _ work: (SteppedWorld, Int) throws -> Void
     ) async throws {

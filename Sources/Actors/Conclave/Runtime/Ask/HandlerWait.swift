@@ -12,11 +12,13 @@ final class HandlerWait: AwaitedAsk, @unchecked Sendable {
     // SAFETY: the asker's `waitsLock` guards the variables. No thread holds two such locks.
 
     /// A wait, and the actor that had its request when a search passed it.
-    private typealias Edge = (wait: HandlerWait, target: ActorCell)
+    typealias Edge = (wait: HandlerWait, target: ActorCell)
 
-    private let asker: ActorCell
-    /// The actor that has the request. Nil before the request is sent, and after `leaveAsker`.
+    let asker: ActorCell
+    /// The actor that has the request. Nil until an asynchronous actor has it, and after `leaveAsker`.
     @exclusivity(unchecked) private var target: ActorCell?
+    /// Whether the target's `queuedWaitCount` includes this ask.
+    @exclusivity(unchecked) private var isQueued = false
     @exclusivity(unchecked) var placeAtAsker: WaitingLine<HandlerWait>.Ticket = 0
     let isInChildTask: Bool
     /// The ask has timed out in a cycle. It stays a part of it for others that time out before its task resumes.
@@ -40,7 +42,12 @@ final class HandlerWait: AwaitedAsk, @unchecked Sendable {
         waiter?.executor.header == asker.header && waiter?.isChild == isInChildTask
     }
 
-    override func fire() { end(throwing: cycleAtTimeout() ?? AskError.timeout) }
+    override func fire() {
+        var graph = WaitGraph()
+        fire(sharing: &graph)
+    }
+
+    func fire(sharing graph: inout WaitGraph) { end(throwing: cycleAtTimeout(in: &graph) ?? AskError.timeout) }
 
     /// Sends the request, unless it closes a cycle. A supervisor that forwards it checks that instead.
     @usableFromInline
@@ -50,7 +57,10 @@ final class HandlerWait: AwaitedAsk, @unchecked Sendable {
 
     /// Called before the target's handler gets the request, or if the token may not be in the request.
     @usableFromInline
-    func recordTokenOut() { mayBeAnswered.store(true, ordering: .relaxed) }
+    func recordTokenOut() {
+        mayBeAnswered.store(true, ordering: .relaxed)
+        if !isInChildTask { asker.withWaits { _ in leaveQueue() } }
+    }
 
     /// Called before the ask is reused.
     func recordTokenGone() { mayBeAnswered.store(false, ordering: .relaxed) }
@@ -63,26 +73,54 @@ final class HandlerWait: AwaitedAsk, @unchecked Sendable {
             hasTimedOut = false
             // Relaxed: a thread that reads the old value takes the lock and finds no ask.
             if waits.isEmpty { asker.hasWaits.store(false, ordering: .relaxed) }
-            return target.take()
+            return leaveTarget()
         }
+    }
+
+    // The callers of the next three methods hold the asker's lock. Relaxed: see `CellSideTable.waitCount`.
+
+    private func join(_ cell: ActorCell) {
+        _ = leaveTarget()
+        target = cell
+        cell.withSideTable { _ = $0.waitCount.wrappingAdd(1, ordering: .relaxed) }
+        isQueued = !isInChildTask && needsTarget
+        // Sequentially consistent: see `queuedWaitCount`.
+        if isQueued { cell.withSideTable { _ = $0.queuedWaitCount.wrappingAdd(1, ordering: .sequentiallyConsistent) } }
+    }
+
+    private func leaveQueue() {
+        guard exchange(&isQueued, with: false) else { return }
+        target?.withSideTable { _ = $0.queuedWaitCount.wrappingSubtract(1, ordering: .relaxed) }
+    }
+
+    private func leaveTarget() -> ActorCell? {
+        leaveQueue()
+        target?.withSideTable { _ = $0.waitCount.wrappingSubtract(1, ordering: .relaxed) }
+        return target.take()
     }
 
     /// Records that the request goes to `cell`. Returns true if that closes a certain cycle, and the ask has failed.
     fileprivate func failIfInCycle(at cell: ActorCell) -> Bool {
+        guard cell.isAsynchronous else { return false }
         asker.withWaits { waits in
             // The ask is settled before `leaveAsker` takes this lock, so no entry stays behind.
             guard isPending else { return }
-            target = cell
+            join(cell)
             waits.insert(self)
             // Sequentially consistent: see `hasWaits`.
             asker.hasWaits.store(true, ordering: .sequentiallyConsistent)
         }
         // Most targets await nothing. Sequentially consistent: see `hasWaits`.
         guard cell.hasWaits.load(ordering: .sequentiallyConsistent) else { return false }
-        guard needsTarget, cell === asker || (!isInChildTask && followHandlers(from: cell) { _ in }),
+        guard needsTarget, cell === asker || (mayCloseCycle && followHandlers(from: cell) { _ in }),
             let cycle = claimCycle(at: cell)
         else { return false }
         return end(throwing: AskCycle(actors: cycle.map(\.wait.asker.path)))
+    }
+
+    /// Sequentially consistent: see `queuedWaitCount`.
+    private var mayCloseCycle: Bool {
+        !isInChildTask && asker.withSideTable({ $0.queuedWaitCount.load(ordering: .sequentiallyConsistent) }) > 0
     }
 
     /// Whether only a later handler of the target can answer. Once false, it stays false.
@@ -118,44 +156,39 @@ final class HandlerWait: AwaitedAsk, @unchecked Sendable {
         guard followHandlers(from: cell, { cycle.append($0) }) else { return nil }
         Self.cycleLock.lock()
         defer { Self.cycleLock.unlock() }
-        guard Self.isWhole(cycle, \.needsTarget) else { return nil }
+        guard cycle.allSatisfy({ Self.holds($0) { $0.needsTarget } }) else { return nil }
         mayBeAnswered.store(true, ordering: .relaxed)
         return cycle
     }
 
     /// A search reads one actor at a time. The waits that it retains cannot begin again. So if all still hold, they
     /// have held together.
-    private static func isWhole(_ cycle: [Edge], _ holds: (HandlerWait) -> Bool) -> Bool {
-        cycle.allSatisfy { wait, target in wait.asker.withWaits { _ in wait.target === target && holds(wait) } }
+    private static func holds(_ edge: Edge, _ condition: (HandlerWait) -> Bool) -> Bool {
+        edge.wait.asker.withWaits { _ in edge.wait.target === edge.target && condition(edge.wait) }
+    }
+
+    // MARK: Timeouts
+
+    static func holdsAtTimeout(_ edge: Edge) -> Bool { holds(edge) { $0.countsAtTimeout } }
+
+    /// The waits of `cell` that count at a timeout, without those whose targets await nothing.
+    static func edges(from cell: ActorCell) -> [Edge] {
+        let edges = cell.readWaits { $0.all.compactMap { $0.countsAtTimeout ? $0.edge : nil } } ?? []
+        // Relaxed: a timeout may ignore a wait that begins at the same moment.
+        return edges.filter { $0.target.hasWaits.load(ordering: .relaxed) }
     }
 
     /// The error for an ask that is timing out, if its target awaits its asker, directly or through other handlers.
-    private func cycleAtTimeout() -> AskCycle? {
+    private func cycleAtTimeout(in graph: inout WaitGraph) -> AskCycle? {
+        // Relaxed: see `waitCount`.
+        guard asker.withSideTable({ $0.waitCount.load(ordering: .relaxed) }) > 0 else { return nil }
         // Searches again only if a wait has ended meanwhile, because child tasks may form a second cycle.
-        while isPending, let cycle = shortestCycle() {
-            guard Self.isWhole(cycle, \.countsAtTimeout) else { continue }
+        while isPending, let first = asker.withWaits({ _ in edge }), let cycle = graph.shortestCycle(through: first) {
+            guard cycle.allSatisfy(Self.holdsAtTimeout) else { continue }
             asker.withWaits { _ in hasTimedOut = target != nil }
             return AskCycle(actors: cycle.map(\.wait.asker.path))
         }
         return nil
-    }
-
-    private func shortestCycle() -> [Edge]? {
-        guard let first = asker.withWaits({ _ in edge }) else { return nil }
-        // A breadth-first search. `from` is the position of the wait that leads to this one.
-        var found = [(edge: first, from: -1)]
-        var seen = Set<ObjectIdentifier>()
-        var next = 0
-        while next < found.count, found[next].edge.target !== asker {
-            let cell = found[next].edge.target
-            if seen.insert(ObjectIdentifier(cell)).inserted {
-                let edges = cell.readWaits { $0.all.filter(\.countsAtTimeout).compactMap(\.edge) } ?? []
-                found += edges.map { ($0, next) }
-            }
-            next += 1
-        }
-        guard next < found.count else { return nil }
-        return sequence(first: next) { $0 == 0 ? nil : found[$0].from }.map { found[$0].edge }.reversed()
     }
 }
 

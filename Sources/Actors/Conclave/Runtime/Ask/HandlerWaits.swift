@@ -35,7 +35,7 @@ struct HandlerWaits {
 }
 
 extension ActorCell {
-    /// Safe on any thread that knows of a task of this actor. `sideTable` is set before that task, and never changes.
+    /// Safe on any thread, because the `sideTable` of an asynchronous actor never changes.
     @inline(__always)
     func withWaits<Result>(_ body: (inout HandlerWaits) -> Result) -> Result {
         precondition(sideTable != nil, "an actor without a task awaits an ask")

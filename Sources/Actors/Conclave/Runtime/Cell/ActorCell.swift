@@ -65,7 +65,7 @@ final class ActorCell: @unchecked Sendable {
     @exclusivity(unchecked) var nextSibling: Unmanaged<ActorCell>?
     /// The position among the parent's children; 0 before the actor is added to them.
     @exclusivity(unchecked) var number = ChildNumber(0)
-    /// Children, monitors and timers. Nil until the first one is needed.
+    /// Children, monitors and timers. A synchronous actor has none until the first one is needed.
     @exclusivity(unchecked) var sideTable: CellSideTable?
     /// `sideTable.children`, so that snapshots and other threads can use it without retaining it.
     let sharedChildren = Atomic<Unmanaged<ChildTable>?>(nil)
@@ -130,6 +130,8 @@ final class ActorCell: @unchecked Sendable {
                 standby: standby
             )
         )
+        // Askers count their waits there, from any thread.
+        if runtime.runsHandlersInTasks { _ = ensureSideTable() }
         if options.intensity != .default { ensureSideTable().intensity = options.intensity }
         if let backoff = options.backoff {
             ensureSideTable().starts.backoff = BackoffHistory(backoff, isUnlimited: options.restartsWithoutLimit)

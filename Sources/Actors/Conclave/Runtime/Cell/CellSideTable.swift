@@ -50,6 +50,12 @@ final class CellSideTable {
     @exclusivity(unchecked) var droppedAsks: [AskPromise] = []
     @exclusivity(unchecked) var waits = HandlerWaits()
     let waitsLock = SpinLock()
+    /// How many `HandlerWait`s have this actor as their target. Without one, it is in no cycle. Relaxed: a count that
+    /// is too high only causes a search, and a timeout may ignore a wait that begins at the same moment.
+    let waitCount = Atomic<UInt32>(0)
+    /// How many of those can be a part of a certain cycle. An asker raises its target's count before it sets
+    /// `hasWaits`, and reads its own afterwards, all sequentially consistent. So the last ask of a cycle searches.
+    let queuedWaitCount = Atomic<UInt32>(0)
 
     // MARK: Running handlers
 

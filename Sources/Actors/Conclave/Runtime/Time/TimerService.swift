@@ -123,7 +123,7 @@ final class TimerService: Sendable {
             state.alarm = nil
             source.setAlarm(at: nil) {}
         }
-        for entry in takeDue(at: .max) { entry.fire() }
+        fireEntries(dueAt: .max)
         rearm()  // for a timer that was added meanwhile
     }
 
@@ -139,7 +139,7 @@ final class TimerService: Sendable {
 
     private func fireDue() {
         state.withLock { $0.firing += 1 }
-        fireEntries()
+        fireEntries(dueAt: source.now)
         rearm()
         let waiters = state.withLock { state in
             state.firing -= 1
@@ -149,7 +149,12 @@ final class TimerService: Sendable {
     }
 
     /// A function of its own, so that the entries are released before `firing` falls.
-    private func fireEntries() { for entry in takeDue(at: source.now) { entry.fire() } }
+    private func fireEntries(dueAt now: UInt64) {
+        var graph = WaitGraph()
+        for entry in takeDue(at: now) {
+            if let wait = entry as? HandlerWait { wait.fire(sharing: &graph) } else { entry.fire() }
+        }
+    }
 
     private func takeDue(at now: UInt64) -> [TimerEntry] {
         state.withLock { state in

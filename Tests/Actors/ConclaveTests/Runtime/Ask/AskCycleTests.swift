@@ -111,6 +111,40 @@ private func outcome(_ body: () async throws -> Int) async -> String {
         await expect(["timeout"])
     }
 
+    @Test("among random asks that time out together, each names a shortest cycle, if any", .proves("ask-9"))
+    func randomWaits() async throws {
+        var random = TestRandom.seeded()
+        for round in 0..<100 {
+            let actors = try (0..<12).map { try world.system.spawn("\(round)-\($0)") { AsyncPuppet() } }
+            let outcomes = Journal<(asker: String, target: String, words: [String])>()
+            var awaited: [String: [String]] = [:]
+            for actor in actors {
+                let targets = actors.filter { $0 != actor && Int.random(in: 0..<7, using: &random) == 0 }
+                awaited[actor.path] = targets.map(\.path)
+                actor.act { _ in
+                    await targets.inChildTasks { target in
+                        let words = await target.call().split(separator: " ").map(String.init)
+                        outcomes.note((actor.path, target.path, words))
+                    }
+                    try await untilCancelled()
+                }
+            }
+            world.settle()
+            world.advance(by: .seconds(600))
+            try #require(outcomes.count == awaited.values.joined().count)
+            for (asker, target, words) in outcomes.entries {
+                let levels = sequence(first: Set([target])) { Set($0.flatMap { awaited[$0] ?? [] }) }
+                guard let distance = Array(levels.prefix(actors.count)).firstIndex(where: { $0.contains(asker) }) else {
+                    #expect(words == ["timeout"])
+                    continue
+                }
+                #expect(words.count == distance + 1 && words.starts(with: [asker, target]))
+                #expect(zip(words, words.dropFirst() + [asker]).allSatisfy { awaited[$0]?.contains($1) == true })
+            }
+        }
+        await world.shutdown()
+    }
+
     @Test("a handler's ask of an ended actor fails with noProcess, as a task's does")
     func endedTarget() async {
         b.stop()
@@ -245,6 +279,25 @@ private func outcome(_ body: () async throws -> Int) async -> String {
         world.settle()
         world.advance(by: .seconds(5))
         await expect(["/keyed/2 /keyed/1", "2"])
+    }
+
+    @Test("a request stays in its cycle at a key's next actor", .proves("ask-10"), arguments: [false, true])
+    func inheritedRequest(isAtTimeout: Bool) async throws {
+        let keyed = try spawnKeyed()
+        let end: AsyncPuppet.Act = { context in
+            try await context.sleep(for: .seconds(1))
+            context.stop()
+        }
+        let askBack: AsyncPuppet.Act = { _ in
+            guard isAtTimeout else { return results.note(await a.call()) }
+            async let result = a.call(timeout: .seconds(1))
+            results.note(await result)
+        }
+        for act in [end, askBack] { keyed.send(.act(act), to: 1) }
+        a.act { _ in results.note(await outcome { try await keyed.ask(1) { .count($0) } }) }
+        world.settle()
+        for _ in 0..<2 { world.advance(by: .seconds(1)) }
+        await expect(["/keyed/1 /a", "2"])
     }
 
     @Test("a handler that has replied can await its asker", .proves("ask-11"))
