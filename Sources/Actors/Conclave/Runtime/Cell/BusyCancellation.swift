@@ -17,8 +17,8 @@ extension SystemMail {
 }
 
 extension ActorCell {
-    /// Nanoseconds from such mail to the check. Stops within this time share one check.
-    static var cancellationDelay: UInt64 { 5_000_000 }
+    /// The minimum time from such mail to the check, in nanoseconds.
+    static var cancellationDelay: UInt64 { DispatchScheduler.checkInterval / 2 }
 
     /// Cancels the running handler if waiting mail would. The caller holds the thread that has the scheduling right.
     ///

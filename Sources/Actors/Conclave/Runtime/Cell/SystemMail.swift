@@ -125,7 +125,7 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
         while true {
             node.pointee.next.store(CellHeader.firstMessage(newest), ordering: .relaxed)
             // Releasing: the consumer sees the message. Acquiring: the scheduling right of a parked actor passes to
-            // this thread. Sequentially consistent: see `DispatchScheduler.expectEnd`.
+            // this thread. Sequentially consistent: see `returnToMailbox`.
             let (done, now) = pointee.systemLane.compareExchange(
                 expected: newest,
                 desired: node.address | mark | newest & CellHeader.needsCheck,
@@ -149,8 +149,8 @@ extension UnsafeMutablePointer where Pointee == CellHeader {
 
     /// The mail in the system lane, newest first, without removing it. The caller has the scheduling right.
     func peekSystemMail() -> [SystemMail] {
-        // Sequentially consistent: see `DispatchScheduler.expectEnd`.
-        CellHeader.read(pointee.systemLane.load(ordering: .sequentiallyConsistent), isTaken: false)
+        // Acquiring: see `push`.
+        CellHeader.read(pointee.systemLane.load(ordering: .acquiring), isTaken: false)
     }
 
     /// Takes the mail if it is one item that needs no check, as it usually is. This needs no array.

@@ -11,6 +11,8 @@ extension DispatchScheduler {
 
     /// Minimum running time before code is checked.
     static var longRun: DispatchTimeInterval { .milliseconds(10) }
+    /// Checks begin at multiples of this many nanoseconds, so that deadlines that are close in time share one.
+    static var checkInterval: UInt64 { 5_000_000 }
     /// How many times to check whether a held thread has left the runtime's own code.
     private static var checksForCode: Int { 1000 }
 
@@ -22,17 +24,16 @@ extension DispatchScheduler {
         let isAbandoned: Bool
     }
 
+    /// An earlier check does not replace a later one, because it learns only the deadlines of code that runs just then.
     package func expectEnd(by deadline: UInt64) {
-        // Sequentially consistent, like the preceding post of the order. A check resets this value before it reads the
-        // system lanes. So either the check sees our deadline, or we see the reset and schedule another check.
-        guard deadline < nextOverdueCheck.load(ordering: .sequentiallyConsistent),
-            deadline < nextOverdueCheck.min(deadline, ordering: .sequentiallyConsistent).oldValue
-        else { return }
         let now = MonotonicClock.now
-        let wait = deadline > now ? deadline - now : 0
-        Self.watchQueue.asyncAfter(deadline: .now() + .nanoseconds(Int(clamping: wait))) { [weak self] in
+        let due = max(deadline, now)
+        let time = due.addingWithoutOverflow(Self.checkInterval - due % Self.checkInterval)
+        // A check leaves the set before it reads the system lanes. So it sees the caller's order, or another follows.
+        guard time != .max, plannedChecks.withLock({ $0.insert(time).inserted }) else { return }
+        Self.watchQueue.asyncAfter(deadline: .now() + .nanoseconds(Int(clamping: time - now))) { [weak self] in
             guard let self else { return }
-            nextOverdueCheck.store(.max, ordering: .sequentiallyConsistent)
+            plannedChecks.withLock { _ = $0.remove(time) }
             checkAgain(ThreadState.runningActors)
             if watchPeriod == nil { replaceWorkersInLongJobs() }
         }

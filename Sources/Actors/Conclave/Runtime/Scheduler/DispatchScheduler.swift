@@ -19,8 +19,8 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     let isPollingDue = Atomic<Bool>(false)
     var isStopping = false
     private var stopWaiters: [CheckedContinuation<Void, Never>] = []
-    /// When to check for overdue code next. `.max` if no check is scheduled.
-    let nextOverdueCheck = Atomic<UInt64>(.max)
+    /// The times of the coming checks for overdue code.
+    let plannedChecks = Guarded(Set<UInt64>())
     /// Until then, a shutdown waits for all jobs.
     private(set) var endOfGrace = UInt64.max
     /// When a shutdown stops waiting for the tasks on these workers.
@@ -71,6 +71,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         for _ in 0..<workerCount { addSlot() }
         runCheck = { [weak self] in self?.check() }
         _ = PriorityRelay.shared
+        MemoryReturn.prepare()
         traps.begin { [weak self] in self?.handleTrap($0, $1, $2) }
     }
 
@@ -231,6 +232,7 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
                 let thread = ThreadState.current
                 thread.pointee.role.isInBudget = isCounted
                 traps.isolate(code)
+                MemoryReturn.recordWork()
                 thread.pointee.role.isInBudget = false
                 if isCounted { ThreadBudget.giveBack() }
                 let address = UInt(bitPattern: thread)
