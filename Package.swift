@@ -375,6 +375,7 @@ let package = Package(
             swiftSettings: [.define("HAS_INSPECTOR")]
         ),
         .executableTarget(name: "CrowdLoad", dependencies: ["ConclaveInspector"], path: "Tests/Programs/CrowdLoad"),
+        .executableTarget(name: "FailingLoad", dependencies: ["ConclaveCluster"], path: "Tests/Programs/FailingLoad"),
         .executableTarget(name: "OrderLoad", dependencies: ["ConclaveCluster"], path: "Tests/Programs/OrderLoad"),
         .executableTarget(
             name: "ColdLoad",
