@@ -98,7 +98,7 @@ extension WireFormat {
 }
 
 extension WireBytes {
-    fileprivate func enumCase(at offset: Int) -> Field? {
+    func enumCase(at offset: Int) -> Field? {
         guard self[offset] == Tag.record, case let content = content(at: offset), !content.isEmpty else { return nil }
         let field = field(at: content.lowerBound)
         return self[Int(field.value)] == Tag.record && end(at: Int(field.value)) == content.upperBound ? field : nil

@@ -9,6 +9,9 @@ package final class FieldAudit {
         package let cause: String
         /// If the field is missing: the names that its record has. One of them may be its old name.
         package let neighbours: [String]?
+        /// A digest of the scalar or the enum's case that the type refuses, or 0 if it misses a value. Nil if the error
+        /// points to none of these.
+        package let found: UInt64?
     }
 
     /// Reads an encoded number or string that a type has refused. Returns nil if it cannot.
@@ -69,16 +72,22 @@ package final class FieldAudit {
     func recordFailure(_ error: any Error, in bytes: [UInt8]) {
         var path: [any CodingKey] = []
         var neighbours: [String]?
+        var found: UInt64?
         switch (error as? CodingFailure)?.underlying as? DecodingError {
         case .keyNotFound(let key, let context)?:
             path = context.codingPath + [key]
-            neighbours = Self.names(at: context.codingPath, in: bytes)
-        case .typeMismatch(_, let context)?, .valueNotFound(_, let context)?, .dataCorrupted(let context)?:
+            neighbours = Self.read(at: context.codingPath, in: bytes, Self.names) ?? []
+            found = 0
+        case .valueNotFound(_, let context)?:
             path = context.codingPath
+            found = 0
+        case .typeMismatch(_, let context)?, .dataCorrupted(let context)?:
+            path = context.codingPath
+            found = Self.read(at: path, in: bytes, Self.digestOfScalarOrCase)
         default: break
         }
         let field = path.filter { ($0 as? PathKey)?.intValue == nil }.map(\.stringValue).joined(separator: ".")
-        mismatch = Mismatch(field: field.isEmpty ? nil : field, cause: "\(error)", neighbours: neighbours)
+        mismatch = Mismatch(field: field.isEmpty ? nil : field, cause: "\(error)", neighbours: neighbours, found: found)
     }
 
     func recordDecoding(of bytes: [UInt8], _ log: ReadLog, added: [[[UInt8]]], stored: [UInt8]) {
@@ -118,19 +127,31 @@ package final class FieldAudit {
         hasCaughtErrors = values.contains { $0.kind == .failed }
     }
 
-    /// The names in the record at `path`.
-    private static func names(at path: [any CodingKey], in bytes: [UInt8]) -> [String] {
+    /// The names in a record.
+    private static func names(at offset: Int, in input: WireBytes) -> [String]? {
+        input.children(at: offset, isDictionary: true).compactMap { $0.field.map(input.name) }
+    }
+
+    private static func digestOfScalarOrCase(at offset: Int, in input: WireBytes) -> UInt64? {
+        if input[offset] < Tag.list { return input.contentDigest(at: offset) }
+        return input.enumCase(at: offset).map { Digest.of(input[$0.name]) }
+    }
+
+    /// Calls `body` with the offset of the value at `path`, if there is one.
+    private static func read<Result>(at path: [any CodingKey], in bytes: [UInt8], _ body: (Int, WireBytes) -> Result?)
+        -> Result?
+    {
         bytes.withUnsafeBytes { bytes in
-            guard let input = try? WireBytes(checking: bytes) else { return [] }
-            var children = input.children(at: 0, isDictionary: true)
+            guard let input = try? WireBytes(checking: bytes) else { return nil }
+            var offset = 0
             for key in path {
-                let step = children.enumerated().first { index, child in
+                let step = input.children(at: offset, isDictionary: true).enumerated().first { index, child in
                     (child.field.map(input.name) ?? String(index)) == key.stringValue
                 }
-                guard let step else { return [] }
-                children = input.children(at: step.element.offset, isDictionary: true)
+                guard let step else { return nil }
+                offset = step.element.offset
             }
-            return children.compactMap { $0.field.map(input.name) }
+            return body(offset, input)
         }
     }
 }

@@ -1,5 +1,6 @@
 import ConclaveSimulation
 import ConclaveTestSupport
+import Synchronization
 import Testing
 
 @testable import ConclaveCluster
@@ -10,6 +11,28 @@ private enum NewStep: Codable { case placed, refunded }
 private struct OldLine: Codable { var step: OldStep }
 private struct CouponLine: Codable { var step: OldStep, coupon: String? }
 private struct NewLine: Codable { var step: NewStep, coupon: String? }
+
+private protocol Coupons: Sendable { static var known: [String] { get } }
+private enum NoCoupons: Coupons { static let known: [String] = [] }
+private enum SpringCoupons: Coupons { static let known = ["spring"] }
+
+/// Has another text each time, as an error with a `Set` has in each process.
+private struct UnknownCoupon: Error {
+    private static let count = Atomic(0)
+    let number = count.add(1, ordering: .relaxed).newValue
+}
+
+private struct CheckedLine<Valid: Coupons>: Codable {
+    var step: OldStep
+    var coupon: String?
+
+    init(from decoder: any Decoder) throws {
+        let line = try CouponLine(from: decoder)
+        if let coupon = line.coupon, !Valid.known.contains(coupon) { throw UnknownCoupon() }
+        step = line.step
+        coupon = line.coupon
+    }
+}
 
 /// Its builds differ only in what the value of `init()` does not show.
 private struct Cart<Line: Codable & Sendable>: DurableBehavior {
@@ -114,6 +137,41 @@ private struct CartWorld {
         for keys in [["b"], []] { #expect(try shop.keys(readAs: Cart<OldLine>.self) == keys) }
         for keys in [["c", "b"], []] { #expect(try shop.keys(readAs: Cart<CouponLine>.self) == keys) }
         for keys in [["c", "b"], []] { #expect(try shop.keys(readAs: Cart<NewLine>.self) == keys) }
+    }
+
+    @Test("an error's text repeats no key, but a type that reads one more state does", .proves("feed-2", "feed-6"))
+    func varyingError() throws {
+        var shop = try CartWorld()
+        try shop.store(#"{"step":{"placed":{}},"coupon":"fall"}"#, in: ["a"])
+        try shop.store(CartWorld.withCoupon, in: ["b"])
+        try shop.store(CartWorld.plain, in: ["c"])
+        for keys in [["a", "b", "c"], []] { #expect(try shop.keys(readAs: Cart<CheckedLine<NoCoupons>>.self) == keys) }
+        for keys in [["a", "b", "c"], []] {
+            #expect(try shop.keys(readAs: Cart<CheckedLine<SpringCoupons>>.self) == keys)
+        }
+    }
+
+    @Test("a state that loses an unknown case repeats no key while another has that case", .proves("feed-2"))
+    func sharedCause() throws {
+        var shop = try CartWorld()
+        try shop.store(CartWorld.refunded, in: ["a", "b"])
+        #expect(try shop.keys(readAs: Cart<OldLine>.self) == ["a", "b"])
+        try shop.store(CartWorld.plain, in: ["a"])
+        #expect(try shop.keys(readAs: Cart<OldLine>.self) == ["a"])
+    }
+
+    @Test("a position of release 0.7.0 behind an unreadable state repeats no key", .proves("feed-2"))
+    func positionWithText() throws {
+        var shop = try CartWorld()
+        try shop.store(CartWorld.refunded, in: ["a", "b"])
+        _ = try shop.keys(readAs: Cart<OldLine>.self)
+        let saved = try ChangePosition.read(#require(shop.position))
+        let typed = try #require(try TypedPosition(stored: saved.position))
+        var unread = try #require(typed.unread)
+        unread.digest = 3_320_599_948_197_206_329  // as that release computes it
+        let old = TypedPosition(typed.position, roundEnd: typed.roundEnd, type: typed.type, unread: unread)
+        shop.position = old.stored.text(origin: saved.origin)
+        for _ in 0..<2 { #expect(try shop.keys(readAs: Cart<OldLine>.self) == []) }
     }
 
     @Test("a retained field counts as unread, so that a corrected reader gets it", .proves("feed-6"))

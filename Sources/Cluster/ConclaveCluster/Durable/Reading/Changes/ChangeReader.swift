@@ -82,10 +82,12 @@ struct ChangeReader: Sendable {
         let rewound = saved.position.rewound(to: summary.firstStamp)
         var states = try await ChangeRound(call.look(lookup(after: rewound)).source ?? .recent([]), after: rewound)
         var found = SkippedFields()
+        var byText = SkippedFields()
         // The state that has shown a field may have changed since, so later states count too.
         while states.count > 0 {
             for change in try await decode(states.takePage(access.registry.options.feedLimits)) {
                 found.add([change])
+                if byText.summary?.digest != summary.digest { byText.addByText(change) }
                 guard found.summary?.digest == summary.digest else { continue }
                 unread = found.beginning(at: summary.firstStamp)
                 return saved.position
@@ -93,7 +95,10 @@ struct ChangeReader: Sendable {
             try Task.checkCancellation()
             await Task.yield()
         }
-        return rewound
+        // Release 0.7.0 may have saved the position. One text can stand for many causes, so all states were needed.
+        guard byText.summary?.digest == summary.digest else { return rewound }
+        unread = found.beginning(at: summary.firstStamp)
+        return saved.position
     }
 
     private var hasType: Bool { access.registry.stateTypes.withLock { $0[kind] != nil } }

@@ -28,7 +28,7 @@ extension DurableBehavior {
         declaredFields(of: Self.self).reduce(UInt64(clamping: version).mixed) { ($0 &+ $1).mixed }
     }
 
-    /// Returns the changes with their `decoded` and `unread`.
+    /// Returns the changes with their `decoded`, `unread` and `failure`.
     static func decode(_ changes: [StoredChanges.Change], in replica: LocalReplica) -> [StoredChanges.Change] {
         guard let kind = changes.first?.kind else { return [] }
         let recorded = replica.recordedFields(of: kind, version: UInt64(clamping: version))
@@ -49,7 +49,10 @@ extension DurableBehavior {
             _ = open(change.actor, audit)
             let fields = [audit.unknown, audit.dropped, audit.retained, audit.refused].joined()
             var unread: [String] = fields.filter { !removedFields.contains($0) }
-            if opened == nil { unread.append(audit.mismatch?.cause ?? "") }
+            if opened == nil {
+                change.failure = audit.mismatch.map { [key = change.name] in SkippedFields.Failure($0, key: key) }
+                if change.failure == nil { unread.append("") }
+            }
             change.unread = unread.map { Array($0.utf8).revision }
             return change
         }

@@ -1,4 +1,5 @@
 import ConclaveClusterState
+import ConclaveCoding
 
 /// What a reader's type has failed to read in the states that the reader has passed. A pure value.
 ///
@@ -11,9 +12,29 @@ struct SkippedFields: Sendable {
         var digest: UInt64 = 0
     }
 
-    static let limit = 4096
+    /// Why a type cannot decode a state.
+    struct Failure: Sendable {
+        /// A hash of the field and of what it holds. If the error does not show those, a hash of the state's key, so
+        /// that the summary changes when the type learns to read only some of these states.
+        let cause: UInt64
+        /// A hash of the error's text, which may differ in each process. Positions of release 0.7.0 have it instead.
+        let text: UInt64
 
-    private var hashes: Set<UInt64> = []
+        init(_ mismatch: FieldAudit.Mismatch, key: ClusterName) {
+            text = Array(mismatch.cause.utf8).revision
+            if let field = mismatch.field, let found = mismatch.found {
+                cause = Array(field.utf8).revision.mixed &+ found
+            } else {
+                cause = ~key.bytes.revision
+            }
+        }
+    }
+
+    private static let fieldLimit = 4096
+    private static let causeLimit = 1_000_000
+
+    private var fields: Set<UInt64> = []
+    private var causes: Set<UInt64> = []
     /// Nil if the type has read everything.
     private(set) var summary: Summary?
 
@@ -26,10 +47,26 @@ struct SkippedFields: Sendable {
     /// Call this in the order of the feed.
     mutating func add(_ changes: [StoredChanges.Change]) {
         for change in changes {
-            for hash in change.unread where hashes.count < Self.limit && hashes.insert(hash).inserted {
-                if summary == nil { summary = Summary(firstStamp: change.stored?.turnAt ?? 0) }
-                summary?.digest &+= hash.mixed
-            }
+            addFields(change.unread, of: change)
+            guard let cause = change.failure?.cause, causes.count < Self.causeLimit else { continue }
+            if causes.insert(cause).inserted { summarize(cause, of: change) }
         }
+    }
+
+    /// Adds a change as release 0.7.0 did.
+    mutating func addByText(_ change: StoredChanges.Change) {
+        addFields(change.unread, of: change)
+        if let text = change.failure?.text { addFields([text], of: change) }
+    }
+
+    private mutating func addFields(_ hashes: [UInt64], of change: StoredChanges.Change) {
+        for hash in hashes where fields.count < Self.fieldLimit && fields.insert(hash).inserted {
+            summarize(hash, of: change)
+        }
+    }
+
+    private mutating func summarize(_ hash: UInt64, of change: StoredChanges.Change) {
+        if summary == nil { summary = Summary(firstStamp: change.stored?.turnAt ?? 0) }
+        summary?.digest &+= hash.mixed
     }
 }

@@ -26,8 +26,10 @@ package struct StoredChanges: AsyncSequence, Sendable {
         let stored: StoredState?
         /// A `DecodedState`, if the reader has a type that can use the state.
         var decoded: (any AnyObject & Sendable)?
-        /// The hashes of the fields that this type has not read, and of its error.
+        /// The hashes of the fields that this type has not read.
         var unread: [UInt64] = []
+        /// Set if this type cannot decode the state.
+        var failure: SkippedFields.Failure?
 
         var actor: ActorKey { ActorKey(kind: kind, key: name) }
 
