@@ -24,13 +24,16 @@ extension ActorRef {
     /// Senders are served in order of arrival, and each task's messages arrive in the order sent. Waits with every
     /// overflow rule except `dropOldest`, which makes space at once.
     ///
-    /// For `KeyedActors`, it then also waits for capacity in the mailbox of the key's actor. A cancellation ends that
-    /// second wait without an error, because the message is still delivered.
+    /// If it returns, only the receiver's end, a failure or a stated limit can lose the message. <doc:ActorRules> has
+    /// the table for each kind of reference, under *Sending*.
+    ///
+    /// For `KeyedActors` and durable actors, it also waits for room at the key. A cancellation ends that second wait
+    /// without an error, because the message stays on its way. The task's next call throws.
     ///
     /// - Throws: `SendError.ended` if the actor has ended, ends before there is free space, or is finishing its mail
     ///   before it ends; the message becomes a dead letter. `CancellationError` if the mailbox is bounded and the task
-    ///   is cancelled first, or if the caller is an abandoned handler; the message is lost. A reference to
-    ///   durable actors throws a `ClusterError` if the key or the message is invalid or too large.
+    ///   is cancelled first, or if the caller is an abandoned handler; the message is lost. `RemoteError` if the
+    ///   message cannot travel to another server, and `ClusterError` if durable actors cannot take it.
     @inlinable
     public func sendWhenRoom(_ message: consuming sending Message) async throws {
         try await cell.sendWhenRoom(Transferred(makeNode(message)))

@@ -62,6 +62,32 @@ struct CostTests {
         #expect(ofNumbers > 4 * Self.growthLimit)
     }
 
+    private struct Failing: Behavior {
+        func receive(_ reply: consuming Reply<Int>, _ context: borrowing Context<Reply<Int>>) throws { throw Planned() }
+    }
+
+    @Test(
+        "a key that keeps failing works off its backlog in linear time",
+        arguments: [Mailbox.unbounded, .bounded(4, overflow: .suspendSender)],
+        [false, true]
+    )
+    func failingKey(mailbox: Mailbox, failsToStart: Bool) async throws {
+        try await expectLinear { world, count in
+            let keyed = try world.system.spawn {
+                KeyedActors(idleTime: .seconds(600), options: SpawnOptions(mailbox: mailbox)) { (_: Int) in
+                    if failsToStart { throw Planned() }
+                    return Failing()
+                }
+            }
+            let failures = Journal<String>()
+            try world.system.spawn { Puppet(failures) }.act { context in
+                for _ in 0..<count { context.ask(keyed, { .to(0, $0) }) { _ in .note("failed") } }
+            }
+            world.settle()
+            #expect(failures.entries.count == count)
+        }
+    }
+
     @Test("the counter refuses a copy of an array for each of its elements")
     func quadraticCopy() async throws {
         let growth = try await growth { _, count in

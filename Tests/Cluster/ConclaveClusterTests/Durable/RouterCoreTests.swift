@@ -1,3 +1,4 @@
+import Conclave
 import ConclaveTestSupport
 import Testing
 
@@ -12,7 +13,7 @@ private struct UnusedReply: CallerReply {
     func fail(_ error: any Error) { Issue.record("the core has replied") }
 }
 
-private final class Ticket: Sendable {}
+private final class Reservation: Sendable {}
 
 /// A router and its budget, with three owners that answer when the test tells them to.
 private struct RouterWorld {
@@ -170,8 +171,9 @@ private struct RouterWorld {
             number: counter
         )
         var pending = PendingCall(call: call, replies: isAsk ? [UnusedReply()] : [], type: Int.self, share: share)
-        pending.sender = sender
-        if sender == .sendWhenRoom { pending.ticket = Ticket() }
+        let ticket = CapacityTicket(.sendWhenRoom(CapacityTicket.Wait.makeStream().continuation))
+        if sender == .sendWhenRoom { pending.claim = .sendWhenRoom(ticket) }
+        if sender == .offer { pending.claim = .offer(reservation: Reservation()) }
         if sender == .offer, !budget.reserve(bytes: call.sizeBytes, for: actor) { return false }
         guard let slot = budget.take(pending.charge) else {
             #expect(sender == .unconfirmed)
@@ -229,7 +231,7 @@ private struct RouterWorld {
                 atOwner[server, default: []] += calls
             case .connect(let server):
                 if !unreachable.contains(server), linked.insert(server).inserted { core.connected(to: server) }
-            case .release: releasedCount += 1
+            case .accept: releasedCount += 1
             case .settle(let server):
                 #expect(draining.remove(server) != nil)
                 settled.insert(server)

@@ -145,10 +145,11 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         if context.header.pointee.keyedRole == .none { context.header.pointee.keyedRole = .parent }
         context.superviseDynamically()
         context.call { $0.children.pace = StopLimiter(width: Self.stopsAtOnce.shutdown) }
+        guard case .bounded(let capacity, let overflow) = options.mailbox, capacity < .max else { return }
+        // A cancelled task does not wait for its ticket, so nothing else would hold it back.
+        context.myself.checkSends { _ in try Task.checkCancellation() }
+        guard overflow == .rejectNewest || overflow == .dropNewest else { return }
         // An offered message waits in line for its key's mailbox, so each key takes at most one more mailbox of them.
-        guard case .bounded(let capacity, let overflow) = options.mailbox, capacity < .max,
-            overflow == .rejectNewest || overflow == .dropNewest
-        else { return }
         let offers = OfferLedger<Key>(capacity: capacity)
         context.myself.checkOffers { key, _ in offers.reserve(for: key) }
     }
@@ -163,6 +164,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
             let known = table.entries[key]
             let entry: KeyedChild
             do { entry = try known ?? add(key, context.cell.packBaggage(), context) } catch {
+                defer { ticket?.fail(SendError.ended(.failed(error))) }
                 return context.refuse(consume message, to: "\(key)", .failed(error))
             }
             let node = ActorRef(entry.actor).makeNode(Transferred(consume message).value, awaitedBy: wait)
@@ -252,12 +254,10 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
             ended.discardLeftovers()
             return
         }
-        next.addAsks(of: ended)
         schedule.use(next, at: now)
-        for parcel in ended.takeLeftovers() {
-            _ = recordDemand(for: next, by: parcel.node, context)
-            next.send(parcel)
-        }
+        if let origin = ended.backlog?.findDemand() { schedule.recordDemand(for: next, isUrgent: origin.isStopping) }
+        for parcel in ended.refused { _ = recordDemand(for: next, by: parcel.node, context) }
+        next.succeed(ended)
     }
 
     @usableFromInline

@@ -6,7 +6,7 @@ internal import Synchronization
 /// is received, or taken out of the mailbox by `actorEnded`, or refused by the closed mailbox.
 @usableFromInline
 class KeyedChild: ReplyHolder, @unchecked Sendable {
-    // SAFETY: the actor writes `unreceived` and `hasMissedDeadline` when it ends. The parent reads them after the event
+    // SAFETY: the actor writes `backlog` and `hasMissedDeadline` when it ends. The parent reads them after the event
     // of that end, or after all its children are gone. The parent sets `baggage` before the actor starts.
     // Only the parent uses the other variables. No access runs other code, so none needs an exclusivity check.
 
@@ -21,11 +21,12 @@ class KeyedChild: ReplyHolder, @unchecked Sendable {
     final var successorsLeft = UInt32.max
     /// When the child last got a message or declined to stop, in nanoseconds.
     @exclusivity(unchecked) final var lastUse: UInt64 = 0
-    /// Nil after `takeLeftovers`, which so ends the reference cycle with the mailbox.
+    /// Nil after the leftovers are gone, which ends the reference cycle with the mailbox.
     @exclusivity(unchecked) final var cell: ActorCell?
-    private var unreceived: [KeyedParcel] = []
+    /// Nil until an actor of this key ends with mail.
+    private(set) var backlog: KeyedBacklog?
     /// Messages that found the mailbox closed.
-    private var refused: [KeyedParcel] = []
+    private(set) var refused: [KeyedParcel] = []
     /// The baggage of the first message.
     private var baggage: Baggage?
 
@@ -44,11 +45,9 @@ class KeyedChild: ReplyHolder, @unchecked Sendable {
     }
 
     override func actorEnded(_ cell: ActorCell) {
-        unreceived += cell.bounded.takeMessages(of: cell).map { KeyedParcel(node: $0, mustNotBeDropped: true) }
-        // The last messages still count as queued. Otherwise `offer` would accept more with each actor of this key.
-        for (index, ticket) in zip(unreceived.indices.reversed(), cell.bounded.takeOfferTickets()) {
-            unreceived[index].ticket = ticket
-        }
+        let (left, added) = cell.bounded.takeBacklog(after: cell.exitReason ?? .noProcess)
+        if backlog == nil, !added.isEmpty { backlog = KeyedBacklog() }
+        backlog?.keep(left, added: added, of: cell)
         if case .killed = cell.exitReason { hasMissedDeadline = cell.life.isEndOrdered }
         tell(.ended, from: cell)
     }
@@ -65,14 +64,14 @@ class KeyedChild: ReplyHolder, @unchecked Sendable {
 
     @usableFromInline
     final func send(_ node: NodePointer, ticket: CapacityTicket?) {
-        send(KeyedParcel(node: node, mustNotBeDropped: ticket != nil, ticket: ticket))
+        send(KeyedParcel(node: node, ticket: ticket))
     }
 
     final func send(_ parcel: KeyedParcel) {
         let cell = actor
         if parcel.node.dropIfInCycle(at: cell) { return }
         let lane = cell.bounded
-        guard parcel.mustNotBeDropped || lane.overflow == .suspendSender else {
+        guard parcel.ticket != nil || lane.overflow == .suspendSender else {
             if cell.sendUnlessEnded(parcel.node) != nil { refused.append(parcel) }
             return
         }
@@ -82,8 +81,11 @@ class KeyedChild: ReplyHolder, @unchecked Sendable {
         switch lane.addOrWait(waiter, for: cell) {
         case .waits: cell.publishOverflow()
         case .decided(.ended): refused.append(parcel)
-        case .decided(.displaced(let oldest)): cell.refuse(oldest, sender: nil, .mailboxFull(.dropOldest))
-        case .decided, .withdrawn: break
+        case .decided(.displaced(let oldest)):
+            cell.refuse(oldest, sender: nil, .mailboxFull(.dropOldest))
+            waiter.resume()
+        case .decided: waiter.resume()
+        case .withdrawn: preconditionFailure("a forwarded message was withdrawn")
         }
     }
 
@@ -109,7 +111,9 @@ class KeyedChild: ReplyHolder, @unchecked Sendable {
     /// Acquiring: see `ActorCell.terminate`.
     var hasEnded: Bool { cell?.hasEnded.load(ordering: .acquiring) == true }
 
-    var hasLeftovers: Bool { !unreceived.isEmpty || !refused.isEmpty }
+    var hasLeftovers: Bool { leftoverCount > 0 }
+
+    private var leftoverCount: Int { (backlog?.count ?? 0) + refused.count }
 
     /// Whether the ended actor left messages that it would have received before its parent's order to stop.
     ///
@@ -121,45 +125,49 @@ class KeyedChild: ReplyHolder, @unchecked Sendable {
         chargeFailedStart()
         mayStart.store(false, ordering: .relaxed)  // relaxed: no actor has this delegate now
         guard hasLeftovers, let next = try? spawn() else { return }
-        successorsLeft = min(successorsLeft, UInt32(clamping: unreceived.count + refused.count)) - 1
+        successorsLeft = min(successorsLeft, UInt32(clamping: leftoverCount)) - 1
         baggage = leftoverBaggage
         inquiry = .none
         hasMissedDeadline = false
-        let parcels = takeLeftovers()
         cell = next
-        for parcel in parcels { send(parcel) }
+        resendLeftovers()
+    }
+
+    /// Takes over the messages that an ended actor did not receive, and their asks. `ended` forgets its actor.
+    func succeed(_ ended: KeyedChild) {
+        inheritAsks(of: ended)
+        backlog = ended.backlog.take()
+        refused = exchange(&ended.refused, with: [])
+        ended.cell = nil
+        resendLeftovers()
+    }
+
+    private func resendLeftovers() {
+        backlog?.pass(to: actor)
+        for parcel in exchange(&refused, with: []) { send(parcel) }
     }
 
     /// The baggage of the oldest message that the ended actor did not receive.
     var leftoverBaggage: Baggage? {
-        guard let node = (unreceived.first ?? refused.first)?.node, node.pointee.hasEnvelope else { return nil }
+        guard let node = backlog?.oldest ?? refused.first?.node, node.pointee.hasEnvelope else { return nil }
         return node.envelope.pointee.baggage
     }
 
-    /// Returns the messages that the ended actor did not receive, oldest first, and forgets the actor.
-    func takeLeftovers() -> [KeyedParcel] {
-        defer {
-            unreceived = []
-            refused = []
-            cell = nil
-        }
-        return unreceived + refused
-    }
-
-    /// Turns those messages into dead letters, fails their asks, and forgets the actor. Returns their number.
+    /// Turns the leftovers into dead letters, fails their asks, and forgets the actor. Returns their number.
     @discardableResult
     func discardLeftovers() -> Int {
-        guard let cell else { return 0 }
-        let parcels = takeLeftovers()
-        for parcel in parcels { discard(parcel, for: cell) }
-        return parcels.count
+        guard let cell = cell.take() else { return 0 }
+        let count = leftoverCount
+        while let parcel = backlog?.takeOldest() { discard(parcel, for: cell) }
+        for parcel in exchange(&refused, with: []) { discard(parcel, for: cell) }
+        return count
     }
 
     /// Turns the oldest of those messages into a dead letter, if the actor has received none. Otherwise a start that
     /// always fails would be repeated for ever.
     func chargeFailedStart() {
         guard let cell, hasLeftovers, !cell.bounded.hasDelivered else { return }
-        discard(unreceived.isEmpty ? refused.removeFirst() : unreceived.removeFirst(), for: cell)
+        discard(backlog?.takeOldest() ?? refused.removeFirst(), for: cell)
     }
 
     private func discard(_ parcel: KeyedParcel, for cell: ActorCell) {
@@ -167,6 +175,7 @@ class KeyedChild: ReplyHolder, @unchecked Sendable {
         let thread = ThreadState.current
         thread.withAskFailure(.stopped(by: reason)) { cell.discard(parcel.node, nil, .ended(reason)) }
         NodePool.free(parcel.node, thread)
+        parcel.ticket?.fail(SendError.ended(reason))
     }
 
     /// Whether the actor runs or has mail. Relaxed: only a hint, because the actor checks again before it stops.
@@ -189,12 +198,4 @@ final class KeyedEntry<Key: Hashable & Sendable, ChildMessage>: KeyedChild, @unc
     override func tell(_ event: KeyedChildEvent, from cell: ActorCell) {
         cell.parent?.deliver(MessageSignal(KeyedMessage<Key, ChildMessage>(request: .childEvent(event, key, self))))
     }
-}
-
-/// A message on its way to a keyed actor.
-struct KeyedParcel {
-    let node: NodePointer
-    /// The message waits for capacity in a full mailbox, whatever the overflow rule.
-    var mustNotBeDropped = false
-    var ticket: CapacityTicket?
 }

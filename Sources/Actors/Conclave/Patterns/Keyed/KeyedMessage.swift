@@ -37,14 +37,14 @@ extension KeyedMessage {
 
     /// Passes on what a caller has sent, for the durable actors that take the same messages.
     ///
-    /// A caller of `sendWhenRoom` waits until the ticket is released: see `ActorHandle.issueCapacityTickets`. The
+    /// A caller of `sendWhenRoom` waits until the ticket is settled: see `ActorHandle.issueCapacityTickets`. The
     /// ticket of an offered message comes from `ActorRef.checkOffers`.
     package consuming func open(
-        message: (Key, ChildMessage, RequestID?, _ ticket: (any AnyObject & Sendable)?) -> Void,
+        message: (Key, ChildMessage, RequestID?, CapacityTicket?) -> Void,
         keys: (Reply<[Key]>) -> Void
     ) {
         switch take() {
-        case .deliver(let key, let child, let ticket, _): message(key, child, nil, ticket?.reservation ?? ticket)
+        case .deliver(let key, let child, let ticket, _): message(key, child, nil, ticket)
         case .deliverOnce(let key, let child, let id): message(key, child, id, nil)
         case .keys(let reply): keys(reply)
         case .childEvent, .checkIdle, .reconsider: break
@@ -81,7 +81,11 @@ extension KeyedMessage: ForwardedMessage {
     @inlinable
     static func attach(ticket: CapacityTicket?, wait: HandlerWait?, to message: UnsafeMutableRawPointer) {
         let message = message.assumingMemoryBound(to: Self.self)
-        guard case .deliver(let key, let forwarded, _, _) = message.pointee.request else { return }
+        guard case .deliver(let key, let forwarded, let replaced, _) = message.pointee.request else {
+            ticket?.accept()
+            return
+        }
+        replaced?.accept()
         message.pointee = Self(request: .deliver(key, forwarded, ticket, wait))
     }
 }
@@ -134,7 +138,8 @@ extension ActorRef {
             let message = address.assumingMemoryBound(to: KeyedMessage<Key, ChildMessage>.self)
             guard case .deliver(let key, let child, _, _) = message.pointee.request else { return true }
             guard let reservation = reserve(key, child) else { return false }
-            message.pointee = KeyedMessage(request: .deliver(key, child, CapacityTicket(reservation: reservation)))
+            let ticket = CapacityTicket(.offer(reservation: reservation))
+            KeyedMessage<Key, ChildMessage>.attach(ticket: ticket, wait: nil, to: address)
             return true
         }
         let system = cell.system

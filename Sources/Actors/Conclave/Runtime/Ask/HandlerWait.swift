@@ -23,6 +23,8 @@ final class HandlerWait: AwaitedAsk, @unchecked Sendable {
     let isInChildTask: Bool
     /// The ask has timed out in a cycle. It stays a part of it for others that time out before its task resumes.
     @exclusivity(unchecked) private var hasTimedOut = false
+    /// Set if the request has passed from an ended keyed actor to its successors.
+    @exclusivity(unchecked) private var backlog: KeyedBacklog?
     /// The ask may end although its target waits: other code may have the token, or the ask is about to fail.
     /// Relaxed: a thread that sets the flag takes a lock before the flag matters, and so does a thread that reads it.
     private let mayBeAnswered = Atomic<Bool>(false)
@@ -65,12 +67,16 @@ final class HandlerWait: AwaitedAsk, @unchecked Sendable {
     /// Called before the ask is reused.
     func recordTokenGone() { mayBeAnswered.store(false, ordering: .relaxed) }
 
+    /// From now on, the actor that holds `backlog` counts as the target.
+    func follow(_ backlog: KeyedBacklog) { asker.withWaits { _ in if target != nil { self.backlog = backlog } } }
+
     override func leaveAsker() {
         // The target is released outside of the lock.
         _ = asker.withWaits { waits in
             waits.remove(self)
             placeAtAsker = 0
             hasTimedOut = false
+            backlog = nil
             // Relaxed: a thread that reads the old value takes the lock and finds no ask.
             if waits.isEmpty { asker.hasWaits.store(false, ordering: .relaxed) }
             return leaveTarget()
@@ -127,7 +133,7 @@ final class HandlerWait: AwaitedAsk, @unchecked Sendable {
     private var needsTarget: Bool { isPending && !mayBeAnswered.load(ordering: .relaxed) }
 
     /// The caller holds the asker's lock.
-    private var edge: Edge? { target.map { (self, $0) } }
+    private var edge: Edge? { target.map { (self, backlog?.holder ?? $0) } }
 
     /// The caller holds the asker's lock.
     private var countsAtTimeout: Bool { isPending || hasTimedOut }
@@ -164,7 +170,7 @@ final class HandlerWait: AwaitedAsk, @unchecked Sendable {
     /// A search reads one actor at a time. The waits that it retains cannot begin again. So if all still hold, they
     /// have held together.
     private static func holds(_ edge: Edge, _ condition: (HandlerWait) -> Bool) -> Bool {
-        edge.wait.asker.withWaits { _ in edge.wait.target === edge.target && condition(edge.wait) }
+        edge.wait.asker.withWaits { _ in edge.wait.edge?.target === edge.target && condition(edge.wait) }
     }
 
     // MARK: Timeouts
@@ -215,4 +221,14 @@ extension UnsafeMutablePointer where Pointee == NodeHeader {
 extension ActorCell {
     /// Only such an actor can be part of a cycle.
     @usableFromInline var isAsynchronous: Bool { header.pointee.runtime.runsHandlersInTasks }
+
+    /// The waits of a `KeyedBacklog` are counted at an earlier actor. So its successor always searches for cycles.
+    func countInheritedWaits() {
+        guard isAsynchronous else { return }
+        // Relaxed: the actor has not started.
+        withSideTable { table in
+            table.waitCount.wrappingAdd(1, ordering: .relaxed)
+            table.queuedWaitCount.wrappingAdd(1, ordering: .relaxed)
+        }
+    }
 }

@@ -103,6 +103,7 @@ extension ActorCell {
         switch reason {
         case .mailboxFull:
             publishOverflow()
+            if message.pointee.kind == .message { acceptTicket(of: message) }
             failure = .mailboxFull
         case .ended(let reason): failure = .afterEnd(reason)
         case .recipientRestarted, .senderAbandoned: failure = .unanswered

@@ -6,8 +6,9 @@ extension ActorCell {
         if let original { return try await original.sendWhenRoom(message) }
         if let proxy, !ThreadState.current.isDiscarding { return try await proxy.sendWhenRoom(message, to: self) }
         let forwarding = attachCapacityTicket(to: message.value)
+        try runSendCheck(on: message.value, waitsForTicket: forwarding != nil)
         try await sendWhenRoomHere(message)
-        if let forwarding { for try await _ in forwarding {} }
+        if let forwarding { try await waitForTicket(forwarding) }
     }
 
     private func sendWhenRoomHere(_ message: Transferred<NodePointer>) async throws {

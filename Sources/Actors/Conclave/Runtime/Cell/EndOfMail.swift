@@ -33,7 +33,7 @@ extension ActorCell {
     var isMailEnding: Bool { endsOfMail.load(ordering: .relaxed) > 0 }
 
     /// Returns false if the count is at its maximum.
-    private func countEndOfMail() -> Bool {
+    func countEndOfMail() -> Bool {
         system.endOfMailLock.withLock {
             guard endsOfMail.load(ordering: .relaxed) < .max else { return false }
             endsOfMail.add(1, ordering: .relaxed)

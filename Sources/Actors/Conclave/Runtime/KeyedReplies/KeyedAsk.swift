@@ -60,7 +60,6 @@ struct AddressedAsks {
     private var newest: KeyedAsk?
     private var older: [KeyedAsk] = []
 
-    var all: [KeyedAsk] { older + [newest].compactMap(\.self) }
     var isEmpty: Bool { if case .none = newest { older.isEmpty } else { false } }
 
     /// Takes constant time on average.

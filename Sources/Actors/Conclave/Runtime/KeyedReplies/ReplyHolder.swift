@@ -45,8 +45,11 @@ class ReplyHolder: MailboxDelegate, @unchecked Sendable {
 
     @usableFromInline final func add(_ ask: KeyedAsk) { update { asks.add(ask) } }
 
-    /// Takes over the asks of an actor whose messages go to this one.
-    final func addAsks(of ended: ReplyHolder) { for ask in ended.lock.withLock({ ended.asks.all }) { add(ask) } }
+    /// Takes over the asks of an actor whose messages go to this one, which has none yet.
+    final func inheritAsks(of ended: ReplyHolder) {
+        let inherited = ended.update { exchange(&ended.asks, with: AddressedAsks()) }
+        update { asks = inherited }
+    }
 
     // MARK: The actor's code
 

@@ -11,11 +11,12 @@ final class BoundedLane: @unchecked Sendable {
     private let lock = SpinLock()
     @exclusivity(unchecked) private var queue: BoundedQueue
     @exclusivity(unchecked) private var wasMessageTaken = false
-    private var offerTickets: [CapacityTicket] = []
     @exclusivity(unchecked) private var isPaused = false
     let overflow: Mailbox.Overflow
     /// See `ActorHandle.issueCapacityTickets`. Relaxed: set before the actor's reference is passed on.
     let issuesTickets = Atomic(false)
+    /// See `ActorRef.checkSends`. Relaxed, for the same reason.
+    let checksSends = Atomic(false)
     /// How many messages `started` has sent ahead of this queue. Relaxed: it guards no other data.
     let aheadCount = Atomic(0)
     let capacity: Int
@@ -147,15 +148,29 @@ final class BoundedLane: @unchecked Sendable {
     }
 
     /// Refuses everything from now on. Senders that wait fail, and their messages join the queue's end as dead letters.
+    ///
+    /// A delegate decides on the waiting senders instead, with `takeBacklog`.
     func close(_ reason: ExitReason) {
-        for waiter in lock.withLock({ queue.close(reason) }) {
-            if let ticket = waiter.ticket, ticket.reservation != nil { lock.withLock { offerTickets.append(ticket) } }
-            waiter.resume(throwing: SendError.ended(reason))
-        }
+        guard delegate == nil else { return lock.withLock { queue.closeForSuccessor(reason) } }
+        for waiter in lock.withLock({ queue.close(reason) }) { waiter.resume(throwing: SendError.ended(reason)) }
     }
 
-    /// The tickets of the offered messages that waited when the mailbox was closed.
-    func takeOfferTickets() -> [CapacityTicket] { lock.withLock { exchange(&offerTickets, with: []) } }
+    /// See `BoundedQueue.takeBacklog`.
+    func takeBacklog(after reason: ExitReason) -> (backlog: BoundedQueue, added: [NodePointer]) {
+        let (backlog, left, added) = lock.withLock { queue.takeBacklog() }
+        for waiter in left { waiter.resume(throwing: SendError.ended(reason)) }
+        return (backlog, added)
+    }
+
+    /// Makes the result of `takeBacklog` the content of this mailbox, which must be unused.
+    func inherit(_ backlog: BoundedQueue, for cell: ActorCell) {
+        let served = change(for: cell) {
+            precondition(queue.count == 0 && queue.end == nil, "a mailbox was used before it got its backlog")
+            queue = backlog
+            return queue.setCapacity(capacity)
+        }
+        for waiter in served { waiter.resume() }
+    }
 
     /// Records that the receiver has handled an overflow, so that the next overflow is reported too.
     func recordFailure() { lock.withLock { queue.recordFailure() } }

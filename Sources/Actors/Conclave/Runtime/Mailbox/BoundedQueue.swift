@@ -25,6 +25,8 @@ struct BoundedQueue {
     private var last: NodePointer?
     /// The last signal before the first message, if any. The search for the oldest message starts here.
     private var lastLeadingSignal: NodePointer?
+    /// The last message from the mailbox of an earlier actor of the same key. Invariant: no signal precedes it.
+    private var lastInherited: NodePointer?
     /// The lock-free mailbox holds a doorbell for this queue, or soon will.
     private var hasDoorbell = false
     /// The receiver has been told to fail and has not done so yet.
@@ -175,6 +177,74 @@ struct BoundedQueue {
 
     mutating func recordFailure() { isFailing = false }
 
+    // MARK: The successor of a keyed actor
+
+    /// Refuses everything from now on. The senders still wait, until `takeBacklog`.
+    mutating func closeForSuccessor(_ reason: ExitReason) { end = reason }
+
+    /// Moves the messages of a closed queue, and those that wait for room, to an open one. Signals stay here.
+    ///
+    /// Takes no time for what this queue has itself inherited.
+    ///
+    /// - Returns: the caller must resume `left`. A task that waits there has used the actor's own reference and fails,
+    ///   so its message stays here. `added` has each message that moves for the first time.
+    mutating func takeBacklog() -> (backlog: BoundedQueue, left: [CapacityWaiter], added: [NodePointer]) {
+        var backlog = exchange(&self, with: BoundedQueue(capacity: capacity, overflow: overflow))
+        end = backlog.end.take()
+        overflowCount = exchange(&backlog.overflowCount, with: 0)
+        hasDoorbell = exchange(&backlog.hasDoorbell, with: false)
+        backlog.messageCount -= Int(exchange(&backlog.keptPlaces, with: 0))
+        backlog.isFailing = false
+        var added: [NodePointer] = []
+        while let node = backlog.lastInherited.map(next) ?? backlog.first {
+            if node.pointee.kind == .signal {
+                backlog.remove(node, after: backlog.lastInherited)
+                append(node)
+            } else {
+                backlog.lastInherited = node
+                added.append(node)
+            }
+        }
+        let left = replaceNewWaiters(of: &backlog, added: &added)
+        return (backlog, left, added)
+    }
+
+    /// Removes the oldest message of a backlog, and serves no sender.
+    mutating func takeOldestOfBacklog() -> (node: NodePointer, ticket: CapacityTicket?)? {
+        guard first == nil else {
+            messageCount -= 1
+            return (removeOldestMessage(), nil)
+        }
+        guard let waiter = waiters.popFirst(), let node = waiter.message.take() else { return nil }
+        return (node, waiter.ticket)
+    }
+
+    /// A sender withdraws its waiter under the lock of this queue, so the backlog needs waiters of its own.
+    private mutating func replaceNewWaiters(of backlog: inout BoundedQueue, added: inout [NodePointer])
+        -> [CapacityWaiter]
+    {
+        var new: [CapacityWaiter] = []
+        while let waiter = backlog.waiters.last, !waiter.isInherited {
+            _ = backlog.waiters.remove(waiter)
+            new.append(waiter)
+        }
+        new.reverse()
+        // Of the inherited waiters, only the last can hold signals.
+        while let signal = backlog.waiters.last?.signals.popFirst() { append(signal) }
+        for waiter in new {
+            if waiter.isSendWhenRoom { admit(waiter) }
+            while let signal = waiter.signals.popFirst() { append(signal) }
+            guard let message = waiter.message.take() else { continue }
+            let heir = CapacityWaiter(message)
+            heir.isInherited = true
+            heir.isSenderRunning = true
+            heir.ticket = waiter.ticket.take()
+            backlog.waiters.append(heir)
+            added.append(message)
+        }
+        return new
+    }
+
     // MARK: The list
 
     private mutating func serveWaiter() -> CapacityWaiter? {
@@ -218,6 +288,7 @@ struct BoundedQueue {
         }
         if last == node { last = previous }
         if lastLeadingSignal == node { lastLeadingSignal = nil }
+        if lastInherited == node { lastInherited = nil }
         node.pointee.next.store(0, ordering: .relaxed)
         count -= 1
     }

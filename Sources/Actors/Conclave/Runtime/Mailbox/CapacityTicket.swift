@@ -2,35 +2,41 @@
 
 internal import Synchronization
 
-/// Travels with a forwarded message. Its sender waits until the ticket is released, however that happens.
+/// Travels with a forwarded message. Its sender waits until the ticket is settled, and the first result counts.
+///
+/// A ticket that is freed before that makes `sendWhenRoom` throw. So no way to lose a message can report success.
 @usableFromInline
 package final class CapacityTicket: Sendable {
-    typealias Wait = AsyncThrowingStream<Never, any Error>
+    package typealias Wait = AsyncThrowingStream<Never, any Error>
 
-    private let wait: Wait.Continuation?
-    /// The capacity that `offer` has taken, instead of a sender that waits. See `ActorRef.checkOffers`.
-    let reservation: (any AnyObject & Sendable)?
-
-    init(_ wait: Wait.Continuation) {
-        self.wait = wait
-        reservation = nil
+    package enum Sender: Sendable {
+        case sendWhenRoom(Wait.Continuation)
+        /// The capacity that `offer` has taken, which is free again with this object. See `ActorRef.checkOffers`.
+        case offer(reservation: any AnyObject & Sendable)
     }
 
-    init(reservation: any AnyObject & Sendable) {
-        wait = nil
-        self.reservation = reservation
-    }
+    fileprivate struct Dropped: Error {}
 
-    deinit { wait?.finish() }
+    package let sender: Sender
+
+    package init(_ sender: Sender) { self.sender = sender }
+
+    deinit { fail(Dropped()) }
+
+    /// Makes `sendWhenRoom` return, because its message has found room.
+    @usableFromInline
+    package func accept() { if case .sendWhenRoom(let wait) = sender { wait.finish() } }
 
     /// Makes `sendWhenRoom` throw, because its message is refused.
-    package func fail(_ error: any Error) { wait?.finish(throwing: error) }
+    @usableFromInline
+    package func fail(_ error: any Error) { if case .sendWhenRoom(let wait) = sender { wait.finish(throwing: error) } }
 }
 
 /// A message that a supervisor passes on to a child.
 @usableFromInline
 protocol ForwardedMessage {
     /// Adds the ticket of `sendWhenRoom`, or a `wait`, which the supervisor puts into the envelope for the child.
+    /// Accepts the ticket that it replaces, and the new one if the message is not for a child.
     ///
     /// - Parameter message: an initialised value of this type, which only the caller uses.
     static func attach(ticket: CapacityTicket?, wait: HandlerWait?, to message: UnsafeMutableRawPointer)
@@ -52,7 +58,7 @@ extension ActorCell {
     func attachCapacityTicket(to message: NodePointer) -> CapacityTicket.Wait? {
         guard let kind = forwardedKind else { return nil }
         let (wait, end) = CapacityTicket.Wait.makeStream()
-        kind.attach(ticket: CapacityTicket(end), wait: nil, to: message.payload)
+        kind.attach(ticket: CapacityTicket(.sendWhenRoom(end)), wait: nil, to: message.payload)
         var caller = HandlerTask.current?.actor
         while let cell = caller {
             if cell === self { return nil }
@@ -60,4 +66,18 @@ extension ActorCell {
         }
         return wait
     }
+
+    /// Returns at a cancellation too, because the message stays on its way.
+    func waitForTicket(_ wait: CapacityTicket.Wait) async throws {
+        do {
+            for try await _ in wait {}
+        } catch is CapacityTicket.Dropped {
+            // Acquiring: see `markTerminated`.
+            let reason = header.pointee.isTerminated.load(ordering: .acquiring) ? exitReason : nil
+            throw SendError.ended(reason ?? .shutdown)
+        }
+    }
+
+    /// Lets the sender of a forwarded message return, because an overflow rule discards the message on purpose.
+    func acceptTicket(of message: NodePointer) { forwardedKind?.attach(ticket: nil, wait: nil, to: message.payload) }
 }

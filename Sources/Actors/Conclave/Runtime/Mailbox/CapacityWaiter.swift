@@ -11,9 +11,11 @@ final class CapacityWaiter: @unchecked Sendable {
     var isWithdrawn = false
     /// The sender is an actor that asks. It continues, and may send a signal or end while its request waits.
     var isSenderRunning = false
+    /// It has waited for an earlier actor of the same key: see `BoundedQueue.takeBacklog`.
+    var isInherited = false
     /// Signals that enter the mailbox after the message.
     var signals = NodeChain()
-    /// Released with this waiter, if another actor waits on the sender's behalf.
+    /// Settled like `continuation`, if another actor waits on the sender's behalf.
     var ticket: CapacityTicket?
     /// Called like `continuation`, for a sender on another server.
     var onResume: (@Sendable () -> Void)?
@@ -28,14 +30,15 @@ final class CapacityWaiter: @unchecked Sendable {
     /// Ends the wait, with an error unless the message is in the mailbox. Called once, outside any lock.
     func resume(throwing error: (any Error)? = nil) {
         if let error { continuation?.resume(throwing: error) } else { continuation?.resume() }
+        if let error { ticket?.fail(error) } else { ticket?.accept() }
         onResume?()
     }
 }
 
 /// Waiting senders in order of arrival. Doubly linked, so that a sender that gives up is removed at once.
 struct CapacityWaiterList {
-    private var first: CapacityWaiter?
-    private unowned(unsafe) var last: CapacityWaiter?
+    private(set) var first: CapacityWaiter?
+    private(set) unowned(unsafe) var last: CapacityWaiter?
     private(set) var count = 0
     /// New signals wait behind this waiter. Invariant: no later waiter holds signals or has a running sender.
     private(set) unowned(unsafe) var holderOfSignals: CapacityWaiter?

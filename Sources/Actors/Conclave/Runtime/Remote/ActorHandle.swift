@@ -68,8 +68,11 @@ package struct ActorHandle: Hashable, Sendable {
     }
 
     /// Keeps `marker` until a local actor has received the messages that are waiting now, or has ended.
-    package func keepBehindMail(_ marker: MailMarker) {
-        cell.resolved.deliver { _ in withExtendedLifetime(marker) { false } }
+    ///
+    /// - Parameter isLast: the marker also follows the senders that wait, and `sendWhenRoom` throws from now on.
+    package func keepBehindMail(_ marker: MailMarker, isLast: Bool = false) {
+        let signal = MessageSignal(receive: { _ in withExtendedLifetime(marker) { false } })
+        cell.resolved.deliver(signal, isLast: isLast && cell.resolved.countEndOfMail())
     }
 
     /// Lets a local actor report where it is in its mailbox. It does not while a handler holds its thread.
@@ -157,6 +160,9 @@ package struct WaitingMessage: Sendable {
         cell.addOrWait(waiter)
     }
 
-    /// Destroys the message if it has not entered the mailbox.
-    package func withdraw() { cell.withdraw(waiter) }
+    package var receiver: ActorHandle { ActorHandle(cell) }
+
+    /// Destroys the message and returns true, unless it has entered the mailbox.
+    @discardableResult
+    package func withdraw() -> Bool { cell.withdraw(waiter) }
 }

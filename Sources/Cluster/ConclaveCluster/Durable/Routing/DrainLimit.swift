@@ -9,7 +9,7 @@ struct DrainLimit {
     private let lease: Nanoseconds
     private let beganAt: Nanoseconds
     /// The time limit of the shutdown, less a part for the rest of the stop.
-    private let deadline: Nanoseconds?
+    let deadline: Nanoseconds?
     private let waitsForMajority: Bool
     private var lastOutcomeAt: Nanoseconds
 

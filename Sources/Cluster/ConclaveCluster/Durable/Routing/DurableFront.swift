@@ -26,10 +26,13 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
         var refused: (message: Any, error: any Error)?
         (consume message).open { key, message, requestID, ticket in
             do {
-                let offer = ticket.flatMap { $0 as? AcceptedOffer }
+                let offer = ticket?.acceptedOffer
                 var pending = try makePendingCall(message, offer?.message, for: key, requestID, share)
-                pending.ticket = offer?.reservation ?? ticket
-                if ticket != nil { pending.sender = offer == nil ? .sendWhenRoom : .offer }
+                if let offer {
+                    pending.claim = .offer(reservation: offer.reservation)
+                } else if let ticket {
+                    pending.claim = .sendWhenRoom(ticket)
+                }
                 admission.submit(pending, to: router, from: ActorHandle(context.myself))
             } catch {
                 _ = try? encodeDurable(message, limit: ReplyRefuser.limitBytes, context: ReplyRefuser(error))
@@ -38,7 +41,7 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
                 if (message as? any AnyDurableAgentCall)?.isCast == true {
                     registry.failedCasts.log(key: key, of: kind, error)
                 }
-                (ticket as? CapacityTicket)?.fail(error)
+                ticket?.fail(error)
                 refused = (message, error)
             }
         } keys: { reply in
@@ -93,6 +96,13 @@ struct DurableFront<Actor: DurableBehavior>: Behavior {
         guard !replies.isEmpty else { return (.max, .max) }
         let remaining = replies.reduce(0) { max($0, Nanoseconds($1.remainingTime)) }
         return (remaining < Call.longestTime ? local.now + remaining : .max, remaining)
+    }
+}
+
+extension CapacityTicket {
+    /// The result of `CallAdmission.accept`.
+    fileprivate var acceptedOffer: AcceptedOffer? {
+        if case .offer(let reservation) = sender { reservation as? AcceptedOffer } else { nil }
     }
 }
 

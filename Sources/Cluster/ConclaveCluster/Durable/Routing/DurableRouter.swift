@@ -187,8 +187,7 @@ struct DurableRouter: Behavior {
             case .requestFlush: pendingFlush.request(.flush, context)
             case .connect(let server): connect(to: server, context)
             case .settle(let server): send(.settled, to: server, at: nil)
-            // Clearing the effects releases the ticket.
-            case .release: break
+            case .accept(let ticket): ticket.accept()
             case .reportDiscarded(let count, let inFlightCount, let reason):
                 let text =
                     "\(count) messages for durable actors are discarded, because \(reason). "

@@ -86,7 +86,7 @@ struct KeyQueues {
             busyCount -= 1
             while weights[slot] < window, let pending = queue.waiting.first {
                 // A slice keeps the elements before its start until it grows.
-                queue.waiting[queue.waiting.startIndex].ticket = nil
+                queue.waiting[queue.waiting.startIndex].claim = .unconfirmed
                 queue.waiting.removeFirst()
                 weights[slot] += pending.call.weight
                 if !pending.replies.isEmpty { queue.askCount -= 1 }

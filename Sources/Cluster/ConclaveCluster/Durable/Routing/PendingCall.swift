@@ -11,18 +11,32 @@ struct PendingCall: Sendable {
         case sendWhenRoom, offer
     }
 
+    /// What the call holds for its sender.
+    enum Claim {
+        case unconfirmed
+        /// The caller waits for the ticket. Nil once that is accepted.
+        case sendWhenRoom(CapacityTicket?)
+        case offer(reservation: any AnyObject & Sendable)
+    }
+
     var call: Call
     var replies: [any CallerReply]
     let type: Any.Type
     let share: CallBudget.Share
-    /// A caller of `sendWhenRoom` waits until it is released. An offered call keeps its reservation here.
-    var ticket: (any AnyObject & Sendable)?
-    var sender = Sender.unconfirmed
+    var claim = Claim.unconfirmed
     var isInFlight = false
     /// Its key has a route of its own: see `RouteID`.
     var hasKeyRoute = false
     /// Negative until the budget has accepted the call.
     var slot: CallBudget.Slot = -1
+
+    var sender: Sender {
+        switch claim {
+        case .unconfirmed: .unconfirmed
+        case .sendWhenRoom: .sendWhenRoom
+        case .offer: .offer
+        }
+    }
 
     var charge: CallBudget.Charge { .init(call: call, share: share, sender: sender, isAsk: !replies.isEmpty) }
     var route: RouteID { RouteID(shard: call.actor.shard, key: hasKeyRoute ? call.actor.key : nil) }
@@ -41,6 +55,7 @@ struct PendingCall: Sendable {
             let failure: ClusterError? = if case .failed(let failure) = outcome { failure } else { nil }
             observer.callEnds(key: call.actor.key.text, isAsk: !replies.isEmpty, failure: failure)
         }
+        defer { settleTicket(after: outcome) }
         let error: any Error
         switch outcome {
         case .done(let answers):
@@ -57,9 +72,7 @@ struct PendingCall: Sendable {
         case .failed(let failure) where failure.reason == .timeout && !replies.isEmpty:
             for reply in replies where reply.isAwaited { reply.fail(AskError.timeout) }
             return
-        case .failed(let failure):
-            error = failure
-            if failure.reason == .stopped { (ticket as? CapacityTicket)?.fail(SendError.ended(.shutdown)) }
+        case .failed(let failure): error = failure
         case .moved: preconditionFailure("a call that was refused must be sent again")
         }
         for reply in replies { reply.fail(error) }
@@ -67,6 +80,17 @@ struct PendingCall: Sendable {
         local.recordDeadLetter(for: call.actor.description, of: type, error)
         if type is any AnyDurableAgentCall.Type {
             registry.failedCasts.log(key: call.actor.key.text, of: call.actor.kind, error)
+        }
+    }
+
+    /// A turn that fails has still received its message. A request whose ask has ended is dropped on purpose.
+    private func settleTicket(after outcome: CallOutcome) {
+        guard case .sendWhenRoom(let ticket?) = claim else { return }
+        guard case .failed(let failure) = outcome else { return ticket.accept() }
+        switch failure.reason {
+        case .stopped: ticket.fail(SendError.ended(.shutdown))
+        case .outcomeUnknown: ticket.fail(failure)
+        default: ticket.accept()
         }
     }
 

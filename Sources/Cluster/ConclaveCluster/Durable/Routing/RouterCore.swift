@@ -19,7 +19,7 @@ struct RouterCore {
         /// Tell a server that stops that nothing is in flight to it.
         case settle(ServerProcess)
         /// Let a caller of `sendWhenRoom` continue.
-        case release(ticket: any AnyObject & Sendable)
+        case accept(CapacityTicket)
         case reportDiscarded(count: Int, inFlightCount: Int, reason: String)
     }
 
@@ -270,8 +270,9 @@ struct RouterCore {
 
     private mutating func route(_ pending: consuming PendingCall, _ abandoned: Set<UInt64>) {
         // The sender of a call that exceeds a whole window waits for the outcome. That limits large calls to many keys.
-        if pending.sender == .sendWhenRoom, pending.call.weight <= keys.window, let ticket = pending.ticket.take() {
-            effects.append(.release(ticket: ticket))
+        if case .sendWhenRoom(let ticket?) = pending.claim, pending.call.weight <= keys.window {
+            pending.claim = .sendWhenRoom(nil)
+            effects.append(.accept(ticket))
         }
         guard !abandoned.contains(pending.call.number) else { return finish(pending, .timedOut) }
         pending.hasKeyRoute = hasKeyRoute(pending)

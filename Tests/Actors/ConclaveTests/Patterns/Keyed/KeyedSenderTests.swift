@@ -1,0 +1,110 @@
+import Conclave
+import ConclaveTestSupport
+import Testing
+
+/// Senders and requests that wait for a key while its actors end.
+@Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct KeyedSenderTests {
+    private typealias Keyed = ActorRef<KeyedMessage<Int, AsyncPuppet.Message>>
+
+    private let world = SteppedWorld()
+    private let results = Journal<String>()
+    private let handled = Journal<Int>()
+
+    private func spawn(_ mailbox: Mailbox = .bounded(1, overflow: .suspendSender), own: Mailbox = .unbounded) throws
+        -> Keyed
+    {
+        try world.system.spawn(options: SpawnOptions(mailbox: own)) {
+            KeyedActors(idleTime: .seconds(600), options: SpawnOptions(mailbox: mailbox)) { (_: Int) in AsyncPuppet() }
+        }
+    }
+
+    /// A message that ends its actor after a second.
+    private func failing(_ number: Int) -> AsyncPuppet.Message {
+        .act { context in
+            handled.note(number)
+            try await context.sleep(for: .seconds(1))
+            throw Planned()
+        }
+    }
+
+    private func start(_ call: @escaping @Sendable () async throws -> Void) throws {
+        try world.system.spawn { AsyncPuppet() }.act { _ in
+            do {
+                try await call()
+                results.note("returned")
+            } catch {
+                results.note("\(type(of: error))")
+            }
+        }
+        world.settle()
+    }
+
+    @Test("senders that wait for a key throw when its parent ends", .proves("mail-14"), arguments: [false, true])
+    func parentEnds(isKilled: Bool) async throws {
+        let keyed = try spawn()
+        for number in 0..<5 { try start { try await keyed.sendWhenRoom(.to(0, failing(number))) } }
+        if isKilled { keyed.kill() } else { keyed.stop() }
+        world.settle()
+        world.advance(by: .seconds(1))
+        #expect(results.entries == ["returned", "returned", "SendError", "SendError", "SendError"])
+        await world.shutdown()
+    }
+
+    @Test("senders keep waiting, in order, for a key's successors", .proves("key-1", "key-7"))
+    func successors() async throws {
+        let keyed = try spawn()
+        for number in 0..<5 { try start { try await keyed.sendWhenRoom(.to(0, failing(number))) } }
+        for count in 2...5 {
+            #expect(results.entries == Array(repeating: "returned", count: count))
+            world.advance(by: .seconds(1))
+        }
+        #expect(handled.entries == Array(0..<5))
+        world.advance(by: .seconds(1))
+        await world.shutdown()
+    }
+
+    @Test("a cancelled sender throws only if its key's mailbox is bounded", .proves("key-7"), arguments: [false, true])
+    func cancelled(isBounded: Bool) async throws {
+        let keyed = try isBounded ? spawn() : spawn(.unbounded)
+        try start {
+            try await withThrowingTaskGroup(of: Void.self) { group in
+                group.cancelAll()
+                group.addTask { try await keyed.sendWhenRoom(.to(0, .act { _ in handled.note(0) })) }
+                try await group.waitForAll()
+            }
+        }
+        #expect(results.entries == [isBounded ? "CancellationError" : "returned"])
+        #expect(handled.entries == (isBounded ? [] : [0]))
+        await world.shutdown()
+    }
+
+    @Test("sendWhenRoom returns for a message that dropOldest discards", .proves("mail-8"), arguments: [false, true])
+    func droppedOnPurpose(isAtParent: Bool) async throws {
+        let mailbox = Mailbox.bounded(1, overflow: .dropOldest)
+        let keyed = try isAtParent ? spawn(own: mailbox) : spawn(mailbox)
+        ActorHandle(keyed).setPaused(true)
+        for number in 0..<3 { try start { try await keyed.sendWhenRoom(.to(0, failing(number))) } }
+        ActorHandle(keyed).setPaused(false)
+        world.settle()
+        for _ in 0..<2 { world.advance(by: .seconds(1)) }
+        #expect(results.entries == ["returned", "returned", "returned"])
+        #expect(handled.entries == (isAtParent ? [2] : [0, 2]))
+        await world.shutdown()
+    }
+
+    @Test("a request that has passed to a key's successors still closes a cycle", .proves("ask-10"))
+    func inheritedCycle() async throws {
+        let keyed = try spawn(.unbounded)
+        let asker = try world.system.spawn { AsyncPuppet() }
+        for number in 0..<2 { keyed.send(failing(number), to: 0) }
+        let askBack: AsyncPuppet.Act = { _ in
+            do { try await asker.settle() } catch { results.note("\(type(of: error))") }
+        }
+        keyed.send(.act(askBack), to: 0)
+        asker.act { _ in _ = try await keyed.ask(0) { .count($0) } }
+        world.settle()
+        for _ in 0..<2 { world.advance(by: .seconds(1)) }
+        #expect(results.entries == ["AskCycle"])
+        await world.shutdown()
+    }
+}
