@@ -13,10 +13,11 @@ extension ActorCluster {
     /// reachable, or the way to it is full, up to 10,000 messages wait in it; beyond that it is a full mailbox with the
     /// rule `suspendSender`.
     ///
-    /// Each message arrives at most once. A failure loses those on their way. A graceful stop loses none that were sent
-    /// before it or from other servers, if they reach the instance's mailbox within half a lease (1 s by default). The
-    /// stop waits for the instance's whole backlog, but kills an instance that takes more than 5 s for one message. A
-    /// `shutdown` in `options` replaces this rule, and its timeout includes the backlog.
+    /// Each message arrives at most once. A failure loses those on their way. A graceful stop first empties its own
+    /// router, as long as that makes progress. It loses no message from another server that reaches the instance's
+    /// mailbox within half a lease (1 s by default). It then waits for the instance's whole backlog, but kills an
+    /// instance that takes more than 5 s for one message. A `shutdown` in `options` replaces this last rule, and its
+    /// timeout includes the backlog.
     ///
     /// - Parameters:
     ///   - name: 1 to 255 bytes.
@@ -36,6 +37,7 @@ extension ActorCluster {
         guard offered.withLock({ $0.insert(name).inserted }) else {
             throw ClusterError(.nameTaken, "this server already offers the singleton \(name)")
         }
+        route.recordOffer()
         var options = options
         options.stopsAfterMail = true
         let offer = SingletonOffer(hasShutdownRule: options.shutdown != nil) { [options, remote] token, context in
@@ -74,7 +76,7 @@ extension ActorCluster {
         _ name: ClusterName,
         of type: Message.Type
     ) throws -> (any AnyRoute)? {
-        let new = try Route<Message>(local, membershipActor: actors.membershipActor)
+        let new = try Route<Message>(local, remote, membershipActor: actors.membershipActor)
         let route: (any AnyRoute)? = routers.withLock { routers in
             if routers[name] == nil, routers.count < ClusterState.singletonLimit { routers[name] = new }
             return routers[name]

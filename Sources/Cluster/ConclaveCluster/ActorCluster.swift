@@ -193,9 +193,9 @@ public final class ActorCluster: Sendable {
     /// Hands this server's singletons over at once, stops its named actors, and stops the server. A shutdown of the
     /// system does the same.
     ///
-    /// A named actor that has not ended after half a lease (1 s by default) is killed. Messages for singletons that
-    /// cannot be passed on in time become dead letters. A shutdown ends the routers first, so call this before it if
-    /// singletons send to each other.
+    /// A named actor that has not ended after half a lease (1 s by default) is killed. The stop passes on the
+    /// messages for singletons and other servers as long as that makes progress: see <doc:ClusterRules>. A shutdown
+    /// ends the routers first, so call this before it if singletons send to each other.
     ///
     /// Running jobs get their ``JobOptions/stopGrace`` first, and running calls of distributed actors 5 s. Then the
     /// server waits for the messages for durable actors that it has accepted:

@@ -64,25 +64,3 @@ private struct PeerInbox: Behavior {
         }
     }
 }
-
-/// Delays the end of the other actors until the membership actor has handed everything over.
-private struct HandoverStep: AsyncBehavior {
-    let parts: ClusterParts
-    let membershipActor: ActorRef<MembershipActor.Message>
-
-    func receive(_ message: consuming Never, _ context: borrowing Context<Never>) async {}
-
-    func stopping(_ reason: ExitReason, _ context: borrowing Context<Never>) async throws {
-        // The asks fail at once if the membership actor has failed.
-        let timeout = Duration.nanoseconds(parts.local.times.operationTimeout)
-        try? await membershipActor.ask(timeout: timeout) { .flush($0) }
-        // `GracefulStop` has its own deadlines.
-        try? await membershipActor.ask(timeout: .seconds(86_400)) { .handOver($0) }
-        try? await membershipActor.ask(timeout: timeout) { .flush($0) }
-        // The end of an association drops what waits for it.
-        let deadline = parts.local.now + parts.local.times.operationTimeout
-        while parts.local.now < deadline, parts.links.remote.traffic.contains(where: { $0.queuedBytes > 0 }) {
-            do { try await parts.local.system.clock.sleep(for: timeout / 100) } catch { return }
-        }
-    }
-}

@@ -47,6 +47,10 @@ package struct RemoteTraffic: Hashable, Sendable {
     package var bytesReceived = 0
     /// Bytes that wait to be sent.
     package var queuedBytes = 0
+    /// The part of `bytesSent` that may still be on its way.
+    package var unconfirmedBytes = 0
+    /// Whether two of the peer's heartbeats are missing.
+    package var isSilent = false
     /// Received bytes of messages that are incomplete.
     package var partialBytes = 0
     /// Replies that the peer owes this server.

@@ -74,6 +74,15 @@ package final class RemoteNode: Sendable {
         return resolve(RemoteAddress(server: server, process: process, export: UInt64(service), path: path), of: type)
     }
 
+    /// Throws what `sendWhenRoom` to `proxy` would throw for a message that cannot travel. Sends nothing.
+    ///
+    /// - Parameter proxy: nil if the receiver is not known yet. Only this server's limit then applies.
+    package func checkEncoding(of message: some Encodable, for proxy: ActorHandle?) throws(RemoteError) {
+        let session = (proxy?.outlet as? ProxyOutlet)?.session
+        let limit = session?.messageLimitBytes ?? directory.options.messageLimitBytes
+        _ = try OutgoingMessage(message, directory, to: session?.server ?? id, nil, limitBytes: limit)
+    }
+
     /// Sorted by server.
     package var traffic: [RemoteTraffic] { directory.peers.compactMap(\.traffic) }
 

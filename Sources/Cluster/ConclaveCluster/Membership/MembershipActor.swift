@@ -29,8 +29,7 @@ struct MembershipActor: Behavior {
         case instanceStarted(ClusterName, StoredAddress)
         case hostEnded(ClusterName)
         case targetEnded(ClusterName)
-        /// Answered when the routers have passed on the messages that wait now.
-        case flush(Reply<Void>)
+        case routesToFlush(Reply<[any AnyRoute]>)
         case handOver(Reply<Void>)
         case drained(NodeID, epoch: UInt64)
     }
@@ -131,7 +130,7 @@ struct MembershipActor: Behavior {
         case .instanceStarted(let name, let address): singletons.started(name, at: address)
         case .hostEnded(let name): singletons.hostEnded(name, at: now)
         case .targetEnded(let name): singletons.targetEnded(name)
-        case .flush(let reply): flush(reply)
+        case .routesToFlush(let reply): reply(routesToFlush)
         case .handOver(let reply): stop = (GracefulStop(times: local.times, at: now), reply)
         case .drained(let server, let epoch):
             if raft.configuration.members.contains(server) { drainedBy[server] = epoch }
@@ -350,11 +349,11 @@ struct MembershipActor: Behavior {
 
     // MARK: Graceful stops
 
-    /// Does not wait for singletons that will get no owner.
-    private func flush(_ reply: Reply<Void>) {
+    /// A stop does not wait for singletons that will get no owner.
+    private var routesToFlush: [any AnyRoute] {
         let placed = replica.view.content.ownership.singletons
         let hasMajority = localStatus.hasMajority
-        singletons.keepBehindMail(MailMarker { reply() }) { hasMajority && (stop == nil || placed[$0]?.owner != nil) }
+        return singletons.routes { hasMajority && (stop == nil || placed[$0]?.owner != nil) }
     }
 
     /// Tells retiring servers that this one's routers are paused. The report follows their messages on the wire.

@@ -1,6 +1,7 @@
 import Conclave
 import ConclaveClusterState
 import ConclaveRemote
+import Synchronization
 
 /// The membership actor's view of a `Route`.
 protocol AnyRoute: AnyObject, Sendable {
@@ -15,8 +16,10 @@ protocol AnyRoute: AnyObject, Sendable {
     func pause()
     /// Whether a message from before `pause` has not left yet. When it has, the membership actor gets `check`.
     var isDraining: Bool { get }
-    /// Keeps `marker` until the messages that wait now have left.
-    func keepBehindMail(_ marker: MailMarker)
+    /// Waits until the messages that wait now have left. Returns false if that stalls.
+    ///
+    /// - Parameter isLast: `sendWhenRoom` throws from now on.
+    func flush(isLast: Bool) async -> Bool
     /// Turns the waiting messages into dead letters.
     func close()
 }
@@ -27,6 +30,9 @@ enum RouterLimit {
     static let waiting = 10_000
     /// The limit for a remote instance. The queue for a peer holds fewer of the smallest messages.
     static let remote = 4_000_000
+    /// A stop counts a shorter wait for room as progress. With `LocalServer.flush`, a message so gets the 5 s of
+    /// `SingletonHost`.
+    static let patience = Nanoseconds(.seconds(4))
 
     /// The router takes at least the bursts that `instance` would take by itself.
     static func running(_ instance: ActorHandle) -> Int {
@@ -40,8 +46,12 @@ enum RouterLimit {
 final class Route<Message: Codable & Sendable>: AnyRoute {
     let router: ActorRef<Message>
     private let destination = RouteDestination<Message>()
+    private let local: LocalServer
+    /// Whether the instance may run on this server. Relaxed: it guards no other data.
+    private let isOffered = Atomic(false)
 
-    init(_ local: LocalServer, membershipActor: ActorRef<MembershipActor.Message>) throws {
+    init(_ local: LocalServer, _ remote: RemoteNode, membershipActor: ActorRef<MembershipActor.Message>) throws {
+        self.local = local
         var options = SpawnOptions(mailbox: .bounded(RouterLimit.waiting, overflow: .suspendSender))
         // A shutdown stops the router before the cluster, which can then still carry its mail.
         options.stopsAfterMail = true
@@ -51,6 +61,23 @@ final class Route<Message: Codable & Sendable>: AnyRoute {
                 SingletonRouter(destination: destination, membershipActor: membershipActor)
             }
         }
+        router.checkSends { [self] in try checkEncoding(of: $0, remote) }
+        // Younger than the router, so a shutdown stops it first.
+        let step = try ActorOrigin.library.marking {
+            try local.system.spawn(options: SpawnOptions(shutdown: .infinite)) { [self] in
+                StopStep(local: local) { [self] _ in if await !flush(isLast: true) { close() } }
+            }
+        }
+        ActorHandle(router).watch { _ in step.stop() }
+    }
+
+    func recordOffer() { isOffered.store(true, ordering: .relaxed) }
+
+    /// Throws if the message must travel, and cannot. A local instance takes any message.
+    private func checkEncoding(of message: Message, _ remote: RemoteNode) throws {
+        let target = destination.target.map { ActorHandle($0) }
+        let isRemote = target.map { $0.outlet != nil } ?? !isOffered.load(ordering: .relaxed)
+        if isRemote { try remote.checkEncoding(of: message, for: target) }
     }
 
     func open(
@@ -68,7 +95,16 @@ final class Route<Message: Codable & Sendable>: AnyRoute {
 
     var isDraining: Bool { destination.isDraining }
 
-    func keepBehindMail(_ marker: MailMarker) { ActorHandle(router).keepBehindMail(marker) }
+    func flush(isLast: Bool) async -> Bool {
+        let (flushed, end) = AsyncStream<Never>.makeStream()
+        ActorHandle(router).keepBehindMail(MailMarker { end.finish() }, isLast: isLast)
+        return await local.flush {
+            for await _ in flushed {}
+        } progress: { [local, destination] in
+            let now = local.now
+            return destination.isMoving(at: now) ? now.count : 0
+        }
+    }
 
     func close() { ActorHandle(router).stopAtOnce() }
 }
@@ -79,6 +115,8 @@ final class RouteDestination<Message: Sendable>: Sendable {
     private struct State {
         var target: ActorRef<Message>?
         var isSending = false
+        /// When the router began to send its latest message.
+        var beganAt: Nanoseconds = 0
         /// The router has waited for capacity on the way to another server, and has not caught up.
         var isBlocked = false
         /// The router, while it waits for a target.
@@ -88,6 +126,13 @@ final class RouteDestination<Message: Sendable>: Sendable {
     private let state = Guarded(State())
 
     var isDraining: Bool { state.withLock { $0.isSending && $0.target == nil } }
+
+    var target: ActorRef<Message>? { state.withLock { $0.target } }
+
+    /// Whether there is an instance, and the router has not waited long for it.
+    func isMoving(at now: Nanoseconds) -> Bool {
+        state.withLock { ($0.isSending || $0.target != nil) && now < $0.beganAt + RouterLimit.patience }
+    }
 
     /// Changes the state, and with it the limit of the router's mailbox.
     private func update<Result: Sendable>(_ router: ActorRef<Message>, _ change: (inout State) -> Result) -> Result {
@@ -110,10 +155,11 @@ final class RouteDestination<Message: Sendable>: Sendable {
     }
 
     /// Returns the target, if there is one. The caller then sends one message and calls `endSending`.
-    func beginSending(of router: ActorRef<Message>) -> ActorRef<Message>? {
+    func beginSending(of router: ActorRef<Message>, at now: Nanoseconds) -> ActorRef<Message>? {
         while true {
             let target = state.withLock {
                 $0.isSending = $0.target != nil
+                $0.beganAt = now
                 return $0.target
             }
             guard let target, ActorHandle(target).isKnownToHaveEnded else { return target }
@@ -162,11 +208,12 @@ struct SingletonRouter<Message: Sendable>: AsyncBehavior {
         let kept = copy message
         let myself = context.myself
         var hasWaited = false
-        var target = destination.beginSending(of: myself)
+        let clock = context.system.clock
+        var target = destination.beginSending(of: myself, at: Nanoseconds(count: clock.steadyNow))
         do {
             while target == nil {
                 try await destination.waitForChange()
-                target = destination.beginSending(of: myself)
+                target = destination.beginSending(of: myself, at: Nanoseconds(count: clock.steadyNow))
             }
             try await target?.sendWhenRoom(sent) {
                 hasWaited = true

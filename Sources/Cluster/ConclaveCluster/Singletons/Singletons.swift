@@ -77,9 +77,8 @@ struct Singletons {
 
     func closeRoutes() { for slot in slots { slot.route.close() } }
 
-    /// Keeps `marker` until the routers of these singletons have passed on the messages that wait now.
-    func keepBehindMail(_ marker: MailMarker, where isIncluded: (ClusterName) -> Bool) {
-        for slot in slots where isIncluded(slot.name) { slot.route.keepBehindMail(marker) }
+    func routes(where isIncluded: (ClusterName) -> Bool) -> [any AnyRoute] {
+        slots.filter { isIncluded($0.name) }.map(\.route)
     }
 
     /// Points each router at its instance, or pauses it. All pause unless `ownership` is known to be current.

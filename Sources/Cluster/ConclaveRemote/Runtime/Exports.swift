@@ -1,4 +1,5 @@
 import Conclave
+import Synchronization
 
 /// A local actor that has an address.
 final class Export: @unchecked Sendable {
@@ -8,6 +9,8 @@ final class Export: @unchecked Sendable {
     let address: RemoteAddress
     /// The address as it travels.
     let bytes: [UInt8]
+    /// The waiting sends of all sessions, also of ended ones. Relaxed: it guards no other data.
+    let waitingSendCount = Atomic(0)
     /// The actor, or a mapped reference to it.
     fileprivate let reference: ActorHandle
     /// Nil while the actor is known only as the end of a link.

@@ -1,5 +1,6 @@
 import Conclave
 import ConclaveCoding
+import RaftCore
 
 /// An encoded message or value, with the replies inside it.
 ///
@@ -17,12 +18,18 @@ final class OutgoingMessage: Encoding, @unchecked Sendable {
     private let proxy: ActorHandle?
 
     /// Runs the value's own code, so the caller must hold no lock.
-    init(_ value: some Encodable, for session: Session, to proxy: ActorHandle? = nil) throws(RemoteError) {
+    convenience init(_ value: some Encodable, for session: Session, to proxy: ActorHandle? = nil) throws(RemoteError) {
+        try self.init(value, session.directory, to: session.server, proxy, limitBytes: session.messageLimitBytes)
+    }
+
+    init(_ value: some Encodable, _ directory: Directory, to server: NodeID, _ proxy: ActorHandle?, limitBytes: Int)
+        throws(RemoteError)
+    {
         self.proxy = proxy
-        super.init(session.directory, to: session.server)
+        super.init(directory, to: server)
         var bytes: [UInt8] = []
         do {
-            try WireFormat.encode(value, into: &bytes, limit: session.messageLimitBytes, context: self)
+            try WireFormat.encode(value, into: &bytes, limit: limitBytes, context: self)
         } catch {
             throw RemoteError(error)
         }

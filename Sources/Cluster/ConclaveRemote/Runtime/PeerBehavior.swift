@@ -127,6 +127,8 @@ struct PeerBehavior: Behavior {
         messagesReceived = 0
         peer.count { traffic in
             traffic.bytesSent += sentBytes
+            traffic.unconfirmedBytes = association.unconfirmedBytes
+            traffic.isSilent = association.isSilent
             traffic.messagesReceived += received
             traffic.partialBytes = partialBytes
         }

@@ -3,9 +3,10 @@
 // A sender waits here for capacity in the queue. If the receiver's mailbox is bounded, it also waits for a credit.
 // There is one for each message that the mailbox holds. The message may then wait in line on the other server, which
 // returns the credit afterwards. So a slow actor slows only its own senders, loses nothing that `offer` or
-// `sendWhenRoom` has accepted, and holds at most one more mailbox's worth of messages for each peer.
+// `sendWhenRoom` has accepted, and holds at most one more mailbox's worth of messages for each session.
 
 import Conclave
+import Synchronization
 
 extension Session {
     // MARK: The sender's side
@@ -72,23 +73,52 @@ extension Session {
             state.lastNumber += 1
             return state.lastNumber
         }
-        guard let message = WaitingMessage(for: export.actor, done: { self.endWaitingSend(number, target) }) else {
-            return nil
+        let message = WaitingMessage(for: export.actor) {
+            export.waitingSendCount.subtract(1, ordering: .relaxed)
+            self.endWaitingSend(number, target)
         }
+        guard let message else { return nil }
         return state.withLock { state in
             guard state.waitingSendCounts[target, default: 0] < export.address.credits else { return nil }
             state.waitingSendCounts[target, default: 0] += 1
-            state.waitingSends[number] = message
+            state.waitingSends[number] = (message, export)
+            export.waitingSendCount.add(1, ordering: .relaxed)
             return message
         }
     }
 
     private func endWaitingSend(_ number: UInt64, _ target: UInt64) {
-        _ = update { state -> WaitingMessage? in
+        _ = update { state -> (message: WaitingMessage, export: Export)? in
             guard let count = state.waitingSendCounts[target] else { return nil }
             state.waitingSendCounts[target] = count > 1 ? count - 1 : nil
             post(.credit(export: target), .none, &state)
             return state.waitingSends.removeValue(forKey: number)
+        }
+    }
+
+    /// Each new session has new credits. So the sends of ended ones stay only up to this many times a mailbox's size.
+    private static let keptMailboxes = 64
+
+    /// Withdraws the waiting requests of an ended session. Its waiting sends were accepted, so they stay in line.
+    ///
+    /// A receiver must not get a message after an earlier one was withdrawn. So this begins with the latest, and keeps
+    /// all that precedes a message that stays.
+    static func withdrawMessages(of ended: State) {
+        var waiting: [UInt64: (WaitingMessage, Export?)] = ended.waitingSends.mapValues { ($0.message, $0.export) }
+        for case (_, let request?) in ended.relays.values { waiting[request.number] = (request.message, nil) }
+        var keeping: Set<ActorHandle> = []
+        for (message, export) in waiting.inOrder.reversed() where !keeping.contains(message.receiver) {
+            guard let export else {
+                message.withdraw()
+                continue
+            }
+            let others = export.waitingSendCount.load(ordering: .relaxed) - 1
+            if others / keptMailboxes >= export.address.credits, message.withdraw() {
+                export.waitingSendCount.subtract(1, ordering: .relaxed)
+                export.actor.recordDeadLetter(.ended(.noConnection))
+            } else {
+                keeping.insert(message.receiver)
+            }
         }
     }
 

@@ -37,7 +37,7 @@ final class Session: Sendable {
         /// Replies that this server owes, each with its request if that may still wait for capacity.
         var relays: [UInt64: (relay: ReplyRelay, request: (number: UInt64, message: WaitingMessage)?)] = [:]
         /// The waiting sends that have arrived, and how many wait for each export.
-        var waitingSends: [UInt64: WaitingMessage] = [:]
+        var waitingSends: [UInt64: (message: WaitingMessage, export: Export)] = [:]
         var waitingSendCounts: [UInt64: Int] = [:]
         /// By the numbers that this server sends: even for its own links.
         var links: [UInt64: LinkHandle] = [:]
@@ -172,10 +172,7 @@ final class Session: Sendable {
             let waiters = originals.flatMap { state.blockedSenders.end($0, .noConnection) }
             return (state, waiters)
         }
-        var waiting = ended.waitingSends
-        for case (_, let request?) in ended.relays.values { waiting[request.number] = request.message }
-        // The latest first. The receivers go on, and must not get a message after an earlier one was withdrawn.
-        for message in waiting.inOrder.reversed() { message.withdraw() }
+        Self.withdrawMessages(of: ended)
         for (relay, _) in ended.relays.inOrder { relay.expire() }
         if !PlantedBug.lostMonitor.fires {
             // Before the asks fail, so that an asker that looks again finds no such proxy in a group or registry.

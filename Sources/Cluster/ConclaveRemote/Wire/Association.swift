@@ -37,6 +37,7 @@ struct Association {
     private var peer = Endpoint.unknown
     private var counts = Counts()
     private var lastHeard: UInt64 = 0
+    private var lastTick: UInt64 = 0
     private(set) var isEstablished = false
     /// A frame must be sent even without records: a hello, a heartbeat or new credit.
     private(set) var isFrameDue = true
@@ -46,8 +47,13 @@ struct Association {
         self.options = options
     }
 
+    /// Whether two of the peer's heartbeats are missing.
+    var isSilent: Bool { lastTick >= lastHeard + 2 * options.heartbeat.nanoseconds }
+
+    var unconfirmedBytes: Int { Int(counts.bytesSent - counts.bytesConfirmed) }
+
     /// Whether the next frame may have records.
-    var hasCredit: Bool { isEstablished && counts.bytesSent - counts.bytesConfirmed < WireLimit.windowBytes }
+    var hasCredit: Bool { isEstablished && unconfirmedBytes < WireLimit.windowBytes }
 
     /// The header of the next frame, which the caller must send.
     mutating func stamp(recordBytes: Int) -> FrameHeader {
@@ -113,6 +119,7 @@ struct Association {
     /// Call this once for each heartbeat. Returns `silent` if that ends the association.
     mutating func tick(at now: UInt64) -> AssociationEnd? {
         isFrameDue = true
+        lastTick = now
         guard isEstablished, now - lastHeard >= options.peerTimeout.nanoseconds else { return nil }
         end()
         return .silent

@@ -235,7 +235,7 @@ import Testing
             let failure = await remoteFailure { while true { try await desk.sendWhenRoom(.note(5)) } }
             #expect(failure == "\(SendError.ended(isCut ? .noConnection : .killed))")
             await world.pass(.seconds(101))
-            #expect(world.log.lines == (isCut ? ["1", "2"] : []))
+            #expect(world.log.lines == (isCut ? ["1", "2", "3", "4"] : []))
         }
     }
 
