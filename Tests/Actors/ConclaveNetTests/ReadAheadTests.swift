@@ -126,6 +126,24 @@ extension Loopback {
             await shutdown()
         }
 
+        @Test("only the first of many large requests waits", arguments: [(true, 1), (false, 64)])
+        func largeRequests(isLate: Bool, parts: Int) {
+            var pace = InputPace(outputLimitBytes: 16 << 20)
+            var waits = 0
+            for _ in 0..<10 {
+                for _ in 0..<4 {
+                    if !pace.allowsInput {
+                        waits += 1
+                        pace.wait(now: 0)
+                        pace.wait(now: .max)
+                    }
+                    pace.countInput(sizeBytes: 256 << 10)
+                }
+                for _ in 0..<parts { pace.countAnswer(sizeBytes: (1 << 20) / parts, isLate: isLate) }
+            }
+            #expect(waits == 1)
+        }
+
         @Test("input that gets no answer arrives after at most three waits")
         func noAnswers() async throws {
             let total = Guarded(0)

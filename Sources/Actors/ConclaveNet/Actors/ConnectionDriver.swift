@@ -133,7 +133,7 @@ extension ConnectionDriver {
         if let io { _ = io.outgoing.append(bytes) } else { earlyOutput += bytes }
         let followsInput = turn.isReceiving || answersLater
         input.countAnswer(sizeBytes: bytes.count, mayBeRequest: !(isAccepted && followsInput))
-        pace.countAnswer(sizeBytes: bytes.count)
+        pace.countAnswer(sizeBytes: bytes.count, isLate: !turn.isReceiving)
         if !turn.isReceiving { onlyAnswersAtOnce = false }
         needsDrained = true
         return nil

@@ -5,25 +5,27 @@
 struct InputPace: Sendable {
     private static let waitNanoseconds: UInt64 = 100_000_000
 
-    private let initialWindowBytes: Int
+    /// The window shrinks no further. Otherwise each large request would wait for a deadline before it is complete.
+    private var keptWindowBytes: Int
     /// Grows at each deadline, until answers catch up. So an actor that never answers waits only a few times in all.
     private var windowBytes: Int
     private var unansweredBytes = 0
     private(set) var deadline: UInt64?
 
     init(outputLimitBytes: Int) {
-        initialWindowBytes = max(1, min(outputLimitBytes / 4, 512 << 10))
-        windowBytes = initialWindowBytes
+        windowBytes = max(1, min(outputLimitBytes / 4, 512 << 10))
+        keptWindowBytes = windowBytes
     }
 
     var allowsInput: Bool { unansweredBytes < windowBytes }
 
     mutating func countInput(sizeBytes: Int) { unansweredBytes += sizeBytes }
 
-    mutating func countAnswer(sizeBytes: Int) {
+    mutating func countAnswer(sizeBytes: Int, isLate: Bool) {
         guard unansweredBytes > 0 else { return }
+        keptWindowBytes = max(keptWindowBytes, min(windowBytes, 2 * sizeBytes))
         unansweredBytes = max(0, unansweredBytes - sizeBytes)
-        if unansweredBytes == 0 { windowBytes = initialWindowBytes }
+        if isLate, unansweredBytes == 0 { windowBytes = keptWindowBytes }
         if allowsInput { deadline = nil }
     }
 
