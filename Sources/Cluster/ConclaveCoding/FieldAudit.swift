@@ -9,8 +9,8 @@ package final class FieldAudit {
         package let cause: String
         /// If the field is missing: the names that its record has. One of them may be its old name.
         package let neighbours: [String]?
-        /// A digest of the scalar or the enum's case that the type refuses, or 0 if it misses a value. Nil if the error
-        /// points to none of these.
+        /// A digest of the scalar, the enum's case or the kind of value that the type refuses, or 0 if it misses a
+        /// value. Nil if the error points to none of these.
         package let found: UInt64?
     }
 
@@ -81,6 +81,9 @@ package final class FieldAudit {
         case .valueNotFound(_, let context)?:
             path = context.codingPath
             found = 0
+        case .typeMismatch(let type, let context)? where Self.isBasic(type):
+            path = context.codingPath
+            found = Self.read(at: path, in: bytes, Self.kindOfValue)
         case .typeMismatch(_, let context)?, .dataCorrupted(let context)?:
             path = context.codingPath
             found = Self.read(at: path, in: bytes, Self.digestOfScalarOrCase)
@@ -130,6 +133,18 @@ package final class FieldAudit {
     /// The names in a record.
     private static func names(at offset: Int, in input: WireBytes) -> [String]? {
         input.children(at: offset, isDictionary: true).compactMap { $0.field.map(input.name) }
+    }
+
+    /// Whether the decoder reads this type itself. It then refuses all values of a wrong kind alike.
+    private static func isBasic(_ type: Any.Type) -> Bool {
+        let others: [Any.Type] = [Bool.self, String.self, [UInt8].self, [Any].self, [String: Any].self]
+        return type is any Numeric.Type || others.contains { $0 == type }
+    }
+
+    private static func kindOfValue(at offset: Int, in input: WireBytes) -> UInt64? {
+        let tag = input[offset]
+        if tag < Tag.null { return UInt64(Tag.positive) }
+        return UInt64(tag == Tag.yes ? Tag.no : tag)
     }
 
     private static func digestOfScalarOrCase(at offset: Int, in input: WireBytes) -> UInt64? {

@@ -10,6 +10,7 @@ private enum OldStep: Codable { case placed }
 private enum NewStep: Codable { case placed, refunded }
 private struct OldLine: Codable { var step: OldStep }
 private struct CouponLine: Codable { var step: OldStep, coupon: String? }
+private struct NumberedLine: Codable { var step: OldStep, coupon: Int? }
 private struct NewLine: Codable { var step: NewStep, coupon: String? }
 
 private protocol Coupons: Sendable { static var known: [String] { get } }
@@ -158,6 +159,16 @@ private struct CartWorld {
         #expect(try shop.keys(readAs: Cart<OldLine>.self) == ["a", "b"])
         try shop.store(CartWorld.plain, in: ["a"])
         #expect(try shop.keys(readAs: Cart<OldLine>.self) == ["a"])
+    }
+
+    @Test("a new value in a field of the wrong type repeats no other key", .proves("feed-2"))
+    func wrongType() throws {
+        var shop = try CartWorld()
+        try shop.store(CartWorld.withCoupon, in: ["a"])
+        try shop.store(CartWorld.plain, in: ["b"])
+        #expect(try shop.keys(readAs: Cart<NumberedLine>.self) == ["a", "b"])
+        try shop.store(#"{"step":{"placed":{}},"coupon":"fall"}"#, in: ["a"])
+        #expect(try shop.keys(readAs: Cart<NumberedLine>.self) == ["a"])
     }
 
     @Test("a position of release 0.7.0 behind an unreadable state repeats no key", .proves("feed-2"))
