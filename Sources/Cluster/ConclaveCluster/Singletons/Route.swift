@@ -98,11 +98,19 @@ final class Route<Message: Codable & Sendable>: AnyRoute {
     func flush(isLast: Bool) async -> Bool {
         let (flushed, end) = AsyncStream<Never>.makeStream()
         ActorHandle(router).keepBehindMail(MailMarker { end.finish() }, isLast: isLast)
+        let beganAt = local.now
+        let sentBefore = destination.sentCount
         return await local.flush {
             for await _ in flushed {}
         } progress: { [local, destination] in
             let now = local.now
             return destination.isMoving(at: now) ? now.count : 0
+        } reserve: { [local, destination] in
+            // A local instance must still finish its mailbox. Otherwise the time limit kills it without `stopping`.
+            guard let target = destination.target else { return 0 }
+            let count = destination.sentCount - sentBefore + 1
+            let pace = local.now.since(beganAt) / count
+            return UInt64(ActorHandle(target).waitingCount) * pace
         }
     }
 
@@ -115,6 +123,7 @@ final class RouteDestination<Message: Sendable>: Sendable {
     private struct State {
         var target: ActorRef<Message>?
         var isSending = false
+        var sentCount: UInt64 = 0
         /// When the router began to send its latest message.
         var beganAt: Nanoseconds = 0
         /// The router has waited for capacity on the way to another server, and has not caught up.
@@ -128,6 +137,8 @@ final class RouteDestination<Message: Sendable>: Sendable {
     var isDraining: Bool { state.withLock { $0.isSending && $0.target == nil } }
 
     var target: ActorRef<Message>? { state.withLock { $0.target } }
+
+    var sentCount: UInt64 { state.withLock { $0.sentCount } }
 
     /// Whether there is an instance, and the router has not waited long for it.
     func isMoving(at now: Nanoseconds) -> Bool {
@@ -176,6 +187,7 @@ final class RouteDestination<Message: Sendable>: Sendable {
     func endSending() -> Bool {
         state.withLock {
             $0.isSending = false
+            $0.sentCount += 1
             return $0.target == nil
         }
     }

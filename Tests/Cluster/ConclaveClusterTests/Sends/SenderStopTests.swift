@@ -101,6 +101,14 @@ import Testing
         #expect(try world.handled().count + world.deadLetters == 200)
     }
 
+    @Test("a router leaves a local singleton the time to finish its mailbox", .proves("unique-17"))
+    func timeForMailbox() throws {
+        let world = try SendWorld(.singleton, mailbox: .bounded(32, overflow: .suspendSender))
+        try send(300, in: world)
+        #expect(try time(of: .shutdown, in: world) < .seconds(28))
+        #expect(try world.handled().count > 120)
+    }
+
     @Test("a producer that outruns a singleton neither holds up a stop nor loses messages", .proves("mail-14"))
     func endlessProducer() throws {
         let world = try SendWorld(.remoteSingleton)
