@@ -41,10 +41,14 @@ func selectAtOnce<Output: Sendable>(_ cases: [SelectCase<Output>], turn: UInt64?
 func takeFirstReady<Output: Sendable>(_ cases: [SelectCase<Output>], turn: UInt64?) -> Output? {
     for position in cases.indices {
         // An earlier channel may have got a value since it was read. A fair `select` has no priorities.
+        var isOutranked = false
         let output = cases[position].receiveAtOnce(turn) {
-            turn == nil && (0..<position).contains { cases[$0].isReady() }
+            isOutranked = turn == nil && (0..<position).contains { cases[$0].isReady() }
+            return isOutranked
         }
         if let output { return output }
+        // That channel outranks the later cases too, and each of them would search for it again.
+        if isOutranked { return nil }
     }
     return nil
 }

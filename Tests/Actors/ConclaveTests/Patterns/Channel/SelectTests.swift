@@ -1,7 +1,8 @@
-import Conclave
 import ConclaveTestSupport
 import Foundation
 import Testing
+
+@testable import Conclave
 
 @Suite(.admitted(.alone), .timeLimit(.minutes(1))) struct SelectTests {
     private enum Event: Hashable {
@@ -37,6 +38,29 @@ import Testing
             while event == "" { event = try await select(cases) }
             try #require(event == "result")
         }
+    }
+
+    @Test("select searches once for a value that has arrived on an earlier channel")
+    func lateValue() async throws {
+        let channels = (0..<20).map { _ in Channel<Int>(capacity: 1) }
+        for (number, channel) in channels.enumerated() { #expect(channel.trySend(number)) }
+        let searches = Counter()
+        // Acts as if its value arrived just after it was read.
+        let late = SelectCase<Int>.receive(
+            from: channels[0],
+            { $0 },
+            end: nil,
+            atOnce: { _, _ in nil },
+            isReady: {
+                searches.up()
+                return true
+            },
+            favorsRetry: { false }
+        )
+        var cases = [late]
+        for channel in channels.dropFirst() { cases.append(.receive(from: channel) { $0 }) }
+        #expect(try await select(cases) == 0)
+        #expect(searches.value == 1)
     }
 
     @Test("a channel's end follows its values and those of earlier channels", .proves("channel-8"))
