@@ -35,7 +35,7 @@ extension AsyncBehavior {
             return .needsAttention
         }
         let thread = ThreadState.current
-        var due = DueWork(takingFrom: header)
+        var due = DueWork(takingFrom: header, incarnation)
         var node = header.pointee.head.unsafelyUnwrapped
         while true {
             // Relaxed: as in `Behavior.runBatch`.
@@ -130,7 +130,7 @@ extension AsyncBehavior {
             let isNodeDue = exchange(&due.takesFirstNode, with: false)
             // Relaxed: a hint, as in `Behavior.runBatch`.
             if header.pointee.systemLane.load(ordering: .relaxed) != 0 {
-                guard isNodeDue || due.endsBatch, header.maySystemMailWait() else { return .finish }
+                guard isNodeDue || due.endsBatch || due.isEndOverdue, header.maySystemMailWait() else { return .finish }
                 if !isNodeDue { return lastStep(incarnation, thread) }
             }
             let node = header.pointee.head.unsafelyUnwrapped

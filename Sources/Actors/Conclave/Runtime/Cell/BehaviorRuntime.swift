@@ -70,7 +70,7 @@ struct Batch {
     @inlinable @inline(__always)
     init(_ incarnation: IncarnationPointer, _ header: CellPointer, _ thread: ThreadPointer) {
         node = header.pointee.head.unsafelyUnwrapped
-        due = DueWork(takingFrom: header)
+        due = DueWork(takingFrom: header, incarnation)
         isFlushed = !incarnation.pointee.needsBatchEnd
         nextClockCheck = thread.pointee.batch.messagesToFirstCheck
         if header.pointee.isSlow { (nextClockCheck, start) = header.timeFromFirstMessage(thread) }
@@ -185,7 +185,8 @@ extension Behavior {
         _ context: borrowing Context<Message>,
         _ thread: ThreadPointer
     ) {
-        let flushes = batch.due.endsBatch && !batch.isFlushed && header.maySystemMailWait()
+        let mustEnd = batch.due.endsBatch || (batch.due.isEndOverdue && batch.received > 0)
+        let flushes = mustEnd && !batch.isFlushed && header.maySystemMailWait()
         if flushes { batch.isFlushed = true }
         batch.save(to: header, context.incarnation)
         if flushes {

@@ -23,14 +23,19 @@ struct DueWork: Sendable {
     @usableFromInline var takesFirstNode: Bool
     /// The batch calls `batchEnded` when system mail interrupts it.
     @usableFromInline let endsBatch: Bool
+    /// Like `endsBatch`, but only after a message. Interrupted batches never reach the limits of a batch.
+    @usableFromInline let isEndOverdue: Bool
 
     /// Begins a batch of an actor that is receiving.
     @inlinable @inline(__always)
-    init(takingFrom header: CellPointer) {
+    init(takingFrom header: CellPointer, _ incarnation: IncarnationPointer) {
         let isDue = header.pointee.intake == .due
         header.pointee.intake = .open
         takesFirstNode = isDue && header.pointee.head.unsafelyUnwrapped.pointee.kind != .stub
         endsBatch = isDue
+        let unended = incarnation.pointee.unendedBatches
+        isEndOverdue = unended == BatchLimit.interruptions
+        if unended != 0, unended < BatchLimit.interruptions { incarnation.pointee.unendedBatches = unended + 1 }
     }
 }
 

@@ -21,8 +21,8 @@ struct Incarnation: ~Copyable {
     var hasBehavior = false
     /// The handler asked to stop, failed, dropped a reply token or was abandoned. Checked after each message.
     @usableFromInline var needsAttention = false
-    /// A batch was interrupted after it had received messages. The next one must call `batchEnded` for them.
-    @usableFromInline var needsBatchEnd = false
+    /// How many batches have begun since the oldest message that awaits `batchEnded`, including its own. See `DueWork`.
+    @usableFromInline var unendedBatches: UInt8 = 0
     /// There is an idle timer, which must be notified when messages were received.
     @usableFromInline var recordsActivity = false
     /// An asynchronous handler or hook has not returned. Messages wait for it.
@@ -31,6 +31,12 @@ struct Incarnation: ~Copyable {
     @usableFromInline var hasTasks = false
     /// The hook of the actor's own behaviour whose empty default ran last: see `Hook`.
     @usableFromInline var defaultHook: Hook? = nil
+
+    /// A batch was interrupted after it had received messages. The next one must call `batchEnded` for them.
+    @inlinable var needsBatchEnd: Bool {
+        get { unendedBatches != 0 }
+        set { unendedBatches = newValue ? max(unendedBatches, 1) : 0 }
+    }
 
     /// Use this only to access constant and atomic fields. Use `call` for the others.
     @inlinable var cell: ActorCell { header.pointee.cell }

@@ -24,6 +24,8 @@ enum BatchLimit {
     @inlinable
     static func messagesToNextClockCheck(after received: Int) -> Int { received < 16 ? received : 16 }
 
+    /// How many batches in a row system mail may interrupt without a call of `batchEnded`.
+    @inlinable static var interruptions: UInt8 { 64 }
     /// Nanoseconds in one batch.
     @inlinable static var nanoseconds: UInt64 { 500_000 }
     /// A batch ends at its next clock check once it has added this many actors to the run queue. The queue has capacity

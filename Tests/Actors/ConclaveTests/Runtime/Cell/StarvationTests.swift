@@ -73,6 +73,25 @@ import Testing
         await world.shutdown()
     }
 
+    @Test("batches end although each message causes system mail", .proves("mail-13"), arguments: Kind.allCases)
+    func interruptedBatches(kind: Kind) async throws {
+        let actor = try kind.spawn(in: world, journal)
+        @Sendable func send(_ count: Int) {
+            let step = Step {
+                journal.note("message")
+                actor.cell.header.post(.locate { _ in })
+                if count > 1 { send(count - 1) }
+            }
+            actor.send(step)
+        }
+        send(200)
+        world.settle()
+        let lengths = journal.entries.split { $0 == "batch" }.map(\.count)
+        #expect(lengths.reduce(0, +) == 200)
+        #expect(lengths.allSatisfy { $0 <= 65 })
+        await world.shutdown()
+    }
+
     @Test("an actor answers while sessions keep monitoring it", .proves("mail-13"), arguments: [1, 2, 16])
     func monitors(workers: Int) async throws {
         let system = ActorSystem("monitors", workers: workers)
