@@ -171,7 +171,7 @@ import Testing
     }
 
     /// On real threads, the receiver can make room between two withdrawals.
-    @Test("a lost connection withdraws waiting messages from the last to the first")
+    @Test("a lost connection withdraws waiting asks, from the last back to an accepted send")
     func withdrawalOrder() throws {
         try RemoteWorld.run { world in
             var options = SpawnOptions()
@@ -186,11 +186,12 @@ import Testing
                     _ = sleeper.offer(.trace(Trace(number), nil))
                     context.ask(sleeper, timeout: .seconds(60), { .trace(Trace(number + 1), $0) }, { _ in .log("") })
                 }
+                context.ask(sleeper, timeout: .seconds(60), { .trace(Trace(5), $0) }, { _ in .log("") })
             }
             await world.pass()
             world.cut()
             await world.pass(.seconds(4))
-            #expect(Trace.log.lines == ["4", "3", "2", "1"])
+            #expect(Trace.log.lines == ["5", "4"])
         }
     }
 }
