@@ -32,6 +32,8 @@ public protocol AsyncBehavior: ActorBehavior, SendableMetatype {
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async throws
 
     /// Runs when the mailbox is empty or the batch limit is reached, so that the actor can flush buffered work.
+    ///
+    /// It also runs if monitors, links or ends of children keep interrupting the batches.
     mutating func batchEnded(_ context: borrowing Context<Message>) async throws
 }
 

@@ -54,6 +54,8 @@ public protocol Behavior: ActorBehavior {
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws
 
     /// Runs when the mailbox is empty or the batch limit is reached, so that the actor can flush buffered work.
+    ///
+    /// It also runs if monitors, links or ends of children keep interrupting the batches.
     mutating func batchEnded(_ context: borrowing Context<Message>) throws
 }
 

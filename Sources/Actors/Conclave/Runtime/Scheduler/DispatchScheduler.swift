@@ -71,7 +71,6 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
         for _ in 0..<workerCount { addSlot() }
         runCheck = { [weak self] in self?.check() }
         _ = PriorityRelay.shared
-        MemoryReturn.prepare()
         traps.begin { [weak self] in self?.handleTrap($0, $1, $2) }
     }
 
@@ -232,7 +231,6 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
                 let thread = ThreadState.current
                 thread.pointee.role.isInBudget = isCounted
                 traps.isolate(code)
-                MemoryReturn.recordWork()
                 thread.pointee.role.isInBudget = false
                 if isCounted { ThreadBudget.giveBack() }
                 let address = UInt(bitPattern: thread)
