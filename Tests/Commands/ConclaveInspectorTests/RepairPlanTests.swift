@@ -108,6 +108,7 @@ struct RepairPlanTests {
         } setUp: {
             try $0.host(Bulky.self)
         }
+        while servers.program(on: NodeID(1)) == nil { try simulation.advance(by: .milliseconds(1)) }
         let repairs = try #require(servers.cluster(on: NodeID(1))).durableRepairs
         let lines = (0..<1000).map { #"{"key":"\#($0)","version":0,"state":1}"# }
         let error = #expect(throws: ClusterError.self) {
