@@ -54,6 +54,12 @@ import Testing
         #expect(try RaftSimulation.run(seed: 1331, options(.durable, seconds: 38)).answered > 0)
     }
 
+    @Test("a joiner that has taken a late founder's place can be removed and added again")
+    func earlyJoiner() throws {
+        let counts = try RaftSimulation.run(seed: 46, options(.durable, seconds: 2)).procedureCounts
+        #expect(counts["late-founder"] == 1 && counts["start-before-removal"] == 1)
+    }
+
     @Test("the scenario of a life replays it, and the verdict counts its procedures")
     func scenario() throws {
         let options = options(.register, seconds: 3)

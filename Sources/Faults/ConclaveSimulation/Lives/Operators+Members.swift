@@ -127,7 +127,10 @@ extension Operators {
         }
         if old === away || survivesLoss, chooses("replace-dead-server", oneIn: 2) {
             life.stop(old)
-            if chooses("start-before-removal", oneIn: 3) { try startNew(new) }
+            if chooses("start-before-removal", oneIn: 3) {
+                if id == old.id, life.host(old.number) == nil { earlyJoiner = new }
+                try startNew(new)
+            }
             await pause(upTo: .seconds(1))
         }
         try await remove(old, freesAddress: keepsAddress)

@@ -24,6 +24,8 @@ struct Operators<Program: LifeProgram>: Sendable {
     /// The `--peers` of the current era's founders.
     var founders: [NodeID: UInt16] = [:]
     var hasLateFounder = false
+    /// A joiner that may take the place of the late founder before operators remove that id. Its removal is then real.
+    var earlyJoiner: Installation?
     /// See `Era.replaysLog`. Nil lets the seed choose.
     var replaysLog: Bool?
     private(set) var eras: [Era] = []
@@ -157,7 +159,7 @@ struct Operators<Program: LifeProgram>: Sendable {
         try await waitForRepairs()
         if let newest = present.last { try await waitForWrite(on: newest) }
         try await wait { $0.flaw(before: goal) }
-        misinformed = misinformed ?? members.first { $0.hasReportedRemoval }
+        misinformed = misinformed ?? members.first { $0.hasReportedRemoval && $0 !== earlyJoiner }
     }
 
     private mutating func waitForRepairs() async throws {
