@@ -25,6 +25,9 @@ struct ChannelState<Element, Sender, Receiver> {
     /// Buffered values, excluding those of waiting senders. Exact if `frontCount` is.
     @inlinable var count: Int { frontCount + buffer.count }
 
+    /// Whether a value waits outside of the front.
+    @inlinable var hasValue: Bool { !buffer.isEmpty || !senders.isEmpty }
+
     /// Whether a task that cannot continue should try once more before it waits. With a large buffer, a running task at
     /// the other end makes space or values for many calls in less time than a suspension takes.
     @inlinable var favorsRetry: Bool { capacity >= 16 && senders.isEmpty && receivers.isEmpty }

@@ -32,19 +32,23 @@ public func select<Output: Sendable>(fairly cases: [SelectCase<Output>]) async t
 @inlinable
 func selectAtOnce<Output: Sendable>(_ cases: [SelectCase<Output>], turn: UInt64?) -> Output? {
     if let output = takeFirstReady(cases, turn: turn) { return output }
-    guard !cases.contains(where: { $0.isDue }), cases.contains(where: { $0.favorsRetry() }) else { return nil }
+    if cases.contains(where: { $0.isDue }) { return nil }
+    guard cases.contains(where: { $0.channel?.favorsRetry() == true }) else { return nil }
     Pause.backOff()
     return takeFirstReady(cases, turn: turn)
 }
 
 @inlinable @inline(__always)
 func takeFirstReady<Output: Sendable>(_ cases: [SelectCase<Output>], turn: UInt64?) -> Output? {
-    for position in cases.indices {
+    defer { withExtendedLifetime(cases) {} }
+    for position in cases.indices where cases[position].isReady {
         // An earlier channel may have got a value since it was read. A fair `select` has no priorities.
         var isOutranked = false
-        let output = cases[position].receiveAtOnce(turn) {
-            isOutranked = turn == nil && (0..<position).contains { cases[$0].isReady() }
-            return isOutranked
+        let output = cases[position].unretainedChannel.unsafelyUnwrapped._withUnsafeGuaranteedRef { channel in
+            channel.receiveAtOnce(turn) {
+                isOutranked = turn == nil && (0..<position).contains { cases[$0].isReady }
+                return isOutranked
+            }
         }
         if let output { return output }
         // That channel outranks the later cases too, and each of them would search for it again.
@@ -56,16 +60,16 @@ func takeFirstReady<Output: Sendable>(_ cases: [SelectCase<Output>], turn: UInt6
 /// A channel that `select` receives from, or a limit for its wait.
 public struct SelectCase<Output: Sendable>: Sendable {
     /// Exactly one of these two is set.
-    fileprivate var channel: SelectedChannel<Output>?
+    @usableFromInline var channel: SelectedChannel<Output>?
     fileprivate var timeout: SelectTimeout<Output>?
-    /// Takes a waiting value of the channel, which then records `turn`. The turn is nil unless the `select` is fair.
-    @usableFromInline let receiveAtOnce: @Sendable (_ turn: UInt64?, _ isOutranked: () -> Bool) -> Output?
-    /// See `Channel.isReady`.
-    @usableFromInline let isReady: @Sendable () -> Bool
-    /// See `ChannelState.favorsRetry`.
-    @usableFromInline let favorsRetry: @Sendable () -> Bool
     /// This is a timeout of zero or less.
     @usableFromInline var isDue = false
+
+    /// Spares a retain, which costs as much as the channel's lock. SAFETY: the caller keeps this case alive.
+    @inlinable var unretainedChannel: Unmanaged<SelectedChannel<Output>>? { channel.map(Unmanaged.passUnretained) }
+
+    @inlinable @inline(__always)
+    var isReady: Bool { unretainedChannel?._withUnsafeGuaranteedRef { $0.isReady() } == true }
 
     /// Receives from `channel` and runs `transform` in the task that calls `select`.
     @inlinable
@@ -97,14 +101,13 @@ public struct SelectCase<Output: Sendable>: Sendable {
     ) -> SelectCase {
         let takesEnd = end != nil
         return receive(from: channel, transform, end: end) { turn, isOutranked in
-            switch channel.receiveAtOnce(takesEnd: takesEnd, unless: isOutranked) {
+            switch channel.receiveAtOnce(unless: isOutranked) {
             case .empty: return nil
             case .take(let value, _):
                 if let turn { channel.recordTurn(turn) }
                 return .some(transform(value))
             case .finished:
-                // Asks again, because a later `close` may have failed the sender whose value was found.
-                guard let end, !isOutranked() else { return nil }
+                guard let end else { return nil }
                 if let turn { channel.recordTurn(turn) }
                 return .some(end())
             }
@@ -124,7 +127,7 @@ public struct SelectCase<Output: Sendable>: Sendable {
         isReady: @escaping @Sendable () -> Bool,
         favorsRetry: @escaping @Sendable () -> Bool
     ) -> SelectCase {
-        let selected = SelectedChannel<Output> {
+        let selected = SelectedChannel<Output>(receiveAtOnce: atOnce, isReady: isReady, favorsRetry: favorsRetry) {
             channel.lastTurn
         } join: { selection, turn in
             let receiver = SelectingReceiver<Element, Output>(selection, takesEnd: end != nil) { value in
@@ -136,7 +139,7 @@ public struct SelectCase<Output: Sendable>: Sendable {
             channel.join(receiver)
             return { _ = channel.leave(receiver) }
         }
-        return SelectCase(channel: selected, receiveAtOnce: atOnce, isReady: isReady, favorsRetry: favorsRetry)
+        return SelectCase(channel: selected)
     }
 
     /// Makes `select` return `output()` if no channel has had a value for `duration`. Then no value is taken.
@@ -159,13 +162,7 @@ public struct SelectCase<Output: Sendable>: Sendable {
             let deadline = clock.now.advanced(by: duration)
             return { try await sleep(until: deadline, on: clock) }
         }
-        return SelectCase(
-            timeout: timeout,
-            receiveAtOnce: { _, _ in nil },
-            isReady: { false },
-            favorsRetry: { false },
-            isDue: timeout.isDue
-        )
+        return SelectCase(timeout: timeout, isDue: timeout.isDue)
     }
 }
 
@@ -196,10 +193,31 @@ struct SelectTurns {
 }
 
 /// A channel without its element type. It records `turn` if it is served.
-private struct SelectedChannel<Output: Sendable>: Sendable {
-    let lastTurn: @Sendable () -> UInt64
+@usableFromInline
+final class SelectedChannel<Output: Sendable>: Sendable {
+    /// Takes a waiting value. The turn is nil unless the `select` is fair.
+    @usableFromInline let receiveAtOnce: @Sendable (_ turn: UInt64?, _ isOutranked: () -> Bool) -> Output?
+    /// See `Channel.isReady`.
+    @usableFromInline let isReady: @Sendable () -> Bool
+    /// See `ChannelState.favorsRetry`.
+    @usableFromInline let favorsRetry: @Sendable () -> Bool
+    fileprivate let lastTurn: @Sendable () -> UInt64
     /// Queues the selection on the channel. Returns a function that removes it.
-    let join: @Sendable (Selection<Output>, _ turn: UInt64?) -> () -> Void
+    fileprivate let join: @Sendable (Selection<Output>, _ turn: UInt64?) -> () -> Void
+
+    fileprivate init(
+        receiveAtOnce: @escaping @Sendable (UInt64?, () -> Bool) -> Output?,
+        isReady: @escaping @Sendable () -> Bool,
+        favorsRetry: @escaping @Sendable () -> Bool,
+        lastTurn: @escaping @Sendable () -> UInt64,
+        join: @escaping @Sendable (Selection<Output>, UInt64?) -> () -> Void
+    ) {
+        self.receiveAtOnce = receiveAtOnce
+        self.isReady = isReady
+        self.favorsRetry = favorsRetry
+        self.lastTurn = lastTurn
+        self.join = join
+    }
 }
 
 /// A timeout without its clock's type.

@@ -44,7 +44,7 @@ import Testing
     func lateValue() async throws {
         let channels = (0..<20).map { _ in Channel<Int>(capacity: 1) }
         for (number, channel) in channels.enumerated() { #expect(channel.trySend(number)) }
-        let searches = Counter()
+        let reads = Counter()
         // Acts as if its value arrived just after it was read.
         let late = SelectCase<Int>.receive(
             from: channels[0],
@@ -52,15 +52,15 @@ import Testing
             end: nil,
             atOnce: { _, _ in nil },
             isReady: {
-                searches.up()
-                return true
+                reads.up()
+                return reads.value > 1
             },
             favorsRetry: { false }
         )
         var cases = [late]
         for channel in channels.dropFirst() { cases.append(.receive(from: channel) { $0 }) }
         #expect(try await select(cases) == 0)
-        #expect(searches.value == 1)
+        #expect(reads.value == 2)
     }
 
     @Test("a channel's end follows its values and those of earlier channels", .proves("channel-8"))
