@@ -133,7 +133,7 @@ extension Behavior {
             // Relaxed: only a hint; an acquiring exchange takes the mail. If this load misses mail, its sender also
             // enqueues a stub node, so the mailbox cannot become idle before the mail is handled.
             if header.pointee.systemLane.load(ordering: .relaxed) != 0 {
-                guard batch.received == 0, batch.due.takesFirstNode, header.maySystemMailWait() else {
+                guard batch.due.takesNode(after: batch.received, header) else {
                     interrupt(&batch, header, behavior, context, thread)
                     return .needsAttention
                 }

@@ -20,22 +20,28 @@ enum Intake {
 /// What a batch does even if system mail waits, unless that mail may end the incarnation.
 @usableFromInline
 struct DueWork: Sendable {
-    @usableFromInline var takesFirstNode: Bool
+    @usableFromInline var takesFirstNode = false
     /// The batch calls `batchEnded` when system mail interrupts it.
-    @usableFromInline let endsBatch: Bool
+    @usableFromInline var endsBatch = false
     /// Like `endsBatch`, but only after a message. Interrupted batches never reach the limits of a batch.
-    @usableFromInline let isEndOverdue: Bool
+    @usableFromInline var isEndOverdue = false
 
     /// Begins a batch of an actor that is receiving.
     @inlinable @inline(__always)
     init(takingFrom header: CellPointer, _ incarnation: IncarnationPointer) {
-        let isDue = header.pointee.intake == .due
-        header.pointee.intake = .open
-        takesFirstNode = isDue && header.pointee.head.unsafelyUnwrapped.pointee.kind != .stub
-        endsBatch = isDue
         let unended = incarnation.pointee.unendedBatches
+        if header.pointee.intake == .open, unended == 0 { return }
+        endsBatch = header.pointee.intake == .due
+        header.pointee.intake = .open
+        takesFirstNode = endsBatch && header.pointee.head.unsafelyUnwrapped.pointee.kind != .stub
         isEndOverdue = unended == BatchLimit.interruptions
-        if unended != 0, unended < BatchLimit.interruptions { incarnation.pointee.unendedBatches = unended + 1 }
+        if unended != 0, !isEndOverdue { incarnation.pointee.unendedBatches = unended + 1 }
+    }
+
+    /// Whether the next node goes ahead of the system lane. If inlined, the compiler prepares it for each message.
+    @usableFromInline @inline(never)
+    func takesNode(after received: Int, _ header: CellPointer) -> Bool {
+        received == 0 && takesFirstNode && header.maySystemMailWait()
     }
 }
 
