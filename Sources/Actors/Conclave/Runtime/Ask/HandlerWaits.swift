@@ -35,11 +35,10 @@ struct HandlerWaits {
 }
 
 extension ActorCell {
-    /// Safe on any thread, because the `sideTable` of an asynchronous actor never changes.
+    /// Safe on any thread.
     @inline(__always)
     func withWaits<Result>(_ body: (inout HandlerWaits) -> Result) -> Result {
-        precondition(sideTable != nil, "an actor without a task awaits an ask")
-        return withSideTable { sideTable in
+        withSideTable { sideTable in
             sideTable.waitsLock.lock()
             defer { sideTable.waitsLock.unlock() }
             return body(&sideTable.waits)

@@ -65,8 +65,9 @@ final class ActorCell: @unchecked Sendable {
     @exclusivity(unchecked) var nextSibling: Unmanaged<ActorCell>?
     /// The position among the parent's children; 0 before the actor is added to them.
     @exclusivity(unchecked) var number = ChildNumber(0)
-    /// Children, monitors and timers. A synchronous actor has none until the first one is needed.
-    @exclusivity(unchecked) var sideTable: CellSideTable?
+    /// Set once, and released by `deinit`. Atomic, because an asker on another thread may set it to count its wait.
+    /// Acquiring and releasing: a thread that finds the table sees it initialised.
+    private let sideTableReference = Atomic<Unmanaged<CellSideTable>?>(nil)
     /// `sideTable.children`, so that snapshots and other threads can use it without retaining it.
     let sharedChildren = Atomic<Unmanaged<ChildTable>?>(nil)
     /// The name and the rare options, if any was given.
@@ -130,8 +131,6 @@ final class ActorCell: @unchecked Sendable {
                 standby: standby
             )
         )
-        // Askers count their waits there, from any thread.
-        if runtime.runsHandlersInTasks { _ = ensureSideTable() }
         if options.intensity != .default { ensureSideTable().intensity = options.intensity }
         if let backoff = options.backoff {
             ensureSideTable().starts.backoff = BackoffHistory(backoff, isUnlimited: options.restartsWithoutLimit)
@@ -157,6 +156,7 @@ final class ActorCell: @unchecked Sendable {
             link = nil
             if isKnownUniquelyReferenced(&above) { swap(&link, &above.parentReference) }
         }
+        sideTableReference.load(ordering: .acquiring)?.release()
     }
 
     var memory: ActorMemory { ActorMemory(for: header.pointee.runtime) }
@@ -201,18 +201,24 @@ final class ActorCell: @unchecked Sendable {
 
     var hasChosenShutdown: Bool { extendedOptions?.shutdown != nil }
 
-    func ensureSideTable() -> CellSideTable {
-        if let sideTable { return sideTable }
-        let made = CellSideTable()
-        sideTable = made
-        return made
-    }
+    /// Children, monitors and timers. Nil until the first one is needed.
+    @inline(__always)
+    var sideTable: CellSideTable? { sideTableReference.load(ordering: .acquiring)?.takeUnretainedValue() }
+
+    func ensureSideTable() -> CellSideTable { sideTable ?? makeSideTable().takeUnretainedValue() }
 
     /// Like `ensureSideTable`, without a retain. SAFETY: `sideTable` never changes once it is set.
     @inline(__always)
     func withSideTable<Result>(_ body: (CellSideTable) -> Result) -> Result {
-        if sideTable == nil { _ = ensureSideTable() }
-        return Unmanaged.passUnretained(sideTable.unsafelyUnwrapped)._withUnsafeGuaranteedRef(body)
+        (sideTableReference.load(ordering: .acquiring) ?? makeSideTable())._withUnsafeGuaranteedRef(body)
+    }
+
+    @inline(never)
+    private func makeSideTable() -> Unmanaged<CellSideTable> {
+        let made = Unmanaged.passRetained(CellSideTable())
+        let result = sideTableReference.compareExchange(expected: nil, desired: made, ordering: .acquiringAndReleasing)
+        if !result.exchanged { made.release() }
+        return result.original ?? made
     }
 
     func makeOwnQueue() { ensureSideTable().ownQueue = DispatchQueue(label: "conclave.\(name ?? "actor")") }
