@@ -107,7 +107,7 @@ import Testing
     func burstEnd() {
         func verdicts(_ kilobytes: Int...) -> [Bool] {
             var detector = BurstDetector()
-            return kilobytes.map { detector.endPeriod(freedBytes: $0 << 10) }
+            return kilobytes.map { detector.endPeriod(freedBytes: $0 << 10, residentBytes: 0) }
         }
         #expect(verdicts(9000, 0, 0) == [false, true, false])
         #expect(verdicts(9000, 4000, 500, 500) == [false, false, true, false])
@@ -146,10 +146,61 @@ import Testing
         parent.stop()
         world.settle()
         let inUse = ActorSystem.nodesInUse
-        MemoryReturn.returnNow()
+        MemoryReturn.skipWait()
         let kept = try residentBytes() - before
         #expect(kept < (peak - before) / 4)
         #expect(ActorSystem.nodesInUse == inUse)
+    }
+
+    @Test("the memory of few, large messages comes back, also after a long wait", .proves("worker-5"))
+    func largeMessages() async {
+        #if os(Linux)
+            await #expect(processExitsWith: .success) {
+                let world = SteppedWorld()
+                let before = try Self.residentBytes()
+                let bounded = Mailbox.bounded(500, overflow: .rejectNewest)
+                for (count, mailbox) in [(2000, .unbounded), (500, .unbounded), (500, bounded)] {
+                    let actor = try world.system.spawn(options: SpawnOptions(mailbox: mailbox)) { Puppet() }
+                    for _ in 0..<count {
+                        let document = [UInt8](repeating: 1, count: 40_000_000 / count)
+                        actor.act { _ in withExtendedLifetime(document) {} }
+                    }
+                    let burst = try Self.residentBytes() - before
+                    MemoryReturn.skipWait()
+                    world.settle()
+                    MemoryReturn.skipWait()
+                    #expect(try Self.residentBytes() - before < burst / 4)
+                }
+            }
+        #endif
+    }
+
+    @Test("small bursts count only after growth, and while returns shrink the process", .proves("worker-5"))
+    func smallBursts() {
+        var detector = BurstDetector()
+        func returns(freeing bytes: Int = 4096, megabytes: Int, leaving left: Int) -> Bool {
+            _ = detector.endPeriod(freedBytes: bytes, residentBytes: megabytes << 20)
+            guard detector.endPeriod(freedBytes: 0, residentBytes: megabytes << 20) else { return false }
+            detector.recordReturn(residentBytes: left << 20)
+            return true
+        }
+        #expect(!returns(freeing: 0, megabytes: 500, leaving: 500))
+        #expect(returns(megabytes: 500, leaving: 400))
+        #expect(returns(megabytes: 410, leaving: 400))
+        #expect(!returns(megabytes: 440, leaving: 400))
+        #expect(returns(megabytes: 450, leaving: 400))
+    }
+
+    @Test("an asynchronous actor needs no side table before its first handler")
+    func unusedAsynchronousActor() throws {
+        struct Waiter: AsyncBehavior {
+            func started(_ context: borrowing Context<Int>) {}
+            func receive(_ message: consuming Int, _ context: borrowing Context<Int>) async {}
+        }
+        let world = SteppedWorld()
+        let actor = try world.system.spawn { Waiter() }
+        world.settle()
+        #expect(actor.cell.sideTable == nil)
     }
 
     /// Starts and stops `count` actors, at most 1000 at a time.

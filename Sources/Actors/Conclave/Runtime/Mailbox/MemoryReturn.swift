@@ -7,23 +7,43 @@ internal import Synchronization
 /// Decides when a burst is over. A plain value: the caller reports the bytes freed in each period.
 ///
 /// A steady load never counts as over. It would need its memory again at once, and trimming locks the allocator.
+///
+/// The freed bytes omit what messages and actors own. So after the process has grown, a burst of any size counts, until
+/// a return no longer shrinks the process. Growth alone causes no return, because it may be the host's.
 struct BurstDetector {
     /// Less is not worth returning.
     static var leastBytes: Int { 1 << 20 }
     /// A period is calm if it frees at most this fraction of what the busiest one freed.
     private static var calmDivisor: Int { 16 }
+    /// The process has grown if it has gained both these bytes and this fraction of its size.
+    private static var growth: (bytes: Int, divisor: Int) { (16 << 20, 8) }
 
     /// Both since the last burst was over.
     private var total = 0
     private var busiest = 0
+    /// Since the process last grew.
+    private var lowestResidentBytes = 0
+    private var countsSmallBursts = false
 
     /// Returns true if the memory must be returned now.
-    mutating func endPeriod(freedBytes: Int) -> Bool {
+    mutating func endPeriod(freedBytes: Int, residentBytes: Int) -> Bool {
+        let gained = residentBytes - lowestResidentBytes
+        let hasGrown = gained >= max(Self.growth.bytes, lowestResidentBytes / Self.growth.divisor)
+        if hasGrown { countsSmallBursts = true }
+        if hasGrown || gained < 0 { lowestResidentBytes = residentBytes }
         total += freedBytes
         busiest = max(busiest, freedBytes)
-        guard total >= Self.leastBytes, freedBytes <= busiest / Self.calmDivisor else { return false }
-        self = BurstDetector()
+        let isBurst = total >= Self.leastBytes || (countsSmallBursts && total > 0)
+        guard isBurst, freedBytes <= busiest / Self.calmDivisor else { return false }
+        total = 0
+        busiest = 0
         return true
+    }
+
+    /// Takes the size of the process after a return.
+    mutating func recordReturn(residentBytes: Int) {
+        if lowestResidentBytes - residentBytes < Self.leastBytes { countsSmallBursts = false }
+        lowestResidentBytes = min(lowestResidentBytes, residentBytes)
     }
 }
 
@@ -34,6 +54,7 @@ enum MemoryReturn {
     /// What an actor that has ended counts for. It is a guess, because its behaviour may own any amount.
     private static var actorBytes: Int { 1024 }
     private static var actorsPerNote: Int { 32 }
+    private static var blocksPerNote: Int { 8 }
     private static var period: DispatchTimeInterval { .seconds(4) }
 
     private static let freed = ShardedCount()
@@ -50,6 +71,15 @@ enum MemoryReturn {
         }
     }
 
+    /// Counts in groups too. A magazine of blocks would be too large a group: it holds up to 2,048 messages.
+    @inline(__always)
+    static func recordFreedBlock(_ thread: ThreadPointer) {
+        thread.pointee.memory.freedBlocks &+= 1
+        if thread.pointee.memory.freedBlocks % blocksPerNote == 0 {
+            recordFreed(bytes: blocksPerNote * Int(NodeBlock.bytes), thread)
+        }
+    }
+
     static func recordFreed(bytes: Int, _ thread: ThreadPointer) {
         freed.add(bytes, thread)
         if !isChecking.load(ordering: .relaxed), !isChecking.exchange(true, ordering: .relaxed) { checkLater() }
@@ -58,19 +88,25 @@ enum MemoryReturn {
     @inline(never)
     private static func checkLater() { queue.asyncAfter(deadline: .now() + period) { check() } }
 
+    /// Ends two periods at once. For tests.
+    static func skipWait() { queue.sync { for _ in 0..<2 { check() } } }
+
     private static func check() {
         let sum = freed.sum
+        let resident = MemorySize.residentBytes ?? 0
         let (bytes, isOver) = state.withLock { state in
             let bytes = sum - state.freedBefore
             state.freedBefore = sum
-            return (bytes, state.detector.endPeriod(freedBytes: bytes))
+            return (bytes, state.detector.endPeriod(freedBytes: bytes, residentBytes: resident))
         }
         if isOver { returnNow() }
         if bytes > 0 { checkLater() } else { isChecking.store(false, ordering: .relaxed) }
     }
 
-    static func returnNow() {
+    private static func returnNow() {
         NodePool.freeUnusedSlabs()
         Allocator.releaseFreePages()
+        let resident = MemorySize.residentBytes ?? 0
+        state.withLock { $0.detector.recordReturn(residentBytes: resident) }
     }
 }

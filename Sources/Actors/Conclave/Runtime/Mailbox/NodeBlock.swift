@@ -34,6 +34,7 @@ enum NodeBlock {
     @usableFromInline @inline(never)
     static func free(endingAt node: NodePointer, _ thread: ThreadPointer) {
         NodePool.free(NodePool.initializeNode(NodePointer.at(node.address & ~(bytes - 1)), SizeClass.block), thread)
+        MemoryReturn.recordFreedBlock(thread)
     }
 }
 

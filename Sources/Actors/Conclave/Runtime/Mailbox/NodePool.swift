@@ -161,6 +161,7 @@ enum NodePool {
         let list = thread.pointee.memory.freeLists + Int(sizeClass)
         list.pointee.count = magazineSize
         depot(sizeClass).push(UnsafeBufferPointer(start: list.pointee.nodes + magazineSize, count: magazineSize))
+        if sizeClass == SizeClass.block { return }  // `NodeBlock.free` has counted them
         MemoryReturn.recordFreed(bytes: magazineSize * SizeClass.nodeSizeBytes(sizeClass), thread)
     }
 
