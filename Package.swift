@@ -276,7 +276,7 @@ let package = Package(
             dependencies: ["ConclaveCommand"],
             path: "Sources/Commands/ConclaveMain"
         ),
-        // Only the verbs of the store. The README's first command waits for all that this target depends on.
+        // Only the subcommands of the store. The README's first command waits for all that this target depends on.
         .executableTarget(
             name: "ConclaveStoreMain",
             dependencies: ["ConclaveLauncher"],

@@ -3,14 +3,16 @@ import ConclaveClusterState
 
 /// Runs the program's code where a trap does not end the process: in a second system, which has trap isolation.
 ///
-/// Each trap costs a thread. So each use has its own budget, and cannot spend that of another. An actor that
-/// has workers keeps an `Isolation`. A task calls `IsolatedCoders.run`.
+/// Each trap costs a thread, so each use has its own budget. A budget reserves nothing: all uses and the program's own
+/// systems share the traps that a process survives, at most 256.
+///
+/// An actor that has workers keeps an `Isolation`. A task calls `IsolatedCoders.run`.
 struct Isolation {
     enum Use {
         case turns, jobs, inspection, scans, repairs, indexes, migrations
         case typeChecks
 
-        /// How many traps the process survives in this use.
+        /// The most traps that this use may cost.
         var budget: Int {
             switch self {
             case .turns, .jobs, .inspection, .migrations: 32
