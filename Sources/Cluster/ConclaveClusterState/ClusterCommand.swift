@@ -30,56 +30,58 @@ package enum ClusterCommand: Hashable, Sendable {
 
 extension ClusterCommand {
     /// The `machineVersion` that introduced the command. It is the first byte.
-    private var version: UInt8 {
+    private var version: StoredVersion {
         switch self {
-        case .join(_, _, _, mayVote: false), .passOn, .restored: 1
-        default: 0
+        case .join(_, _, _, mayVote: false), .passOn, .restored: .v1
+        default: .v0
         }
     }
 
     package var encoded: [UInt8] {
         var writer = FieldWriter()
-        func put(_ kind: UInt8, _ name: ClusterName?, _ numbers: [UInt64], _ address: StoredAddress? = nil) {
-            writer.put(byte: version)
-            writer.put(byte: kind)
+        func put(_ code: ClusterCommandCode, _ name: ClusterName?, _ numbers: [UInt64], _ address: StoredAddress? = nil)
+        {
+            writer.put(code: version)
+            writer.put(code: code)
             if let name { writer.put(name) }
             for number in numbers { writer.put(number) }
             if let address { writer.put(address) }
         }
         switch self {
-        case .join(let server, let process, let lease, _): put(1, nil, [server.rawValue, process, lease.count])
-        case .suspend(let epoch): put(2, nil, [epoch])
-        case .evict(let epoch): put(3, nil, [epoch])
-        case .retire(let epoch): put(4, nil, [epoch])
-        case .leave(let epoch): put(5, nil, [epoch])
-        case .register(let name, let epoch, let ticket, let address): put(6, name, [epoch, ticket], address)
-        case .release(let name, let epoch, let ticket): put(7, name, [epoch, ticket])
-        case .offer(let name, let epoch): put(8, name, [epoch])
-        case .started(let name, let token, let address): put(9, name, [token], address)
-        case .resign(let name, let token): put(10, name, [token])
-        case .passOn(let name, let token): put(10, name, [token])
-        case .restored(let time): put(20, nil, [time.count])
+        case .join(let server, let process, let lease, _): put(.join, nil, [server.rawValue, process, lease.count])
+        case .suspend(let epoch): put(.suspend, nil, [epoch])
+        case .evict(let epoch): put(.evict, nil, [epoch])
+        case .retire(let epoch): put(.retire, nil, [epoch])
+        case .leave(let epoch): put(.leave, nil, [epoch])
+        case .register(let name, let epoch, let ticket, let address): put(.register, name, [epoch, ticket], address)
+        case .release(let name, let epoch, let ticket): put(.release, name, [epoch, ticket])
+        case .offer(let name, let epoch): put(.offer, name, [epoch])
+        case .started(let name, let token, let address): put(.started, name, [token], address)
+        case .resign(let name, let token): put(.resign, name, [token])
+        case .passOn(let name, let token): put(.resign, name, [token])
+        case .restored(let time): put(.restored, nil, [time.count])
         }
         return writer.bytes
     }
 
     package init(decoding bytes: ArraySlice<UInt8>) throws(UnreadableClusterData) {
         var from = FieldReader(bytes)
-        switch (try from.byte(), try from.byte()) {
-        case (0, 1): self = try .join(from.server(), process: from.number(), leaseNanoseconds: from.lease())
-        case (1, 1):
+        switch (try from.code(StoredVersion.self), try from.code(ClusterCommandCode.self)) {
+        case (.v0, .join): self = try .join(from.server(), process: from.number(), leaseNanoseconds: from.lease())
+        case (.v1, .join):
             self = try .join(from.server(), process: from.number(), leaseNanoseconds: from.lease(), mayVote: false)
-        case (0, 2): self = try .suspend(epoch: from.number())
-        case (0, 3): self = try .evict(epoch: from.number())
-        case (0, 4): self = try .retire(epoch: from.number())
-        case (0, 5): self = try .leave(epoch: from.number())
-        case (0, 6): self = try .register(from.name(), epoch: from.number(), ticket: from.number(), from.address())
-        case (0, 7): self = try .release(from.name(), epoch: from.number(), ticket: from.number())
-        case (0, 8): self = try .offer(from.name(), epoch: from.number())
-        case (0, 9): self = try .started(from.name(), token: from.number(), from.address())
-        case (0, 10): self = try .resign(from.name(), token: from.number())
-        case (1, 10): self = try .passOn(from.name(), token: from.number())
-        case (1, 20): self = try .restored(at: from.restoreTime())
+        case (.v0, .suspend): self = try .suspend(epoch: from.number())
+        case (.v0, .evict): self = try .evict(epoch: from.number())
+        case (.v0, .retire): self = try .retire(epoch: from.number())
+        case (.v0, .leave): self = try .leave(epoch: from.number())
+        case (.v0, .register):
+            self = try .register(from.name(), epoch: from.number(), ticket: from.number(), from.address())
+        case (.v0, .release): self = try .release(from.name(), epoch: from.number(), ticket: from.number())
+        case (.v0, .offer): self = try .offer(from.name(), epoch: from.number())
+        case (.v0, .started): self = try .started(from.name(), token: from.number(), from.address())
+        case (.v0, .resign): self = try .resign(from.name(), token: from.number())
+        case (.v1, .resign): self = try .passOn(from.name(), token: from.number())
+        case (.v1, .restored): self = try .restored(at: from.restoreTime())
         default: throw UnreadableClusterData()
         }
         try from.require(from.isAtEnd)
@@ -115,21 +117,21 @@ extension ClusterAnswer {
     package var encoded: [UInt8] {
         var writer = FieldWriter()
         switch self {
-        case .done: writer.put(byte: 1)
-        case .stale: writer.put(byte: 2)
-        case .full: writer.put(byte: 3)
-        case .absent: writer.put(byte: 4)
+        case .done: writer.put(code: AnswerCode.done)
+        case .stale: writer.put(code: AnswerCode.stale)
+        case .full: writer.put(code: AnswerCode.full)
+        case .absent: writer.put(code: AnswerCode.absent)
         case .taken(let server):
-            writer.put(byte: 5)
+            writer.put(code: AnswerCode.taken)
             writer.put(server.rawValue)
         case .bound(let binding):
-            writer.put(byte: 6)
+            writer.put(code: AnswerCode.bound)
             writer.put(binding)
         case .membership(let membership):
-            writer.put(byte: 7)
+            writer.put(code: AnswerCode.membership)
             writer.put(membership)
         case .committed(let results):
-            writer.put(byte: 8)
+            writer.put(code: AnswerCode.committed)
             writer.put(blob: results)
         }
         return writer.bytes
@@ -137,16 +139,15 @@ extension ClusterAnswer {
 
     package init(decoding bytes: [UInt8]) throws(UnreadableClusterData) {
         var from = FieldReader(bytes[...])
-        switch try from.byte() {
-        case 1: self = .done
-        case 2: self = .stale
-        case 3: self = .full
-        case 4: self = .absent
-        case 5: self = .taken(by: try from.server())
-        case 6: self = .bound(try from.binding())
-        case 7: self = .membership(try from.membership())
-        case 8: self = .committed(try from.blob())
-        default: throw UnreadableClusterData()
+        switch try from.code(AnswerCode.self) {
+        case .done: self = .done
+        case .stale: self = .stale
+        case .full: self = .full
+        case .absent: self = .absent
+        case .taken: self = .taken(by: try from.server())
+        case .bound: self = .bound(try from.binding())
+        case .membership: self = .membership(try from.membership())
+        case .committed: self = .committed(try from.blob())
         }
         try from.require(from.isAtEnd)
     }

@@ -188,27 +188,27 @@ extension ClusterState {
         writer.put(byte: Self.format)
         writer.put(counter)
         if let time = ownership.restoreTime {
-            writer.put(byte: 20)
+            writer.put(code: ClusterRecordCode.restoreTime)
             writer.put(time.count)
         }
         for membership in ownership.memberships {
-            writer.put(byte: 1)
+            writer.put(code: ClusterRecordCode.membership)
             writer.put(membership)
         }
         for (name, placement) in ownership.singletons.sorted(by: { $0.key < $1.key }) {
-            writer.put(byte: 2)
+            writer.put(code: ClusterRecordCode.singleton)
             writer.put(name)
             writer.put(NameBinding(epoch: placement.owner ?? 0, token: placement.token, address: placement.address))
             writer.put(byte: UInt8(placement.candidates.count))
             for epoch in placement.candidates { writer.put(epoch) }
         }
         for (name, binding) in names.sorted(by: { $0.key < $1.key }) {
-            writer.put(byte: 3)
+            writer.put(code: ClusterRecordCode.name)
             writer.put(name)
             writer.put(binding)
             if writer.bytes.count >= Self.chunkBytes { try emit(exchange(&writer, with: FieldWriter()).bytes) }
         }
-        writer.put(byte: 0)
+        writer.put(code: ClusterRecordCode.end)
         try emit(writer.bytes)
     }
 
@@ -218,16 +218,18 @@ extension ClusterState {
         guard try from.byte() == Self.format else { throw UnreadableClusterData() }
         counter = try from.number()
         try from.require(counter < 1 << 63)
-        while case let kind = try from.byte(), kind != 0 { try readRecord(kind, &from) }
+        while case let code = try from.code(ClusterRecordCode.self), code != .end { try readRecord(code, &from) }
         try from.require(from.isAtEnd)
     }
 
-    private mutating func readRecord(_ kind: UInt8, _ from: inout FieldReader) throws(UnreadableClusterData) {
-        switch kind {
-        case 1:
+    private mutating func readRecord(_ code: ClusterRecordCode, _ from: inout FieldReader) throws(UnreadableClusterData)
+    {
+        switch code {
+        case .end: break
+        case .membership:
             ownership.memberships.append(try from.membership())
             try from.require(ownership.memberships.count <= Self.serverLimit)
-        case 2:
+        case .singleton:
             let name = try from.name()
             let owner = try from.binding()
             var placement = Placement(candidates: [], token: owner.token, address: owner.address)
@@ -235,13 +237,12 @@ extension ClusterState {
             for _ in 0..<(try from.byte()) { placement.candidates.append(try from.number()) }
             try from.require((1...Self.serverLimit).contains(placement.candidates.count))
             ownership.singletons[name] = placement
-        case 3:
+        case .name:
             let name = try from.name()
             let binding = try from.binding()
             try from.require(names[name] == nil && ownership.membership(epoch: binding.epoch) != nil)
             bind(name, binding)
-        case 20: ownership.restoreTime = try from.restoreTime()
-        default: throw UnreadableClusterData()
+        case .restoreTime: ownership.restoreTime = try from.restoreTime()
         }
     }
 }

@@ -35,9 +35,6 @@ package struct Commit: Equatable, Sendable {
         self.steps = steps
         self.afterSends = afterSends
     }
-
-    /// `afterSends` is stored like a step.
-    fileprivate static let afterSendsCode: UInt8 = 19
 }
 
 /// What became of a commit. The raw value is stored.
@@ -110,8 +107,8 @@ package struct CommitBatch: Equatable, Sendable {
             var remaining = try from.short()
             while remaining > 0 {
                 remaining -= 1
-                let code = try from.byte()
-                if code == Commit.afterSendsCode, version.ordersCallsAfterSends {
+                let code = try from.code(StepCode.self)
+                if case .afterSends = code, version.ordersCallsAfterSends {
                     afterSends = try from.short()
                     continue
                 }
@@ -151,14 +148,6 @@ package enum DurableCommand: Equatable, Sendable {
 }
 
 extension DurableCommand {
-    private enum Code: UInt8 {
-        case host = 32, commit, commitWithoutGrowth, retry, discard
-        case upkeep, jobs, jobsWithGrowth, retryJob, cancelJob, repair, repairWithGrowth
-        case follow
-
-        var lowestVersion: UInt8 { self == .follow ? 4 : rawValue < Self.upkeep.rawValue ? 0 : 2 }
-    }
-
     package static let freesLimitBytes = 512 << 10
     private static let stampRange = 2..<10
     private static let timeOfDayRange = 10..<18
@@ -171,9 +160,11 @@ extension DurableCommand {
         }
     }
 
-    private static func code(of bytes: some Collection<UInt8>) -> Code? {
-        guard let version = bytes.first, let code = bytes.dropFirst().first.flatMap(Code.init) else { return nil }
-        return (code.lowestVersion...StoredVersion.latest.rawValue).contains(version) ? code : nil
+    private static func code(of bytes: some Collection<UInt8>) -> DurableCommandCode? {
+        guard let version = bytes.first, let code = bytes.dropFirst().first.flatMap(DurableCommandCode.init) else {
+            return nil
+        }
+        return (code.lowestVersion.rawValue...StoredVersion.latest.rawValue).contains(version) ? code : nil
     }
 
     // Not generic, because another module could not specialise it.
@@ -208,9 +199,9 @@ extension DurableCommand {
 
     package var encoded: [UInt8] {
         var writer = FieldWriter()
-        func begin(_ code: Code, version: StoredVersion = .v0) {
-            writer.put(byte: max(version.rawValue, code.lowestVersion))
-            writer.put(byte: code.rawValue)
+        func begin(_ code: DurableCommandCode, version: StoredVersion = .v0) {
+            writer.put(byte: max(version.rawValue, code.lowestVersion.rawValue))
+            writer.put(code: code)
             writer.put(0)
         }
         switch self {
@@ -322,7 +313,7 @@ extension FieldWriter {
         put(short: commit.epoch)
         put(count: commit.steps.count + (commit.afterSends == nil ? 0 : 1))
         if let send = commit.afterSends {
-            put(byte: Commit.afterSendsCode)
+            put(code: StepCode.afterSends)
             put(short: send)
         }
         for step in commit.steps { put(step) }
@@ -331,60 +322,60 @@ extension FieldWriter {
     private mutating func put(_ step: CommitStep) {
         switch step {
         case .save(let state):
-            put(byte: 1)
+            put(code: StepCode.save)
             put(state)
-        case .delete: put(byte: 2)
+        case .delete: put(code: StepCode.delete)
         case .consume(let item):
-            put(byte: 3)
+            put(code: StepCode.consume)
             put(short: item)
         case .send(let receiver, let message):
-            put(byte: 4)
+            put(code: StepCode.send)
             put(receiver)
             put(blob: message)
         case .startTimer(let name, let delay, let interval, let message):
-            put(byte: 5)
+            put(code: StepCode.startTimer)
             put(name)
             put(short: delay)
             put(short: interval)
             put(blob: message)
         case .cancelTimer(let name):
-            put(byte: 6)
+            put(code: StepCode.cancelTimer)
             put(name)
         case .remember(let id, let answer, let digest, let deadline):
             let isPlain = digest == MessageDigest() && deadline == 0
-            put(byte: isPlain ? 7 : 11)
+            put(code: isPlain ? StepCode.remember : .rememberWithDigest)
             put(id)
             put(blob: answer)
             guard !isPlain else { return }
             put(digest)
             put(short: deadline)
         case .postpone(let item, let failures, let pause):
-            put(byte: 8)
+            put(code: StepCode.postpone)
             for number in [item, failures, pause.count] { put(short: number) }
         case .setAside(let item, let reason):
-            put(byte: 9)
+            put(code: StepCode.setAside)
             put(short: item)
             put(blob: reason)
         case .attempt(let item):
-            put(byte: 10)
+            put(code: StepCode.attempt)
             put(short: item)
-        case .mayWait: put(byte: 12)
+        case .mayWait: put(code: StepCode.mayWait)
         case .moveTimer(let name, let due):
-            put(byte: 13)
+            put(code: StepCode.moveTimer)
             put(name)
             put(short: due)
         case .startJob(let job):
-            put(byte: 14)
+            put(code: StepCode.startJob)
             put(job)
         case .cancelJob(let id):
-            put(byte: 15)
+            put(code: StepCode.cancelJob)
             put(id)
-        case .cancelOwnJobs: put(byte: 16)
+        case .cancelOwnJobs: put(code: StepCode.cancelOwnJobs)
         case .trace(let trace):
-            put(byte: 17)
+            put(code: StepCode.trace)
             put(blob: trace)
         case .recordError(let reason):
-            put(byte: 18)
+            put(code: StepCode.recordError)
             put(blob: reason)
         }
     }
@@ -438,27 +429,27 @@ extension FieldReader {
         return batch
     }
 
-    fileprivate mutating func step(_ code: UInt8) throws(UnreadableClusterData) -> CommitStep {
+    fileprivate mutating func step(_ code: StepCode) throws(UnreadableClusterData) -> CommitStep {
         switch code {
-        case 1: try .save(state())
-        case 2: .delete
-        case 3: try .consume(short())
-        case 4: try .send(actor(), blob())
-        case 5: try .startTimer(name(), delay: short(), interval: short(), blob())
-        case 6: try .cancelTimer(name())
-        case 7: try .remember(name(), answer: storedOutcome())
-        case 8: try .postpone(short(), failures: short(atMost: 1), pause: short())
-        case 9: try .setAside(short(), reason: blob(atMost: DurableLimit.reasonBytes))
-        case 10: try .attempt(short())
-        case 11: try .remember(name(), answer: storedOutcome(), digest: digest(), deadline: short())
-        case 12: .mayWait
-        case 13: try .moveTimer(name(), due: short())
-        case 14: try .startJob(job())
-        case 15: try .cancelJob(jobID())
-        case 16: .cancelOwnJobs
-        case 17: try .trace(blob(atMost: DurableLimit.traceBytes))
-        case 18: try .recordError(blob(atMost: DurableLimit.reasonBytes))
-        default: throw UnreadableClusterData()
+        case .save: try .save(state())
+        case .delete: .delete
+        case .consume: try .consume(short())
+        case .send: try .send(actor(), blob())
+        case .startTimer: try .startTimer(name(), delay: short(), interval: short(), blob())
+        case .cancelTimer: try .cancelTimer(name())
+        case .remember: try .remember(name(), answer: storedOutcome())
+        case .postpone: try .postpone(short(), failures: short(atMost: 1), pause: short())
+        case .setAside: try .setAside(short(), reason: blob(atMost: DurableLimit.reasonBytes))
+        case .attempt: try .attempt(short())
+        case .rememberWithDigest: try .remember(name(), answer: storedOutcome(), digest: digest(), deadline: short())
+        case .mayWait: .mayWait
+        case .moveTimer: try .moveTimer(name(), due: short())
+        case .startJob: try .startJob(job())
+        case .cancelJob: try .cancelJob(jobID())
+        case .cancelOwnJobs: .cancelOwnJobs
+        case .trace: try .trace(blob(atMost: DurableLimit.traceBytes))
+        case .recordError: try .recordError(blob(atMost: DurableLimit.reasonBytes))
+        case .afterSends: throw UnreadableClusterData()
         }
     }
 }

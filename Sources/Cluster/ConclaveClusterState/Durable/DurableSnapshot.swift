@@ -18,9 +18,9 @@ extension DurableTable {
             try emit(withUnsafeBytes(of: UInt32(writer.bytes.count).littleEndian, Array.init))
             if !writer.bytes.isEmpty { try emit(exchange(&writer, with: FieldWriter()).bytes) }
         }
-        func begin(_ record: UInt8, _ id: ShardID, _ key: ClusterName?) throws {
+        func begin(_ code: TableRecordCode, _ id: ShardID, _ key: ClusterName?) throws {
             if writer.bytes.count >= Self.chunkBytes { try endChunk() }
-            writer.put(byte: record)
+            writer.put(code: code)
             writer.put(id.kind)
             if let key { writer.put(key) }
         }
@@ -29,30 +29,30 @@ extension DurableTable {
         if map.version.usesLogTime { writeTimes(to: &writer) }
         for (name, kind) in map.kinds.sorted(by: { $0.key < $1.key }) {
             for (version, digests) in kind.fields.sorted(by: { $0.key < $1.key }) {
-                try begin(9, ShardID(kind: name, index: 0), nil)
+                try begin(.fields, ShardID(kind: name, index: 0), nil)
                 writer.put(KindFields(version: version, digests: digests))
             }
         }
         for (id, content) in shards.sorted(by: { $0.key < $1.key }) {
             for (key, state) in content.states.sorted(by: { $0.key < $1.key }) {
-                try begin(state.turnAt == 0 ? 4 : 21, id, key)
+                try begin(state.turnAt == 0 ? .state : .stateWithTime, id, key)
                 writer.put(state)
                 if state.turnAt > 0 { writer.put(short: state.turnAt) }
             }
             for (key, inbox) in content.inboxes.sorted(by: { $0.key < $1.key }) {
                 for item in inbox.mail + inbox.timers + inbox.setAside {
-                    try begin(5, id, key)
+                    try begin(.inboxItem, id, key)
                     writer.put(item, version: map.version)
                 }
                 guard inbox.delayedThrough > 0 || inbox.waitsFor != nil else { continue }
-                try begin(7, id, key)
+                try begin(.inboxWait, id, key)
                 writer.put(short: inbox.delayedThrough)
                 writer.put(optional: inbox.waitsFor?.kind)
                 if let key = inbox.waitsFor?.key { writer.put(key) }
             }
             for (key, log) in content.requests.sorted(by: { $0.key < $1.key }) {
                 try log.forEach { entry, answer in
-                    try begin(6, id, key)
+                    try begin(.request, id, key)
                     writer.put(entry.id)
                     writer.put(short: entry.time)
                     writer.put(blob: answer)
@@ -60,12 +60,12 @@ extension DurableTable {
                 }
             }
             for fingerprint in content.fingerprints.sorted() {
-                try begin(18, id, nil)
+                try begin(.fingerprint, id, nil)
                 writer.put(count: id.index)
                 writer.put(fingerprint)
             }
             guard content.forgottenThrough > 0 else { continue }
-            try begin(8, id, nil)
+            try begin(.forgottenRequests, id, nil)
             writer.put(count: id.index)
             writer.put(short: content.forgottenThrough)
         }
@@ -79,9 +79,11 @@ extension DurableTable {
             try repairs.write { try add($0) }
             try feeds.write { try add($0) }
         }
-        for (record, id) in oldJobShards.map({ (UInt8(14), $0) }) + steppedShards.map({ (UInt8(17), $0) }) {
-            try begin(record, id, nil)
-            writer.put(count: id.index)
+        for (code, ids) in [(TableRecordCode.oldJobShard, oldJobShards), (.steppedShard, steppedShards)] {
+            for id in ids {
+                try begin(code, id, nil)
+                writer.put(count: id.index)
+            }
         }
         try endChunk()
         // An empty chunk ends the table.
@@ -89,10 +91,10 @@ extension DurableTable {
     }
 
     private func writePlacement(to writer: inout FieldWriter) {
-        writer.put(byte: 1)
+        writer.put(code: TableRecordCode.counter)
         writer.put(short: counter)
         for (name, kind) in map.kinds.sorted(by: { $0.key < $1.key }) {
-            writer.put(byte: 2)
+            writer.put(code: TableRecordCode.kind)
             writer.put(name)
             writer.put(count: kind.hosts.count)
             for host in kind.hosts { writer.put(short: host) }
@@ -104,11 +106,11 @@ extension DurableTable {
             }
         }
         for memberEpoch in endedHosts {
-            writer.put(byte: 20)
+            writer.put(code: TableRecordCode.endedHost)
             writer.put(short: memberEpoch)
         }
         for (memberEpoch, lanes) in lanes.sorted(by: { $0.key < $1.key }) {
-            writer.put(byte: 3)
+            writer.put(code: TableRecordCode.lanes)
             writer.put(short: memberEpoch)
             for lane in lanes {
                 writer.put(short: lane.sequence)
@@ -118,7 +120,7 @@ extension DurableTable {
     }
 
     private func writeTimes(to writer: inout FieldWriter) {
-        writer.put(byte: 16)
+        writer.put(code: TableRecordCode.times)
         writer.put(UInt64(bitPattern: time.shift))
         for number in [
             time.now.count, time.undatedThrough, expiries.skippedAt.count, expiries.fingerprintedThrough.count,
@@ -127,83 +129,87 @@ extension DurableTable {
         }
     }
 
-    /// Reads a record that format 4 has added.
-    private mutating func readRecord(_ code: UInt8, _ from: inout FieldReader) throws(UnreadableClusterData) {
-        switch code {
-        case 14: oldJobShards.append(try ShardID(kind: from.jobKind(), index: from.count(atMost: ShardID.count - 1)))
-        case 16:
-            let shift = Int64(bitPattern: try from.number())
-            try from.require(shift.magnitude <= DurableLimit.number)
-            time = try LogTime(now: from.short(), shift: shift, undatedThrough: from.short())
-            expiries.skippedAt = try from.short()
-            expiries.fingerprintedThrough = try from.short()
-        case 17: steppedShards.append(try from.shard())
-        case 18:
-            let shard = try from.shard()
-            add(fingerprint: try from.number(), to: shard)
-        case 21...23: try readHistory(code, &from)
-        case RepairTable.recordCodes: try repairs.readRecord(code, &from)
-        case FeedTable.recordCodes where map.version.hasFeeds: try feeds.readRecord(code, &from)
-        default: try jobs.readRecord(code, &from)
-        }
-    }
-
     fileprivate mutating func readRecord(_ from: inout FieldReader) throws(UnreadableClusterData) {
-        switch try from.byte() {
-        case 1: counter = try from.short()
-        case 2:
-            let name = try from.name()
-            var kind = ShardMap.Kind()
-            for _ in 0..<(try from.count(atMost: ClusterState.serverLimit)) { kind.hosts.append(try from.short()) }
-            for index in kind.shards.indices {
-                kind.shards[index] = try .init(owner: from.short(), epoch: from.short(), suspectThrough: from.short())
-                if try from.count(atMost: 1) == 1 { kind.shards[index].failedServer = try from.server() }
-                if map.version.namesFailedOwners {
-                    kind.shards[index].failedOwner = try from.processes(atMost: 1).first
-                }
-            }
-            map.kinds[name] = kind
-            try from.require(map.kinds.count <= DurableLimit.kinds)
-        case 3:
+        let code = try from.code(TableRecordCode.self)
+        try from.require(map.version.includes(code.lowestVersion))
+        switch code {
+        case .counter: counter = try from.short()
+        case .kind: try readKind(&from)
+        case .lanes:
             let memberEpoch = try from.short()
             var read = [Lane]()
             for _ in 0..<DurableLimit.lanes { read.append(try Lane(sequence: from.short(), results: from.blob())) }
             lanes[memberEpoch] = read
-        case 20 where map.version.keepsLanesOfEndedHosts:
+        case .endedHost:
             endedHosts.append(try from.short())
             try from.require(endedHosts.count <= DurableLimit.endedHosts)
-        case 4:
+        case .state:
             let actor = try from.actor()
             store(try from.state(), of: actor)
-        case 5:
+        case .inboxItem:
             let actor = try from.actor()
             let item = try from.item(version: map.version)
             changeInbox(of: actor) { $0.add(item) }
-        case 6:
+        case .request:
             let actor = try from.actor()
             var entry = try RequestLog.Entry(id: from.name(), time: from.short())
             let answer = try from.blob(atMost: RequestLog.answerLimitBytes)
             if map.version.guardsRequestIDs { entry.digest = try from.digest() }
             remember(entry, answer: answer, of: actor)
-        case 7 where map.version.waitsForCapacity:
-            let actor = try from.actor()
-            let delayedThrough = try from.short()
-            var waitsFor: ActorKey?
-            if let kind = try from.optionalName() { waitsFor = ActorKey(kind: kind, key: try from.name()) }
-            changeInbox(of: actor) {
-                $0.delayedThrough = delayedThrough
-                $0.waitsFor = waitsFor
-            }
-        case 8 where map.version.guardsRequestIDs:
+        case .inboxWait: try readInboxWait(&from)
+        case .forgottenRequests:
             let shard = try from.shard()
             recordForgotten(through: try from.short(), in: shard)
-        case 9 where map.version.recordsFields:
+        case .fields:
             let name = try from.name()
             let fields = try from.fields()
             if name == FeedTable.kindOfGaps { try feeds.readGaps(fields) } else { map.kinds[name]?.record(fields) }
-        case let code where map.version.storesJobsAsRecords: try readRecord(code, &from)
-        default: throw UnreadableClusterData()
+        case .oldJobShard:
+            oldJobShards.append(try ShardID(kind: from.jobKind(), index: from.count(atMost: ShardID.count - 1)))
+        case .times: try readTimes(&from)
+        case .steppedShard: steppedShards.append(try from.shard())
+        case .fingerprint:
+            let shard = try from.shard()
+            add(fingerprint: try from.number(), to: shard)
+        case .jobCounter, .absentRunner, .jobKind, .job, .deletedStarter, .pacedKind: try jobs.readRecord(code, &from)
+        case .stateWithTime, .historyStart, .lastError: try readHistory(code, &from)
+        case .repair, .unfinishedImport, .importEntry, .importProgress: try repairs.readRecord(code, &from)
+        case .feed, .deletedKey: try feeds.readRecord(code, &from)
         }
+    }
+
+    private mutating func readKind(_ from: inout FieldReader) throws(UnreadableClusterData) {
+        let name = try from.name()
+        var kind = ShardMap.Kind()
+        for _ in 0..<(try from.count(atMost: ClusterState.serverLimit)) { kind.hosts.append(try from.short()) }
+        for index in kind.shards.indices {
+            kind.shards[index] = try .init(owner: from.short(), epoch: from.short(), suspectThrough: from.short())
+            if try from.count(atMost: 1) == 1 { kind.shards[index].failedServer = try from.server() }
+            if map.version.namesFailedOwners {
+                kind.shards[index].failedOwner = try from.processes(atMost: 1).first
+            }
+        }
+        map.kinds[name] = kind
+        try from.require(map.kinds.count <= DurableLimit.kinds)
+    }
+
+    private mutating func readInboxWait(_ from: inout FieldReader) throws(UnreadableClusterData) {
+        let actor = try from.actor()
+        let delayedThrough = try from.short()
+        var waitsFor: ActorKey?
+        if let kind = try from.optionalName() { waitsFor = ActorKey(kind: kind, key: try from.name()) }
+        changeInbox(of: actor) {
+            $0.delayedThrough = delayedThrough
+            $0.waitsFor = waitsFor
+        }
+    }
+
+    private mutating func readTimes(_ from: inout FieldReader) throws(UnreadableClusterData) {
+        let shift = Int64(bitPattern: try from.number())
+        try from.require(shift.magnitude <= DurableLimit.number)
+        time = try LogTime(now: from.short(), shift: shift, undatedThrough: from.short())
+        expiries.skippedAt = try from.short()
+        expiries.fingerprintedThrough = try from.short()
     }
 }
 

@@ -31,14 +31,14 @@ package struct KeyHistory: Sendable {
     func write(_ emit: ((inout FieldWriter) -> Void) throws -> Void) rethrows {
         if beganAt > 0 {
             try emit {
-                $0.put(byte: 22)
+                $0.put(code: TableRecordCode.historyStart)
                 $0.put(short: beganAt)
             }
         }
         for (shard, failures) in errors.sorted(by: { $0.key < $1.key }) {
             for failure in failures {
                 try emit {
-                    $0.put(byte: 23)
+                    $0.put(code: TableRecordCode.lastError)
                     $0.put(ActorKey(failure.key, in: shard))
                     $0.put(short: failure.time)
                     $0.put(blob: failure.reason)
@@ -86,17 +86,20 @@ extension DurableTable {
         if history.errors[actor.shard]?.isEmpty == true { history.errors[actor.shard] = nil }
     }
 
-    /// Reads one of the records 21 to 23 of a snapshot.
-    mutating func readHistory(_ code: UInt8, _ from: inout FieldReader) throws(UnreadableClusterData) {
-        guard code != 22 else { return history.beganAt = try from.short() }
-        let actor = try from.actor()
-        if code == 21 {
+    /// Reads a snapshot's record about turns or errors.
+    mutating func readHistory(_ code: TableRecordCode, _ from: inout FieldReader) throws(UnreadableClusterData) {
+        switch code {
+        case .historyStart: history.beganAt = try from.short()
+        case .stateWithTime:
+            let actor = try from.actor()
             var state = try from.state()
             state.turnAt = try from.short()
             store(state, of: actor)
-        } else {
+        case .lastError:
+            let actor = try from.actor()
             let time: Microseconds = try from.short()
             recordError(try from.blob(atMost: DurableLimit.reasonBytes), of: actor, at: time)
+        default: throw UnreadableClusterData()
         }
     }
 }

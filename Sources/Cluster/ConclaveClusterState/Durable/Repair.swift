@@ -185,30 +185,30 @@ extension FieldWriter {
     mutating func put(_ repair: Repair) {
         put(repair.request)
         if let planned = repair.planned {
-            put(byte: 6)
+            put(code: RepairCode.planned)
             put(planned.basis)
             put(planned.content)
         }
         switch repair.change {
         case .replace(let actor, let state, let revision):
-            put(byte: 1)
+            put(code: RepairCode.replace)
             put(actor)
             put(state)
             put(revision)
         case .delete(let actor, let revision, let isForced):
-            put(byte: 2)
+            put(code: RepairCode.delete)
             put(actor)
             put(revision)
             put(byte: isForced ? 1 : 0)
         case .replaceJob(let job, let revision):
-            put(byte: 3)
+            put(code: RepairCode.replaceJob)
             put(job)
             put(revision)
         case .removeKind(let kind):
-            put(byte: 4)
+            put(code: RepairCode.removeKind)
             put(kind)
         case .importPart(let part):
-            put(byte: part.progress.isEmpty ? 5 : 7)
+            put(code: part.progress.isEmpty ? RepairCode.importPart : .importPartWithProgress)
             if !part.progress.isEmpty { put(blob: part.progress) }
             put(part.kind)
             put(short: part.lines.lowerBound)
@@ -235,21 +235,22 @@ extension FieldReader {
 
     mutating func repair(mayGrow: Bool, _ version: StoredVersion) throws(UnreadableClusterData) -> Repair {
         let request = try repairRequest()
-        var code = try byte()
+        var code = try self.code(RepairCode.self)
         var planned: Repair.Guard?
-        if code == 6, version.checksPlans {
+        if code == .planned, version.checksPlans {
             planned = try Repair.Guard(basis: number(), content: number())
-            code = try byte()
+            code = try self.code(RepairCode.self)
         }
         let change: Repair.Change =
             switch code {
-            case 1: try .replace(actor(), state(), revision: number())
-            case 2: try .delete(actor(), revision: number(), isForced: count(atMost: 1) == 1)
-            case 3: try .replaceJob(job(), revision: number())
-            case 4: try .removeKind(name())
-            case 5: try .importPart(importPart(progress: []))
-            case 7 where version.checksPlans: try .importPart(importPart(progress: importProgress()))
-            default: throw UnreadableClusterData()
+            case .replace: try .replace(actor(), state(), revision: number())
+            case .delete: try .delete(actor(), revision: number(), isForced: count(atMost: 1) == 1)
+            case .replaceJob: try .replaceJob(job(), revision: number())
+            case .removeKind: try .removeKind(name())
+            case .importPart: try .importPart(importPart(progress: []))
+            case .importPartWithProgress where version.checksPlans:
+                try .importPart(importPart(progress: importProgress()))
+            case .planned, .importPartWithProgress: throw UnreadableClusterData()
             }
         return Repair(request: request, change: change, mayGrow: mayGrow, planned: planned)
     }

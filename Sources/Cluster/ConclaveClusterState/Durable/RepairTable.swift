@@ -73,22 +73,20 @@ package struct RepairTable: Sendable {
     }
 }
 
-// The records 30 to 33 of a snapshot.
+// The records of repairs in a snapshot.
 extension RepairTable {
-    static let recordCodes: ClosedRange<UInt8> = 30...33
-
     /// Calls `record` for each record, with the function that writes it.
     func write(_ record: ((inout FieldWriter) -> Void) throws -> Void) rethrows {
         for (request, file) in done {
             try record {
-                $0.put(byte: 30)
+                $0.put(code: TableRecordCode.repair)
                 $0.put(request)
                 $0.put(file)
             }
         }
         for unfinished in imports {
             try record {
-                $0.put(byte: 31)
+                $0.put(code: TableRecordCode.unfinishedImport)
                 $0.put(unfinished.request)
                 $0.put(unfinished.kind)
                 $0.put(short: unfinished.nextLine)
@@ -96,34 +94,35 @@ extension RepairTable {
             }
             if !unfinished.progress.isEmpty {
                 try record {
-                    $0.put(byte: 33)
+                    $0.put(code: TableRecordCode.importProgress)
                     $0.put(blob: unfinished.progress)
                 }
             }
             for entry in unfinished.entries.values.sorted(by: { $0.key < $1.key }) {
                 try record {
-                    $0.put(byte: 32)
+                    $0.put(code: TableRecordCode.importEntry)
                     $0.put(entry)
                 }
             }
         }
     }
 
-    mutating func readRecord(_ code: UInt8, _ from: inout FieldReader) throws(UnreadableClusterData) {
+    mutating func readRecord(_ code: TableRecordCode, _ from: inout FieldReader) throws(UnreadableClusterData) {
         switch code {
-        case 30: remember(try from.repairRequest(), file: try from.number())
-        case 31:
+        case .repair: remember(try from.repairRequest(), file: try from.number())
+        case .unfinishedImport:
             var unfinished = try Import(request: from.repairRequest(), kind: from.name())
             unfinished.nextLine = try from.short()
             unfinished.lastPartAt = try from.short()
             keep(unfinished)
-        case 33:
+        case .importProgress:
             try from.require(!imports.isEmpty)
             imports[imports.count - 1].progress = try from.importProgress()
-        default:
+        case .importEntry:
             try from.require(!imports.isEmpty)
             let entry = try from.importEntry()
             try from.require(imports[imports.count - 1].add(entry) == nil)
+        default: throw UnreadableClusterData()
         }
     }
 }

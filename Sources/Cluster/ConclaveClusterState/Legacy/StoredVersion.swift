@@ -1,9 +1,9 @@
 /// A `machineVersion` that all members are known to have, and what it lets the table and the servers do.
 ///
 /// Without an ability, each command does exactly what it does in the release that lacks it, because servers of that
-/// release may be members. So old logs replay alike. Other files ask for an ability, and compare no versions.
+/// release may be members. So old logs replay alike. Other files ask for an ability, or for a code's `lowestVersion`.
 @usableFromInline
-package enum StoredVersion: UInt8, Sendable {
+package enum StoredVersion: UInt8, StoredCode, Sendable {
     /// Release 0.2.0.
     case v0
     /// Release 0.3.0. The first `host` command with fields raises the table to it.
@@ -61,7 +61,4 @@ package enum StoredVersion: UInt8, Sendable {
     var creditsCancellations: Bool { includes(.v3) }
     /// A repair may have a `Repair.Guard`, and a part of an import its progress.
     package var checksPlans: Bool { includes(.v3) }
-
-    /// See `FeedTable`.
-    var hasFeeds: Bool { includes(.v4) }
 }

@@ -53,9 +53,8 @@ package struct FeedTable: Sendable {
     }
 }
 
-// The records 34 and 35 of a snapshot, and those of the gaps.
+// The records of feeds in a snapshot.
 extension FeedTable {
-    static let recordCodes: ClosedRange<UInt8> = 34...35
     /// Gaps are stored as the fields of this kind, which no UTF-8 can name. So release 0.6.0 skips them.
     static let kindOfGaps = ClusterName(bytes: [0xFE, 1])!
 
@@ -63,7 +62,7 @@ extension FeedTable {
     func write(_ record: ((inout FieldWriter) -> Void) throws -> Void) rethrows {
         for (index, (kind, feed)) in kinds.sorted(by: { $0.key < $1.key }).enumerated() {
             try record {
-                $0.put(byte: 34)
+                $0.put(code: TableRecordCode.feed)
                 $0.put(kind)
                 $0.put(feed.id)
                 $0.put(short: feed.changedAt)
@@ -71,7 +70,7 @@ extension FeedTable {
             }
             if feed.gaps != FeedGaps() {
                 try record {
-                    $0.put(byte: 9)
+                    $0.put(code: TableRecordCode.fields)
                     $0.put(Self.kindOfGaps)
                     $0.put(KindFields(version: UInt64(index), digests: feed.gaps.bounds))
                 }
@@ -79,7 +78,7 @@ extension FeedTable {
             for shard in ShardID.all(of: kind) {
                 for (key, stamp) in feed.deletions.times(in: shard).sorted(by: { $0.key < $1.key }) {
                     try record {
-                        $0.put(byte: 35)
+                        $0.put(code: TableRecordCode.deletedKey)
                         $0.put(ActorKey(key, in: shard))
                         $0.put(short: stamp)
                     }
@@ -94,17 +93,19 @@ extension FeedTable {
         kinds[kind]?.gaps = try FeedGaps(bounds: record.digests)
     }
 
-    mutating func readRecord(_ code: UInt8, _ from: inout FieldReader) throws(UnreadableClusterData) {
-        if code == 34 {
+    mutating func readRecord(_ code: TableRecordCode, _ from: inout FieldReader) throws(UnreadableClusterData) {
+        switch code {
+        case .feed:
             let kind = try from.name()
             try from.require(kinds[kind] == nil && kinds.count < DurableLimit.kinds)
             kinds[kind] = try Feed(id: from.number(), changedAt: from.short(), droppedThrough: from.short())
-        } else {
+        case .deletedKey:
             let actor = try from.actor()
             let stamp: Microseconds = try from.short()
             let isNew = kinds[actor.kind].map { $0.deletions.times(in: actor.shard)[actor.key] == nil }
             try from.require(isNew == true)
             kinds[actor.kind]?.addDeletion(of: actor, at: stamp)
+        default: throw UnreadableClusterData()
         }
     }
 }

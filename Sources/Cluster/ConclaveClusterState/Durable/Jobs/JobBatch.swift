@@ -188,21 +188,21 @@ extension FieldWriter {
     }
 
     private mutating func put(_ result: JobReport.Result) {
-        let (code, blob, time): (UInt8, [UInt8]?, Microseconds?) =
+        let (code, blob, time): (JobResultCode, [UInt8]?, Microseconds?) =
             switch result {
-            case .running: (1, nil, nil)
-            case .outcome(let message): (2, message, nil)
-            case .failed(let reason, .retry(let delay)): (3, reason, delay)
-            case .failed(let reason, .pause): (4, reason, nil)
-            case .failed(let reason, .end): (5, reason, nil)
-            case .crashed: (6, nil, nil)
-            case .released: (7, nil, nil)
-            case .returned: (8, nil, nil)
-            case .unreadable(let reason): (9, reason, nil)
-            case .postponed(let delay): (10, nil, delay)
-            case .failed(let reason, .lastRetry(let delay)): (11, reason, delay)
+            case .running: (.running, nil, nil)
+            case .outcome(let message): (.outcome, message, nil)
+            case .failed(let reason, .retry(let delay)): (.failedThenRetry, reason, delay)
+            case .failed(let reason, .pause): (.failedThenPause, reason, nil)
+            case .failed(let reason, .end): (.failedThenEnd, reason, nil)
+            case .crashed: (.crashed, nil, nil)
+            case .released: (.released, nil, nil)
+            case .returned: (.returned, nil, nil)
+            case .unreadable(let reason): (.unreadable, reason, nil)
+            case .postponed(let delay): (.postponed, nil, delay)
+            case .failed(let reason, .lastRetry(let delay)): (.failedThenLastRetry, reason, delay)
             }
-        put(byte: code)
+        put(code: code)
         if let blob { put(blob: blob) }
         if let time { put(short: time) }
     }
@@ -281,19 +281,18 @@ extension FieldReader {
     }
 
     private mutating func result() throws(UnreadableClusterData) -> JobReport.Result {
-        switch try byte() {
-        case 1: .running
-        case 2: try .outcome(blob())
-        case 3: try .failed(reason(), .retry(after: short()))
-        case 4: try .failed(reason(), .pause)
-        case 5: try .failed(reason(), .end)
-        case 6: .crashed
-        case 7: .released
-        case 8: .returned
-        case 9: try .unreadable(reason())
-        case 10: try .postponed(short())
-        case 11: try .failed(reason(), .lastRetry(after: short()))
-        default: throw UnreadableClusterData()
+        switch try code(JobResultCode.self) {
+        case .running: .running
+        case .outcome: try .outcome(blob())
+        case .failedThenRetry: try .failed(reason(), .retry(after: short()))
+        case .failedThenPause: try .failed(reason(), .pause)
+        case .failedThenEnd: try .failed(reason(), .end)
+        case .crashed: .crashed
+        case .released: .released
+        case .returned: .returned
+        case .unreadable: try .unreadable(reason())
+        case .postponed: try .postponed(short())
+        case .failedThenLastRetry: try .failed(reason(), .lastRetry(after: short()))
         }
     }
 }

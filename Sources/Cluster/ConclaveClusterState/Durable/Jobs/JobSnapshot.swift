@@ -1,30 +1,30 @@
 import RaftCore
 
-// The records of jobs in a snapshot of format 4 or 5. See "Jobs" in Internals/Formats.md.
+// The records of jobs in a snapshot of format 4 or later. See "Jobs" in Internals/Formats.md.
 extension JobTable {
     /// Calls `emit` for each record, with a function that writes it. Equal tables give equal bytes.
     func write(_ emit: ((inout FieldWriter) -> Void) throws -> Void) rethrows {
         try emit { writer in
-            writer.put(byte: 10)
+            writer.put(code: TableRecordCode.jobCounter)
             writer.put(short: counter)
         }
         for (process, time) in absentSince.sorted(by: { $0.key < $1.key }) {
             try emit { writer in
-                writer.put(byte: 11)
+                writer.put(code: TableRecordCode.absentRunner)
                 writer.put(process)
                 writer.put(short: time)
             }
         }
         for (kind, time) in pacedAt.sorted(by: { $0.key < $1.key }) {
             try emit { writer in
-                writer.put(byte: 19)
+                writer.put(code: TableRecordCode.pacedKind)
                 writer.put(kind)
                 writer.put(short: time)
             }
         }
         for deletion in deletions {
             try emit { writer in
-                writer.put(byte: 15)
+                writer.put(code: TableRecordCode.deletedStarter)
                 writer.put(deletion.starter)
                 writer.put(short: deletion.through)
                 writer.put(byte: deletion.cancels ? 1 : 0)
@@ -32,7 +32,7 @@ extension JobTable {
         }
         for (name, kind) in kinds.sorted(by: { $0.key < $1.key }) {
             try emit { writer in
-                writer.put(byte: 12)
+                writer.put(code: TableRecordCode.jobKind)
                 writer.put(name)
                 writer.put(count: kind.runners.count)
                 for (process, runner) in kind.runners.sorted(by: { $0.key < $1.key }) {
@@ -47,7 +47,7 @@ extension JobTable {
             for key in records.keys.sorted() {
                 guard let record = records[key] else { continue }
                 try emit { writer in
-                    writer.put(byte: 13)
+                    writer.put(code: TableRecordCode.job)
                     writer.put(record)
                     if version.recordsJobEndings { writer.put(record.history) }
                     writer.put(short: kinds[shard.kind]?.rank(of: record) ?? 0)
@@ -56,13 +56,13 @@ extension JobTable {
         }
     }
 
-    mutating func readRecord(_ code: UInt8, _ from: inout FieldReader) throws(UnreadableClusterData) {
+    mutating func readRecord(_ code: TableRecordCode, _ from: inout FieldReader) throws(UnreadableClusterData) {
         switch code {
-        case 10: counter = try from.short()
-        case 11:
+        case .jobCounter: counter = try from.short()
+        case .absentRunner:
             let process = try from.process()
             absentSince[process] = try from.short()
-        case 12:
+        case .jobKind:
             let name = try from.jobKind()
             try from.require(kinds[name] == nil)
             var kind = JobsOfKind()
@@ -72,15 +72,16 @@ extension JobTable {
                 if version.recordsJobEndings { kind.runners[process]?.pace = try from.pace() }
             }
             kinds[name] = kind
-        case 13:
+        case .job:
             var record = try from.record()
             if version.recordsJobEndings { record.history = try from.jobHistory() }
             try from.require(self[record.job.id] == nil && record.job.number <= counter)
             add(record, rank: try from.short())
             changes = Changes()
             startersWithOutcomes = []
-        case 15: deletions.append(try Deletion(starter: from.actor(), through: from.short(), cancels: from.flag()))
-        case 19 where version.recordsJobEndings:
+        case .deletedStarter:
+            deletions.append(try Deletion(starter: from.actor(), through: from.short(), cancels: from.flag()))
+        case .pacedKind:
             let kind = try from.jobKind()
             pacedAt[kind] = try from.short()
         default: throw UnreadableClusterData()
@@ -125,19 +126,19 @@ extension FieldWriter {
 
     private mutating func put(_ state: JobRecord.State) {
         switch state {
-        case .waiting: put(byte: 1)
+        case .waiting: put(code: JobStateCode.waiting)
         case .delayed(let time):
-            put(byte: 2)
+            put(code: JobStateCode.delayed)
             put(short: time)
         case .running(let claim):
-            put(byte: 3)
+            put(code: JobStateCode.running)
             put(claim.holder)
             put(short: claim.token)
             put(short: claim.grantedAt)
             put(byte: claim.takesSlot ? 1 : 0)
-        case .paused: put(byte: 4)
+        case .paused: put(code: JobStateCode.paused)
         case .finished(let message):
-            put(byte: 5)
+            put(code: JobStateCode.finished)
             put(blob: message)
         }
     }
@@ -193,13 +194,12 @@ extension FieldReader {
     }
 
     private mutating func jobState() throws(UnreadableClusterData) -> JobRecord.State {
-        switch try byte() {
-        case 1: .waiting
-        case 2: try .delayed(until: short())
-        case 3: try .running(JobClaim(holder: process(), token: short(), grantedAt: short(), takesSlot: flag()))
-        case 4: .paused
-        case 5: try .finished(blob())
-        default: throw UnreadableClusterData()
+        switch try code(JobStateCode.self) {
+        case .waiting: .waiting
+        case .delayed: try .delayed(until: short())
+        case .running: try .running(JobClaim(holder: process(), token: short(), grantedAt: short(), takesSlot: flag()))
+        case .paused: .paused
+        case .finished: try .finished(blob())
         }
     }
 }
