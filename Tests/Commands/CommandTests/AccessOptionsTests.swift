@@ -10,11 +10,13 @@ import Testing
 @testable import ConclaveStoreNode
 
 @Suite("Options for hosts and secrets", .admitted(.realTime)) final class AccessOptionsTests {
-    private let file = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
+    private let temporary: TemporaryDirectory
+    private var file: String { temporary["secret"] }
 
-    init() throws { try Data("sesame\r\n".utf8).write(to: URL(filePath: file)) }
-
-    deinit { try? FileManager.default.removeItem(atPath: file) }
+    init() throws {
+        temporary = try .created()
+        try Data("sesame\r\n".utf8).write(to: URL(filePath: file))
+    }
 
     /// The hosts that a server listens on and advertises, or the reason why it does not start.
     private func outcome(_ line: String) -> String {

@@ -24,10 +24,9 @@ private struct Note: DurableBehavior {
 
 @Suite("An actor cluster's directory", .admitted(.realTime), .timeLimit(.minutes(5)))
 final class ActorDirectoryTests: Sendable {
-    private let root = FileManager.default.temporaryDirectory.path + "/notes-\(UUID())"
+    private let temporary = TemporaryDirectory()
+    private var root: String { temporary.path }
     private let patience = Duration.seconds(120)
-
-    deinit { try? FileManager.default.removeItem(atPath: root) }
 
     private var directory: String { root + "/1" }
 

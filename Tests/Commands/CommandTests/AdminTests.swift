@@ -257,8 +257,8 @@ struct AdminTests {
     func failedJoin() throws {
         let closing = try OddServer(answering: nil)
         defer { closing.stop() }
-        let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
-        defer { try? FileManager.default.removeItem(atPath: path) }
+        let temporary = TemporaryDirectory()
+        let path = temporary.path
         var options = NodeOptions(id: NodeID(4), peers: [], clientPort: 0, peerPort: 0, dataDirectory: path)
         for address in [closing.address, "127.0.0.1:1"] {
             options.join = try HostAddress(address)

@@ -16,21 +16,20 @@ import Testing
 @Suite("Backups", .admitted(.realTime), .timeLimit(.minutes(2))) final class BackupTests {
     private struct Crash: Error {}
 
-    private let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
+    private let temporary = TemporaryDirectory()
+    private var path: String { temporary.path }
     private let file: String
     private var options = ClusterOptions()
 
     init() throws {
-        let disk = try PosixDisk(directory: path, createIfMissing: true)
+        let disk = try PosixDisk(directory: temporary.path, createIfMissing: true)
         let position = LogPosition(index: LogIndex(9), term: Term(2))
         let writer = try SnapshotFiles(disk: disk, cluster: .unnamed).write(at: position)
         try writer.write([1, 2, 3])
         _ = try writer.finish(configuration: [], sessions: [4])
-        file = "\(path)/\(try disk.list()[0])"
+        file = temporary[try disk.list()[0]]
         options.dataDirectory = "\(path)/data"
     }
-
-    deinit { try? FileManager.default.removeItem(atPath: path) }
 
     private func failure(_ body: () throws -> Any) -> CommandFailure? {
         do { _ = try body() } catch { return error as? CommandFailure }

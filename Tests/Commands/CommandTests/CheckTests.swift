@@ -62,9 +62,9 @@ struct CheckTests {
     private static let samples = [sections, jepsen, prettyPrinted, log, porcupine]
 
     private func check(_ text: String) throws -> (code: ExitCode, output: String) {
-        let file = FileManager.default.temporaryDirectory.appending(path: "history-\(UUID())")
+        let temporary = try TemporaryDirectory.created()
+        let file = temporary.url.appending(path: "history")
         try Data(text.utf8).write(to: file)
-        defer { try? FileManager.default.removeItem(at: file) }
         var output = ""
         do {
             return (try runCheck(CheckOptions(file: file.path)) { output += $0 }, output)

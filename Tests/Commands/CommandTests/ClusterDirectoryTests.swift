@@ -15,9 +15,8 @@ import Testing
 struct ClusterDirectoryTests {
     /// Runs the body with the path of a directory that does not exist yet.
     private func withFreshPath(_ body: (String) throws -> Void) rethrows {
-        let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
-        defer { try? FileManager.default.removeItem(atPath: path) }
-        try body(path)
+        let temporary = TemporaryDirectory()
+        try body(temporary.path)
     }
 
     private func failure(_ path: String, nodes: Int = 3) -> CommandFailure? {
@@ -32,8 +31,8 @@ struct ClusterDirectoryTests {
     @Test("a cluster's new directory is private, and stays locked without its lock file")
     func launcherDirectory() throws {
         let files = FileManager.default
-        let path = files.temporaryDirectory.path + "/conclave-\(UUID().uuidString)/"
-        defer { try? files.removeItem(atPath: path) }
+        let temporary = TemporaryDirectory()
+        let path = temporary.path + "/"
         let directory = try ClusterDirectory(path: path, nodes: 3)
         defer { withExtendedLifetime(directory) {} }
         for (name, mode) in ["": 0o700, "lock": 0o600, "cluster.json": 0o600] {
@@ -46,8 +45,8 @@ struct ClusterDirectoryTests {
     @Test("a new pid file is private only in a private directory", arguments: [(0o700, 0o600), (0o755, 0o644)])
     func pidFile(directoryMode: Int, fileMode: Int) throws {
         let files = FileManager.default
-        let path = files.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
-        defer { try? files.removeItem(atPath: path) }
+        let temporary = TemporaryDirectory()
+        let path = temporary.path
         func mode(_ path: String) throws -> Int {
             try files.attributesOfItem(atPath: path)[.posixPermissions] as? Int ?? 0
         }

@@ -15,15 +15,14 @@ import Testing
 @testable import ConclaveTorture
 
 @Suite("The option --encryption", .admitted(.realTime)) final class EncryptionOptionTests {
-    private let folder = FileManager.default.temporaryDirectory.appending(path: "conclave-\(UUID().uuidString)")
+    private let temporary: TemporaryDirectory
+    private var folder: URL { temporary.url }
 
     init() throws {
-        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
+        temporary = try .created()
         try Data("fifteen letters\n".utf8).write(to: folder.appending(path: "SHORT"))
         try Data("sixteen letters.\n".utf8).write(to: folder.appending(path: "LONG"))
     }
-
-    deinit { try? FileManager.default.removeItem(at: folder) }
 
     private func parse(_ line: String) throws(UsageError) -> CommandLineRequest {
         let words = line.split(separator: " ").map(String.init)

@@ -52,15 +52,8 @@ private func failure(_ words: [String], at address: HostAddress) async -> String
     await #expect(throws: CommandFailure.self) { try await export(words, at: address) }?.message ?? ""
 }
 
-private final class Folder {
-    let path = FileManager.default.temporaryDirectory.appending(path: "export-\(UUID())").path
-
-    init() throws { try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true) }
-    deinit { try? FileManager.default.removeItem(atPath: path) }
-
-    subscript(name: String) -> String { path + "/" + name }
-
-    func text(_ name: String) -> String? {
+extension TemporaryDirectory {
+    fileprivate func text(_ name: String) -> String? {
         FileManager.default.contents(atPath: self[name]).map { String(decoding: $0, as: UTF8.self) }
     }
 }
@@ -131,7 +124,7 @@ struct ExportCommandTests {
 
     @Test("progress is not written to the file that gets the lines")
     func progress() throws {
-        let folder = try Folder()
+        let folder = try TemporaryDirectory.created()
         for name in ["lines", "log"] { try Data().write(to: URL(fileURLWithPath: folder[name])) }
         let files = try ["lines", "lines", "log"].map { try FileDescriptor.open(folder[$0], [.readOnly]) }
         defer { for file in files { file.close() } }
@@ -154,7 +147,7 @@ struct ExportCommandTests {
 
     @Test("an older inspector gives a plain export, and an expired one leaves no file", .proves("export-1"))
     func otherInspectors() async throws {
-        let folder = try Folder()
+        let folder = try TemporaryDirectory.created()
         let older = (400, "This path takes only these parameters: kind, after.")
         let first = (200, #"{"rows":["1"],"next":"a"}"#)
         let last = (200, #"{"rows":["2"]}"#)
@@ -172,7 +165,7 @@ struct ExportCommandTests {
 
     @Test("raw CSV has each text and number as it is", .proves("export-3"))
     func raw() async throws {
-        let folder = try Folder()
+        let folder = try TemporaryDirectory.created()
         let table = #"{"columns":["key","a","n"],"rows":[["t007","t=1;=2","w9007199254740993"]],"untyped":0}"#
         let inspector = try ScriptedInspector([(200, #"{"rows":[],"table":\#(table)}"#)])
         #expect(try await !export([folder["raw"], "--csv", "--raw"], at: inspector.address).contains("warning"))
@@ -182,7 +175,7 @@ struct ExportCommandTests {
 
     @Test("a server that dies during an export is not blamed on the port", .proves("export-1"))
     func stoppedServer() async throws {
-        let folder = try Folder()
+        let folder = try TemporaryDirectory.created()
         let first = (200, #"{"rows":["1"],"next":"a"}"#)
         let cut = (0, "HTTP/1.1 200 OK\r\nContent-Length: 99\r\n\r\n{")
         for answers in [[first, (0, "")], [first, cut], [cut], [first, (0, "HTTP/1.1 502 X\r\n\r\n")]] {
@@ -221,7 +214,7 @@ struct ExportCommandTests {
 
     @Test("a backup that is not held begins again, and ends its download if it fails", arguments: [false, true])
     func abandonedBackup(isCutByProxy: Bool) async throws {
-        let folder = try Folder()
+        let folder = try TemporaryDirectory.created()
         let hold = isCutByProxy ? [(200, ""), (409, "Closed.")] : [(404, "This path is unknown.")]
         let rest = [(200, #"{"id":1,"bytes":9}"#), (503, "busy"), (200, "3"), (200, "4")]
         let inspector = try ScriptedInspector(hold + rest, conflict: "backup-closed")
@@ -262,7 +255,7 @@ struct ExportCommandTests {
             await inspector.stop()
             inspector = try .start(on: .loopback(port: 0), in: system, cluster: cluster, allowsChanges: allowsChanges)
         }
-        let folder = try Folder()
+        let folder = try TemporaryDirectory.created()
 
         let header =
             "\u{FEFF}" + #""key","[""key""]","address.city","address.zip","paid","paid (nanoseconds)","#

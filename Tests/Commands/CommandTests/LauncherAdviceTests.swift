@@ -10,10 +10,9 @@ import Testing
 @testable import ConclaveStoreNode
 
 @Suite("The launcher's advice about lost data", .admitted(.realTime)) final class LauncherAdviceTests {
-    private let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
+    private let temporary = TemporaryDirectory()
+    private var path: String { temporary.path }
     private let files = FileManager.default
-
-    deinit { try? FileManager.default.removeItem(atPath: path) }
 
     /// Gives each of the servers a log with the same members.
     private func makeCluster(voters: [UInt64], learners: [UInt64] = []) throws -> (ClusterDirectory, ClusterPlan) {

@@ -35,7 +35,8 @@ private final class OwnThreads: TaskExecutor {
 
 @Suite("conclave inspect migrate", .admitted(.realTime))
 struct MigrateCommandTests {
-    private let directory = FileManager.default.temporaryDirectory.appending(path: "migrate-\(UUID())").path
+    private let temporary = TemporaryDirectory()
+    private var directory: String { temporary.path }
     private let patience = Duration.seconds(120)
 
     private func start(isNew: Bool) async throws -> ActorCluster {
@@ -66,7 +67,6 @@ struct MigrateCommandTests {
 
     @Test("a dry run names a plan, the run converts, and a repetition changes nothing", .proves("migration-2"))
     func planRunRepeat() async throws {
-        defer { try? FileManager.default.removeItem(atPath: directory) }
         let cluster = try await upgrade()
         let system = cluster.system
         let inspector = try Inspector.start(on: .loopback(port: 0), in: system, cluster: cluster, allowsChanges: true)

@@ -26,8 +26,8 @@ import Testing
         let line = try #require(PlantedTable.line(trial, outcome))
         #expect(line.contains("P5") && line.hasSuffix("committed on a quorum") && !line.contains("NOT"))
 
-        let folder = try ScenarioFolder(temporaryDirectory())
-        defer { try? FileManager.default.removeItem(atPath: folder.path) }
+        let temporary = TemporaryDirectory()
+        let folder = try ScenarioFolder(temporary.path)
         try folder.keep(outcome, of: trial)
         let file = folder.file(of: trial)
         let text = try String(contentsOfFile: file, encoding: .utf8)
@@ -75,9 +75,8 @@ import Testing
 
     @Test("an unwritable scenario directory fails at once; a missed bug deletes its file")
     func folder() throws {
-        let path = temporaryDirectory()
-        let folder = try ScenarioFolder(path + "/made/at once")
-        defer { try? FileManager.default.removeItem(atPath: path) }
+        let temporary = TemporaryDirectory()
+        let folder = try ScenarioFolder(temporary["made/at once"])
         let file = folder.file(of: PlantedTrial.all[0])
         try Data("old".utf8).write(to: URL(fileURLWithPath: file))
         try folder.keep(.stopped, of: PlantedTrial.all[0])
@@ -126,10 +125,6 @@ import Testing
         #expect(other.text.contains("not the scenario's: another\n") && other.files[0].file == "a/b.txt.trace")
         let held = PlayReport(file: "a/b.scenario", scenario: scenario, failure: nil)
         #expect(held.text == "seed 17 held, but the scenario says: another\n" && held.files.isEmpty)
-    }
-
-    private func temporaryDirectory() -> String {
-        FileManager.default.temporaryDirectory.appendingPathComponent("conclave-planted-\(UUID().uuidString)").path
     }
 
     @Test("the planted bugs break P1, P2, P4 to P8, P10, P17, P22, P28 and P34")

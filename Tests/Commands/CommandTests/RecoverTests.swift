@@ -33,8 +33,8 @@ import Testing
     @Test("recovery keeps the operator's own copies, and refuses a symbolic link")
     func neighbours() async throws {
         let files = FileManager.default
-        let path = files.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
-        defer { try? files.removeItem(atPath: path) }
+        let temporary = TemporaryDirectory()
+        let path = temporary.path
         _ = try makeCluster(path)
         try files.createDirectory(atPath: "\(path)/node-3.new", withIntermediateDirectories: false)
         try files.createSymbolicLink(atPath: "\(path)/link", withDestinationPath: "node-3")
@@ -49,9 +49,8 @@ import Testing
 
     @Test("the old directory of a replaced server is no part of a majority", arguments: [false, true])
     func replacedNeighbour(isReplaced: Bool) throws {
-        let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
-        try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
-        defer { try? FileManager.default.removeItem(atPath: path) }
+        let temporary = try TemporaryDirectory.created()
+        let path = temporary.path
         let ids = (1...3).map { NodeID($0) }
         var history = [Configuration(voters: ids)]
         for (id, name) in zip(ids[1...], ["node-2.damaged", "node-3"]) {
@@ -131,8 +130,8 @@ import Testing
 
     @Test("a running server's log is compared by its last term, and then its last index")
     func runningServer() throws {
-        let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
-        defer { try? FileManager.default.removeItem(atPath: path) }
+        let temporary = TemporaryDirectory()
+        let path = temporary.path
         try makeServer(3, entries: 2, term: Term(5), at: "\(path)/node-3")
         // An intact server 2 would complete a majority.
         func beside(_ log: [String: Int64]) -> String {
@@ -154,8 +153,8 @@ import Testing
 
     @Test("a directory from before a replacement counts the replacement")
     func laterReplacement() throws {
-        let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
-        defer { try? FileManager.default.removeItem(atPath: path) }
+        let temporary = TemporaryDirectory()
+        let path = temporary.path
         try makeServer(3, entries: 2, at: "\(path)/a/node-3")
         #expect(refusal(of: "\(path)/a/node-3", incarnation: 20, commit: 3, isDamaged: false).contains("majority"))
         #expect(refusal(of: "\(path)/a/node-3", incarnation: 9, commit: 1, isDamaged: false) == "")
@@ -169,8 +168,8 @@ import Testing
     @Test("an old copy of a damaged server's directory is no part of a majority")
     func oldCopy() throws {
         let files = FileManager.default
-        let path = files.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
-        defer { try? files.removeItem(atPath: path) }
+        let temporary = TemporaryDirectory()
+        let path = temporary.path
         try makeServer(3, entries: 2, at: "\(path)/node-3")
         try makeServer(2, entries: 1, at: "\(path)/monday")
         #expect(refusal(OtherServers(of: "\(path)/node-3")).contains("majority"))
@@ -192,8 +191,8 @@ import Testing
     @Test("recovery keeps the permissions of the data, and other files in its directory")
     func permissions() async throws {
         let files = FileManager.default
-        let path = files.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
-        defer { try? files.removeItem(atPath: path) }
+        let temporary = TemporaryDirectory()
+        let path = temporary.path
         try files.createDirectory(atPath: "\(path)/lost+found", withIntermediateDirectories: true)
         _ = try makeCluster(path)
         let data = "\(path)/node-3"
@@ -211,8 +210,8 @@ import Testing
 
     @Test("the same command completes a recovery that was interrupted", arguments: 1...14)
     func interrupted(step: Int) async throws {
-        let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
-        defer { try? FileManager.default.removeItem(atPath: path) }
+        let temporary = TemporaryDirectory()
+        let path = temporary.path
         let old = try makeCluster(path)
         let options = RecoverOptions(dataDirectory: "\(path)/node-3", isConfirmed: true)
         var steps = 0
@@ -248,8 +247,8 @@ import Testing
 
     @Test("recovery names the kind of the data, and refuses to guess it", arguments: [[], [1], [1, 99]])
     func kind(versions: [UInt8]) async throws {
-        let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
-        defer { try? FileManager.default.removeItem(atPath: path) }
+        let temporary = TemporaryDirectory()
+        let path = temporary.path
         let id = NodeID(1)
         let disk = try PosixDisk(directory: path, createIfMissing: true)
         let (log, _) = try WriteAheadLog.openServer(id, of: .random(), on: disk)

@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 import Foundation
 
 /// The ways in which people and their editors save a text.
@@ -23,10 +24,8 @@ enum SavedText {
 
     /// Calls `body` with the path of a temporary file.
     static func withFile<Value>(_ bytes: some Sequence<UInt8>, _ body: (String) throws -> Value) throws -> Value {
-        let folder = FileManager.default.temporaryDirectory.appending(path: "conclave-\(UUID())")
-        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
-        defer { try? FileManager.default.removeItem(at: folder) }
-        try Data(bytes).write(to: folder.appending(path: "input"))
-        return try body(folder.path + "/input")
+        let folder = try TemporaryDirectory.created()
+        try Data(bytes).write(to: URL(filePath: folder["input"]))
+        return try body(folder["input"])
     }
 }

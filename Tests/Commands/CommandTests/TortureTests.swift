@@ -60,9 +60,8 @@ struct TortureTests {
 
     @Test("a crash counts even if a kill has ended its backtrace")
     func hiddenCrash() throws {
-        let directory = FileManager.default.temporaryDirectory.appending(path: "conclave-\(UUID())").path
-        try FileManager.default.createDirectory(atPath: directory, withIntermediateDirectories: false)
-        defer { try? FileManager.default.removeItem(atPath: directory) }
+        let temporary = try TemporaryDirectory.created()
+        let directory = temporary.path
         let server = try TortureServer(number: 1, in: directory)
         try Data("started\n".utf8).write(to: URL(filePath: server.logFile))
         #expect(server.loggedCrash == nil)
@@ -156,9 +155,9 @@ struct TortureTests {
             (.error("CLUSTERDOWN", ""), false, true),
         ]
         for (reply, isThere, isCorrect) in cases {
-            let path = FileManager.default.temporaryDirectory.appending(path: "history-\(UUID())").path
+            let temporary = try TemporaryDirectory.created()
+            let path = temporary["history"]
             let archive = try HistoryArchive(path: path)
-            defer { unlink(path) }
             var workload = Workload(clients: 1, servers: 3, seed: 1)
             var call = workload.begin(client: 1, at: 1)
             while call.command[0] != "APPEND" { call = workload.begin(client: 1, at: 1) }

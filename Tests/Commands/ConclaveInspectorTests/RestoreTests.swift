@@ -7,7 +7,8 @@ import Testing
 /// Real files. The lease is long, so that a busy machine changes nothing.
 @Suite("Restoring at the start", .admitted(.realTime))
 struct RestoreTests {
-    private let root = FileManager.default.temporaryDirectory.appendingPathComponent("restore-\(UUID())").path
+    private let temporary = TemporaryDirectory()
+    private var root: String { temporary.path }
     private let patience = Duration.seconds(120)
 
     /// With another id, the restored server does not wait for the old one's lease.
@@ -33,7 +34,6 @@ struct RestoreTests {
     func once() async throws {
         let files = FileManager.default
         try files.createDirectory(atPath: root + "/new", withIntermediateDirectories: true)
-        defer { try? files.removeItem(atPath: root) }
         try Data().write(to: URL(filePath: root + "/new/.gitkeep"))
         #expect(throws: ClusterError.self) { try restoring().restoreIfDue() }
         _ = try await add(
@@ -71,7 +71,6 @@ struct RestoreTests {
     func betterBackup() async throws {
         let files = FileManager.default
         try files.createDirectory(atPath: root, withIntermediateDirectories: true)
-        defer { try? files.removeItem(atPath: root) }
         let backup = root + "/backup"
         try Data().write(to: URL(filePath: backup + ".partial-1f"))
         for _ in 0..<2 { _ = try await add(7, ActorClusterOptions(directory: root + "/old"), backup: backup) }
@@ -100,7 +99,6 @@ struct RestoreTests {
     func lostDisk() async throws {
         let files = FileManager.default
         try files.createDirectory(atPath: root, withIntermediateDirectories: true)
-        defer { try? files.removeItem(atPath: root) }
         var options = ActorClusterOptions(directory: root + "/old", isNewCluster: true)
         _ = try await add(7, options, backup: root + "/backup")
         options.isNewCluster = false

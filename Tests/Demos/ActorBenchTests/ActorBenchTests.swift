@@ -92,9 +92,9 @@ import Testing
         process.arguments = arguments
         let output = Pipe()
         // A file, because a pipe could fill up: the test reads the output only after the process has ended.
-        let errors = FileManager.default.temporaryDirectory.appending(path: "actor-bench-\(UUID().uuidString)")
+        let temporary = try TemporaryDirectory.created()
+        let errors = temporary.url.appending(path: "errors")
         #expect(FileManager.default.createFile(atPath: errors.path, contents: nil))
-        defer { try? FileManager.default.removeItem(at: errors) }
         process.standardOutput = output
         process.standardError = try FileHandle(forWritingTo: errors)
         try process.run()

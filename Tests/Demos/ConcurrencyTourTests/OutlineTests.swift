@@ -29,8 +29,8 @@ struct OutlineTests {
 
     @Test("the page shows times, answers and code, and needs no other file")
     func page() throws {
-        let path = FileManager.default.temporaryDirectory.appending(path: "tour-\(UUID().uuidString).html").path
-        defer { try? FileManager.default.removeItem(atPath: path) }
+        let temporary = try TemporaryDirectory.created()
+        let path = temporary["tour.html"]
         let question = Question(
             name: "question",
             text: "Is 1 < 2?",

@@ -125,8 +125,8 @@ import Testing
 
     @Test("Shop: SQLite equals the cluster after kill -9 of the reader and of all servers")
     func warehouse() throws {
-        let file = FileManager.default.temporaryDirectory.appending(path: "orders-\(UUID()).db")
-        defer { try? FileManager.default.removeItem(at: file) }
+        let temporary = try TemporaryDirectory.created()
+        let file = temporary.url.appending(path: "orders.db")
         let run = try Run("demo-shop", "--orders", "6", "--sqlite", file.path)
         #expect(run.status == 0, "\(run.text)")
         #expect(run.text.contains("✓ its last page is not committed"))

@@ -47,13 +47,11 @@ private final class Nodes {
     private typealias Running = (system: ActorSystem, query: (String) async throws -> String)
 
     let ids = [NodeID(1), NodeID(2), NodeID(3)]
-    private let directory = FileManager.default.temporaryDirectory.appending(path: "agent-upgrade-\(UUID())")
+    private let temporary = TemporaryDirectory()
     private var ports: [NodeID: RaftPort] = [:]
     private var running: [NodeID: Running] = [:]
 
     init() throws { for id in ids { ports[id] = try RaftPort() } }
-
-    deinit { try? FileManager.default.removeItem(at: directory) }
 
     /// Stops the node if it runs, and starts this build on its directory.
     func deploy<State>(_ build: State.Type, to id: NodeID) async throws -> RaftClient<AgentMachine<State>> {
@@ -62,7 +60,7 @@ private final class Nodes {
         let node = try RaftNode(
             RaftNodeOptions(cluster: "library", id: id, members: Set(ids)),
             machine: AgentMachine<State>(),
-            storage: .directory(directory.appending(path: "\(id)").path),
+            storage: .directory(temporary["\(id)"]),
             transport: .tcp(try #require(ports[id]), peers: ports.mapValues(\.number)),
             in: system
         )

@@ -11,12 +11,11 @@ import Testing
     private struct Unwanted: Error {}
 
     private static let valueBytes = 256 << 10
-    private let folder = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
+    private let temporary: TemporaryDirectory
+    private var folder: String { temporary.path }
     private let one = NodeID(1)
 
-    init() throws { try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true) }
-
-    deinit { try? FileManager.default.removeItem(atPath: folder) }
+    init() throws { temporary = try .created() }
 
     /// A node with 17 MiB that takes no snapshot by itself.
     private func filled() async throws -> BlobNode {

@@ -146,8 +146,7 @@ private func startNode(
     func processOfItsOwn() async throws { try await withPauselessClock(runWithDirectories) }
 
     private func runWithDirectories() async throws {
-        let directory = FileManager.default.temporaryDirectory.appending(path: "scores-\(UUID())")
-        defer { try? FileManager.default.removeItem(at: directory) }
+        let temporary = TemporaryDirectory()
         let members = [NodeID(1), NodeID(2), NodeID(3)]
         let ports = try Dictionary(uniqueKeysWithValues: members.map { ($0, try RaftPort()) })
         let win = try Array(JSONEncoder().encode(Win(player: "Ada", points: 3)))
@@ -159,7 +158,7 @@ private func startNode(
                     on: try #require(ports[id]),
                     addresses: ports.mapValues { try HostAddress("localhost:\($0.number)") },
                     secret: Secret("the same on all nodes".utf8),
-                    directory: directory.appending(path: "\(id)").path,
+                    directory: temporary["\(id)"],
                     in: system
                 )
             }

@@ -14,14 +14,13 @@ import Testing
     private let one = NodeID(1)
     private let two = NodeID(2)
     private let patience = Duration.seconds(60)
-    private let folder = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
+    private let temporary: TemporaryDirectory
+    private var folder: String { temporary.path }
     private let network = RaftNetwork()
     private var systems: [ActorSystem] = []
     private var electionTimeout = Duration.milliseconds(200)
 
-    init() throws { try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true) }
-
-    deinit { try? FileManager.default.removeItem(atPath: folder) }
+    init() throws { temporary = try .created() }
 
     private func start(
         _ id: NodeID,

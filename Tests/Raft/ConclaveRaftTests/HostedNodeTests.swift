@@ -93,8 +93,8 @@ import Testing
 
     @Test("onLog receives a node's events and the problems in its storage")
     func log() async throws {
-        let directory = FileManager.default.temporaryDirectory.appending(path: "sum-\(UUID())")
-        defer { try? FileManager.default.removeItem(at: directory) }
+        let temporary = TemporaryDirectory()
+        let directory = temporary.url
         let lines = Mutex<[LogLine]>([])
         let first = ActorSystem.pauseless("first")
         let second = ActorSystem.pauseless("second")
@@ -125,8 +125,8 @@ import Testing
     @Test("a node refuses a directory in use without LOCK, and one without its last segment")
     func lostFiles() async throws {
         let files = FileManager.default
-        let path = files.temporaryDirectory.path + "/sum-\(UUID())"
-        defer { try? files.removeItem(atPath: path) }
+        let temporary = TemporaryDirectory()
+        let path = temporary.path
         let first = ActorSystem.pauseless("first")
         let second = ActorSystem.pauseless("second")
         func refusal() -> String {

@@ -181,8 +181,8 @@ struct MachineFailureTests {
 
     @Test("a state that cannot be decoded replaces no log and no backup", .proves("machine-1", "machine-2"))
     func unreadableState() async throws {
-        let path = NSTemporaryDirectory() + "conclave-backup-\(UUID())"
-        defer { try? FileManager.default.removeItem(atPath: path) }
+        let temporary = try TemporaryDirectory.created()
+        let path = temporary["backup"]
         let first = try start(Share())
         _ = try await first.client.submit(2, timeout: patience)
         let good = try await first.node.saveBackup(to: path, timeout: patience)

@@ -43,14 +43,13 @@ import Testing
         }
     }
 
-    private let folder = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
+    private let temporary: TemporaryDirectory
+    private var folder: String { temporary.path }
     private let network = RaftNetwork()
     /// The ports of nodes 1 and 2. Without them, the nodes use `network`.
     private var ports: [RaftPort] = []
 
-    init() throws { try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true) }
-
-    deinit { try? FileManager.default.removeItem(atPath: folder) }
+    init() throws { temporary = try .created() }
 
     private func storage(_ name: String) -> RaftStorage { .directory("\(folder)/\(name)") }
 

@@ -113,13 +113,10 @@ import Testing
         private static func withRealLog<Result>(
             _ body: (PosixDisk, WriteAheadLog, DirectWriter?) throws -> Result
         ) throws -> Result {
-            let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
+            let temporary = TemporaryDirectory()
             let signal = try EventCounter()
-            defer {
-                signal.descriptor.close()
-                try? FileManager.default.removeItem(atPath: path)
-            }
-            let disk = try PosixDisk(directory: path, createIfMissing: true)
+            defer { signal.descriptor.close() }
+            let disk = try PosixDisk(directory: temporary.path, createIfMissing: true)
             let (log, _) = try open(disk, options: small(segmentSizeBytes: 256 << 10, zeroAheadBytes: 32 << 10))
             return try body(disk, log, DirectWriter(for: log, signal: signal))
         }

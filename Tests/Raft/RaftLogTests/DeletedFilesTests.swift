@@ -6,20 +6,18 @@ import Testing
 @testable import ConclaveRaftLog
 
 @Suite("Files that disappear under a log", .admitted(.realTime)) final class DeletedFilesTests {
-    private let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
+    private let temporary = TemporaryDirectory()
     private let log: WriteAheadLog
-    private var segment: String { "\(path)/data/\(SegmentHeader.fileName(1))" }
+    private var segment: String { "\(temporary.path)/data/\(SegmentHeader.fileName(1))" }
 
     init() throws {
         var options = WriteAheadLog.Options()
         options.segmentSizeBytes = 64 << 10
-        let disk = try PosixDisk(directory: "\(path)/data", createIfMissing: true)
+        let disk = try PosixDisk(directory: temporary["data"], createIfMissing: true)
         log = try WriteAheadLog.open(disk: disk, identity: identity, ifMissing: .create, options: options).log
         try log.append(hardState: RaftHardState(term: Term(1)))
         try write()
     }
-
-    deinit { try? FileManager.default.removeItem(atPath: path) }
 
     private func write() throws(LogError) {
         try log.append(entries: [LogEntry(term: Term(1), index: log.lastIndex.next, kind: .command, payload: [1])])
@@ -32,7 +30,7 @@ import Testing
         try write()
         #expect(log.missingData() == nil)
         let content = try Data(contentsOf: URL(filePath: segment))
-        try FileManager.default.removeItem(atPath: what == "directory" ? "\(path)/data" : segment)
+        try FileManager.default.removeItem(atPath: what == "directory" ? temporary["data"] : segment)
         if what == "copy" { try content.write(to: URL(filePath: segment)) }
         #expect(log.missingData()?.contains("was deleted") == true)
         let error = #expect(throws: LogError.self) { try self.write() }
@@ -41,9 +39,9 @@ import Testing
 
     @Test("a moved directory and a missing older segment are reported")
     func reported() throws {
-        try FileManager.default.moveItem(atPath: "\(path)/data", toPath: "\(path)/moved")
+        try FileManager.default.moveItem(atPath: temporary["data"], toPath: temporary["moved"])
         #expect(log.missingData()?.hasSuffix("was deleted or moved") == true)
-        try FileManager.default.moveItem(atPath: "\(path)/moved", toPath: "\(path)/data")
+        try FileManager.default.moveItem(atPath: temporary["moved"], toPath: temporary["data"])
         try log.files.startNextSegment()
         #expect(log.missingData() == nil)
         try FileManager.default.removeItem(atPath: segment)

@@ -3,17 +3,6 @@ import ConclaveRaftLog
 import Foundation
 import Testing
 
-/// A temporary directory, removed when this object is released.
-final class TemporaryDirectory {
-    let path: String
-
-    init() {
-        path = FileManager.default.temporaryDirectory.path + "/raftlog-\(UUID().uuidString)"
-    }
-
-    deinit { try? FileManager.default.removeItem(atPath: path) }
-}
-
 @Suite("Disk contract", .admitted(.realTime))
 struct DiskContractTests {
     enum Implementation: String, CaseIterable, CustomTestStringConvertible {

@@ -42,7 +42,8 @@ import Testing
 
     @Test("a reservation never shortens a file, and a read ends where the file ends")
     func reservation() throws {
-        let path = FileManager.default.temporaryDirectory.path + "/conclave-\(UUID().uuidString)"
+        let temporary = try TemporaryDirectory.created()
+        let path = temporary["file"]
         let file = try FileDescriptor.open(path, [.readWrite, .createNew])
         defer { file.close() }
         try FileSystem.remove(path)

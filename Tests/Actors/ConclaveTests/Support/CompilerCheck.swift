@@ -1,3 +1,4 @@
+import ConclaveTestSupport
 import Foundation
 import Testing
 
@@ -33,9 +34,9 @@ struct CompilerCheck {
 
     /// The errors for `source`; empty if it compiles.
     func errors(in source: String) throws -> String {
-        let file = FileManager.default.temporaryDirectory.appending(path: "conclave-\(UUID().uuidString).swift")
+        let temporary = try TemporaryDirectory.created()
+        let file = temporary.url.appending(path: "Check.swift")
         try source.write(to: file, atomically: true, encoding: .utf8)
-        defer { try? FileManager.default.removeItem(at: file) }
         let (status, output) = try run([
             // Checking types is not enough: the compiler checks later whether a value has moved.
             "swiftc", "-emit-sil", "-o", "/dev/null", "-swift-version", "6", "-I", modules.path,

@@ -329,9 +329,8 @@ private struct Twins: DurableAgentState {
 
     @Test("a backup has an agent's state and its request ids", .proves("function-2"), .timeLimit(.minutes(5)))
     func backup() async throws {
-        let folder = FileManager.default.temporaryDirectory.appending(path: "agent-\(UUID())")
-        try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
-        defer { try? FileManager.default.removeItem(at: folder) }
+        let temporary = try TemporaryDirectory.created()
+        let folder = temporary.url
         let path = folder.appending(path: "backup").path
         for name in ["first", "restored"] {
             let system = ActorSystem(name, failureOutput: .none)

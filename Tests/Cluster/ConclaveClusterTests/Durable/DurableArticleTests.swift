@@ -134,9 +134,8 @@ private struct Report: DurableBehavior {
     // restored server does not wait for the old one's lease.
     @Test("a cluster starts from a directory, and another one from its backup", .proves("durable-21"))
     func backup() async throws {
-        let root = FileManager.default.temporaryDirectory.appendingPathComponent("durable-\(UUID())").path
-        try FileManager.default.createDirectory(atPath: root, withIntermediateDirectories: true)
-        defer { try? FileManager.default.removeItem(atPath: root) }
+        let temporary = try TemporaryDirectory.created()
+        let root = temporary.path
         let path = root + "/backup"
         let patience = Duration.seconds(120)
         for isRestored in [false, true] {

@@ -8,11 +8,10 @@ import Testing
 
 /// Real files and sockets. The lease is long and so are the timeouts, so that a busy machine changes nothing.
 @Suite(.admitted(.realTime)) final class OneProcessTests: Sendable {
-    private let root = FileManager.default.temporaryDirectory.appendingPathComponent("alone-\(UUID())").path
+    private let temporary = TemporaryDirectory()
+    private var root: String { temporary.path }
     private let patience = Duration.seconds(120)
     private let warnings = Mutex<[String]>([])
-
-    deinit { try? FileManager.default.removeItem(atPath: root) }
 
     private var directory: String { root + "/1" }
 

@@ -303,9 +303,8 @@ struct OperatorRecipeTests {
     /// A simulation cannot restore, so that step uses real files.
     @Test("each build restores the other's backup with all fields", arguments: [(0, true), (3, false)])
     func restoring(from backupStage: Int, isUpgraded: Bool) async throws {
-        let root = FileManager.default.temporaryDirectory.appending(path: "recipes-\(UUID())")
-        try FileManager.default.createDirectory(at: root, withIntermediateDirectories: true)
-        defer { try? FileManager.default.removeItem(at: root) }
+        let temporary = try TemporaryDirectory.created()
+        let root = temporary.url
         let content = SharedValue(Data())
         try deploy { stage, console in
             if stage == backupStage { content.value = try await console.backup() }

@@ -84,8 +84,8 @@ private struct Till<State: Tally>: DurableBehavior {
     /// Runs `body` with a real server. Returns the stored total, and how many warnings name `receiveReadOnly`.
     private func serve<State: Tally>(_ type: State.Type, _ body: (Ask) async throws -> Void) async throws -> (Int, Int)
     {
-        let directory = FileManager.default.temporaryDirectory.path + "/read-only-\(UUID())"
-        defer { try? FileManager.default.removeItem(atPath: directory) }
+        let temporary = TemporaryDirectory()
+        let directory = temporary.path
         let system = ActorSystem("till", workers: 2, failureOutput: .none)
         let warnings = Mutex(0)
         system.onLog(from: .warning) { if $0.text.contains("receiveReadOnly") { warnings.withLock { $0 += 1 } } }

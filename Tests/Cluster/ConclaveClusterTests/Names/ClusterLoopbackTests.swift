@@ -25,9 +25,8 @@ import Testing
 
     @Test("two servers with a secret join, share a name, and hand a singleton over", .proves("cluster-1"))
     func twoServers() async throws {
-        let root = FileManager.default.temporaryDirectory.appendingPathComponent("cluster-\(UUID())").path
-        try FileManager.default.createDirectory(atPath: root, withIntermediateDirectories: true)
-        defer { try? FileManager.default.removeItem(atPath: root) }
+        let temporary = try TemporaryDirectory.created()
+        let root = temporary.path
         let old = Secret("the old secret of the test".utf8)
         let new = Secret("the new secret of the test".utf8)
         var options = [

@@ -27,9 +27,8 @@ import Testing
 
     @Test("tokens rise after a restore, a second restore of the same backup, and a recovery", .proves("unique-9"))
     func rising() async throws {
-        let root = FileManager.default.temporaryDirectory.appendingPathComponent("tokens-\(UUID())").path
-        try FileManager.default.createDirectory(atPath: root, withIntermediateDirectories: true)
-        defer { try? FileManager.default.removeItem(atPath: root) }
+        let temporary = try TemporaryDirectory.created()
+        let root = temporary.path
         let first = ActorClusterOptions(directory: root + "/1", isNewCluster: true)
         let backup = root + "/backup"
         var all = try await tokens(first, backupFirst: backup)

@@ -212,9 +212,8 @@ private func reason(_ call: () async throws -> Any?) async -> ClusterError.Reaso
 
     @Test("a position of another kind, cluster, restore or recovery is refused", .proves("feed-2"))
     func foreignPositions() async throws {
-        let root = FileManager.default.temporaryDirectory.appendingPathComponent("feed-\(UUID())").path
-        try FileManager.default.createDirectory(atPath: root, withIntermediateDirectories: true)
-        defer { try? FileManager.default.removeItem(atPath: root) }
+        let temporary = try TemporaryDirectory.created()
+        let root = temporary.path
         let patience = Duration.seconds(120)
         var position: String?
         for name in ["first", "first", "other", "restored", "recovered"] {
@@ -244,9 +243,8 @@ private func reason(_ call: () async throws -> Any?) async -> ClusterError.Reaso
 
     @Test("a position from after a copy stays refused once the copy is put back", .proves("feed-7"))
     func copiedDirectory() async throws {
-        let root = FileManager.default.temporaryDirectory.appendingPathComponent("feed-\(UUID())").path
-        try FileManager.default.createDirectory(atPath: root, withIntermediateDirectories: true)
-        defer { try? FileManager.default.removeItem(atPath: root) }
+        let temporary = try TemporaryDirectory.created()
+        let root = temporary.path
         let timeout = Duration.seconds(120)
         var positions: [String?] = []
         for (start, name) in ["data", "data", "copy", "copy"].enumerated() {

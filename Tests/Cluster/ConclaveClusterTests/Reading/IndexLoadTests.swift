@@ -158,8 +158,8 @@ extension PackedSet {
 
     @Test("an index that is built while turns run finds each key under its latest values", .proves("read-2"))
     func buildBesideTurns() async throws {
-        let folder = NSTemporaryDirectory() + "index-\(UUID())"
-        defer { try? FileManager.default.removeItem(atPath: folder) }
+        let temporary = TemporaryDirectory()
+        let folder = temporary.path
         let patience = Duration.seconds(300)
         let system = ActorSystem("index", workers: 2, failureOutput: .none)
         let cluster = try await ActorCluster(directory: folder, in: system)

@@ -310,8 +310,8 @@ private func refusal(_ call: () async throws -> Any) async -> ClusterError? {
 
     @Test("a server that runs alone is never stale, also after a restart and a restore", .proves("read-1", "read-2"))
     func alone() async throws {
-        let folder = NSTemporaryDirectory() + "index-\(UUID())"
-        defer { try? FileManager.default.removeItem(atPath: folder) }
+        let temporary = TemporaryDirectory()
+        let folder = temporary.path
         let patience = Duration.seconds(300)
         for (name, start) in [("first", 0), ("first", 10), ("restored", 10)] {
             var options = ActorClusterOptions(directory: folder + "/" + name)
@@ -347,9 +347,9 @@ private func refusal(_ call: () async throws -> Any) async -> ClusterError? {
         @Test("a decoder that traps during the build ends neither the process nor the index")
         func trap() async {
             await #expect(processExitsWith: .success) {
-                let folder = NSTemporaryDirectory() + "index-\(UUID())"
+                let temporary = TemporaryDirectory()
+                let folder = temporary.path
                 let options = ActorClusterOptions(directory: folder)
-                defer { try? FileManager.default.removeItem(atPath: folder) }
                 let patience = Duration.seconds(300)
                 let old = try await ActorCluster(options, in: ActorSystem("old", workers: 2))
                 for name in ["ann", "trap"] {

@@ -88,8 +88,8 @@ private struct Charge: DurableJob {
 
     @Test("the guide's second build reads and converts the orders of its first")
     func secondBuild() async throws {
-        let folder = FileManager.default.temporaryDirectory.appending(path: "types-\(UUID())").path
-        defer { try? FileManager.default.removeItem(atPath: folder) }
+        let temporary = TemporaryDirectory()
+        let folder = temporary.path
         let patience = Duration.seconds(120)
         let first = try await ActorCluster(directory: folder, in: ActorSystem("first", failureOutput: .none))
         for key in ["1", "2"] { _ = try await first.host(FirstOrder.self).ask(key, timeout: patience) { .place($0) } }

@@ -56,11 +56,10 @@ private struct Notebook: DurableBehavior {
 }
 
 @Suite(.admitted(.realTime)) final class TypeReportTests {
-    private let folder = FileManager.default.temporaryDirectory.appending(path: "types-\(UUID())")
+    private let temporary: TemporaryDirectory
+    private var folder: URL { temporary.url }
 
-    init() throws { try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true) }
-
-    deinit { try? FileManager.default.removeItem(at: folder) }
+    init() throws { temporary = try .created() }
 
     private func path(_ name: String) -> String { folder.appending(path: name).path }
 
