@@ -45,9 +45,14 @@ def suite_of(test: str) -> str:
 
 
 def list_tests(command: Sequence[str]) -> list[str]:
-    listing = subprocess.run([*command, "list"], stdout=subprocess.PIPE, text=True, check=True).stdout
+    listing = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout
     # Two private tests may have the same name. The list then adds their places, which the results do not have.
     return [re.sub(r"/[^/]+\.swift:\d+:\d+$", "", line) for line in listing.splitlines() if line]
+
+
+def expected_seconds(tests: list[str]) -> dict[str, float]:
+    known = dict(line.split() for line in KNOWN_SECONDS.read_text().splitlines())
+    return {suite: float(known.get(suite, SECONDS_OF_OTHER_SUITES)) for suite in map(suite_of, tests)}
 
 
 def batches(seconds: dict[str, float]) -> Iterator[list[str]]:
@@ -80,10 +85,15 @@ def read_results(file: Path) -> list[Result]:
     return results
 
 
-def run_batch(command: Sequence[str], suites: list[str], log: Path) -> int:
-    """Returns the exit code. Writes the results beside the log."""
+def batch_options(suites: list[str], log: Path) -> list[str]:
+    """The options that run these suites, and write their results beside the log."""
     pattern = f"^(?:{'|'.join(map(re.escape, suites))})(?:/|$)"
-    words = [*command, "--no-parallel", "--filter", pattern, "--xunit-output", str(log.with_suffix(".xml"))]
+    return ["--no-parallel", "--filter", pattern, "--xunit-output", str(log.with_suffix(".xml"))]
+
+
+def run_batch(command: Sequence[str], suites: list[str], log: Path) -> int:
+    """Returns the exit code."""
+    words = [*command, *batch_options(suites, log)]
     with log.open("wb", buffering=0) as file, subprocess.Popen(
             words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
         for line in process.stdout or ():
@@ -114,10 +124,8 @@ def write_seconds(results: list[Result], file: Path) -> None:
 def main(logs: Path, options: list[str]) -> int:
     start = time.monotonic()
     command = ["swift", "test", *options, "--skip-build", "--ignore-lock", "--disable-xctest"]
-    tests = list_tests(command)
-    known = dict(line.split() for line in KNOWN_SECONDS.read_text().splitlines())
-    seconds = {suite: float(known.get(suite, SECONDS_OF_OTHER_SUITES)) for suite in map(suite_of, tests)}
-    queue = {logs / f"{number:02}.log": suites for number, suites in enumerate(batches(seconds), 1)}
+    tests = list_tests([*command, "list"])
+    queue = {logs / f"{number:02}.log": suites for number, suites in enumerate(batches(expected_seconds(tests)), 1)}
     faults = run_batches(command, queue)
     # Some versions of SwiftPM add a word to the name of the file.
     results = [result for file in sorted(logs.glob("*.xml")) for result in read_results(file)]
