@@ -34,8 +34,8 @@ package struct FrameCodec: Hashable, Sendable {
 
     /// A codec with the same limit that writes frames as `version` of the protocol does.
     package func speaking(_ version: ProtocolVersion) -> FrameCodec {
-        var codec = FrameCodec(maximumSizeBytes: maximumSizeBytes, hasChecksums: version >= .v4)
-        codec.hasParts = version >= .v6
+        var codec = FrameCodec(maximumSizeBytes: maximumSizeBytes, hasChecksums: version.hasChecksums)
+        codec.hasParts = version.hasFrameParts
         return codec
     }
 

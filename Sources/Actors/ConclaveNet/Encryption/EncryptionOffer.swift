@@ -40,7 +40,7 @@ struct EncryptionOffer {
 
     /// Returns true if the link should give up its new connection to a peer of this version, and try TLS again.
     mutating func triesAgain(with version: ProtocolVersion) -> Bool {
-        guard state == .plainInDoubt, version >= .v7 else { return false }
+        guard state == .plainInDoubt, version.refusesTLSWithReason else { return false }
         state = .second
         return true
     }

@@ -244,7 +244,7 @@ package struct PeerConnection: Behavior {
             state = .open(peer, configuration.codec.speaking(version))
             send(greeting.encode(), context)
             peerTimeout = peer.peerTimeout ?? peerTimeout
-            if version >= .v4 { check(context) } else { try? io.setUserTimeout(configuration.peerTimeout) }
+            if version.sendsKeepalives { check(context) } else { try? io.setUserTimeout(configuration.peerTimeout) }
         } catch {
             // A program that does not speak this protocol would not understand the refusal.
             if error != .badMagic { send(greeting.encode(refusal: error), context) }

@@ -358,7 +358,7 @@ package struct PeerLink: Behavior {
             lateAnswers = 0
             sender = LinkSender(configuration.codec.speaking(version), peerTimeout: configuration.peerTimeout)
             // The kernel's timeout is only a fallback. It also ends connections that lose packets but make progress.
-            if version >= .v4 { check(context) } else { try? io.setUserTimeout(configuration.peerTimeout) }
+            if version.sendsKeepalives { check(context) } else { try? io.setUserTimeout(configuration.peerTimeout) }
             owner.linkUp(answer.introduction, speaking: version, from: io.localAddress, isEncrypted: io.isEncrypted)
         } catch {
             // Send the refusal, or the peer would believe that it is connected. Skip programs that speak another
@@ -369,7 +369,7 @@ package struct PeerLink: Behavior {
     }
 
     private mutating func readKeepalives(_ io: ConnectionIO, _ context: borrowing Context<Message>) {
-        guard case .up(_, let version) = state, version >= .v4 else { return fail(.unexpectedBytes, context) }
+        guard case .up(_, let version) = state, version.sendsKeepalives else { return fail(.unexpectedBytes, context) }
         let now = context.now.nanoseconds
         do { try sender.read(&io.received, at: now) } catch { return fail(error, context) }
         openChecks = 0

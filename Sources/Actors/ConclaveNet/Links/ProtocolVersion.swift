@@ -28,3 +28,15 @@ package struct ProtocolVersion: RawRepresentable, Hashable, Comparable, Sendable
     package static let v9 = ProtocolVersion(rawValue: 9)
     package static let spoken = v3...v9
 }
+
+// What a peer of this version can do.
+extension ProtocolVersion {
+    var hasChecksums: Bool { self >= .v4 }
+    var sendsKeepalives: Bool { self >= .v4 }
+    var hasFrameParts: Bool { self >= .v6 }
+    package var resolvesHostNames: Bool { self >= .v6 }
+    package var reportsClockAndMachineVersion: Bool { self >= .v6 }
+    var refusesTLSWithReason: Bool { self >= .v7 }
+    package var takesWindowOfChunks: Bool { self >= .v8 }
+    package var stampsIdentity: Bool { self >= .v9 }
+}

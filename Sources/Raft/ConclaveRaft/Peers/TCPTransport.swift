@@ -177,7 +177,7 @@ package final class TCPTransport: Transport {
     private func address(of peer: NodeID) -> HostAddress? { state.withLock { $0.peers[peer] } }
 
     private func linked(_ peer: Handshake, speaking version: ProtocolVersion, from local: SocketAddress?) {
-        let address = version >= .v6 ? nil : localAddress?.isWildcard == false ? localAddress : local
+        let address = version.resolvesHostNames ? nil : localAddress?.isWildcard == false ? localAddress : local
         state.withLock { state in
             state.numericAddresses[peer.node] = address
             state.ends[peer.node] = (version, peer.incarnation)

@@ -128,8 +128,8 @@ struct Consensus: Behavior {
         case .clock(let reading, let peer): receive(reading, from: peer)
         case .diskFull(let peer, let takesDeletions): recordFullDisk(of: peer, takesDeletions: takesDeletions)
         case .speaks(let peer, let version):
-            if version < .v6 { linkedToOlderBuild(peer) }
-            core.setTakesSingleChunks(version < .v8, of: peer)
+            if !version.reportsClockAndMachineVersion { linkedToOlderBuild(peer) }
+            core.setTakesSingleChunks(!version.takesWindowOfChunks, of: peer)
         case .read(let completion): read(completion)
         case .reportProgress(let completion): reportProgress(to: completion)
         case .reportSilence(let reply): if let silence { reply(silence) }

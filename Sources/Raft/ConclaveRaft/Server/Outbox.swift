@@ -16,7 +16,8 @@ struct Outbox: Sendable {
     }
 
     func send(_ message: WireMessage, to server: NodeID) {
-        var stamp = transport.version(of: server) >= .v9 ? identity.state.withLock { $0.stamp(for: server) } : nil
+        let isStamped = transport.version(of: server).stampsIdentity
+        var stamp = isStamped ? identity.state.withLock { $0.stamp(for: server) } : nil
         if case .raft(let raft) = message, let receiver = raft.receiver {
             // A server of release 0.7.0 or older would handle a message for another directory.
             guard receiver.allows(transport.incarnation(of: server)) else { return }
