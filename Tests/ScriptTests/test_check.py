@@ -36,6 +36,7 @@ class CheckTests(unittest.TestCase):
         for name in ("check", "lib/steps.sh", "lib/partial-package.sh"):
             shutil.copy(SCRIPTS / name, self.root / "Scripts" / name)
         (self.root / "Scripts/lib/whole-modules.sh").write_text(FAKES)
+        (self.root / "Scripts/lib/release_builds.py").write_text('COMMITS = {"1.0.0": "a", "1.1.0": "b"}')
         self.git("init")
         self.commit()
 
@@ -94,6 +95,10 @@ class CheckTests(unittest.TestCase):
         for group in ("rules", "simulations", "clusters", "upgrades", "benchmarks", "long", "pending"):
             self.assertNotIn(group, steps)
             self.assertGreater(len(self.check("--only", group, "--list")), 1)
+
+    def test_each_release_has_a_rolling_upgrade(self) -> None:
+        steps = self.check("--only", "upgrades", "--list")
+        self.assertEqual(steps[:2], ["rolling upgrade from 1.0.0", "rolling upgrade from 1.1.0"])
 
     def test_a_wrong_choice_runs_nothing(self) -> None:
         for words in (["--only", "link"], ["--from", "tests"], ["--status"]):
