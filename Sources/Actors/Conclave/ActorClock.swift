@@ -1,5 +1,9 @@
 /// The clock behind a system's timers and timeouts: monotonic in production, virtual in a simulation.
 ///
+/// ```swift
+/// try await system.clock.sleep(until: system.clock.now.advanced(by: .seconds(1)))
+/// ```
+///
 /// Pass it to code that accepts any `Clock` to run that code both in production and in a simulation.
 public struct ActorClock: Clock {
     let timers: TimerService
@@ -38,6 +42,11 @@ public struct ActorClock: Clock {
     public var minimumResolution: Duration { .nanoseconds(1) }
 
     /// Waits until `deadline`, without holding a thread.
+    ///
+    /// ```swift
+    /// try await system.clock.sleep(until: system.clock.now.advanced(by: .seconds(1)))
+    /// ```
+    ///
     /// - Throws: `CancellationError` as soon as the calling task is cancelled, or if the system shuts down meanwhile.
     public func sleep(until deadline: Instant, tolerance: Duration? = nil) async throws {
         try await sleep(Sleeper(), until: deadline)
@@ -101,6 +110,11 @@ extension Context {
     }
 
     /// Suspends an asynchronous handler without holding a thread, while this actor's messages wait.
+    ///
+    /// ```swift
+    /// try await context.sleep(for: .milliseconds(100))
+    /// ```
+    ///
     /// - Throws: `CancellationError` if the actor has to stop.
     nonisolated(nonsending) public func sleep(for duration: Duration) async throws {
         try await cell.system.clock.sleep(for: duration)

@@ -1,6 +1,12 @@
 extension ActorRef {
     /// Sends `message` and returns nil, or returns the message if the mailbox is full.
     ///
+    /// ```swift
+    /// let bounded = SpawnOptions(mailbox: .bounded(100, overflow: .rejectNewest))
+    /// let donations = try system.spawn("donations", options: bounded) { Account() }
+    /// if donations.offer(.deposit(5)) != nil { print("busy, try again later") }
+    /// ```
+    ///
     /// `dropOldest` and `fail` never return a message: they make space or fail the receiver. A message to an actor that
     /// has ended becomes a dead letter.
     ///
@@ -20,6 +26,10 @@ extension ActorRef {
     }
 
     /// Sends `message`, waiting in line for capacity if the mailbox is full.
+    ///
+    /// ```swift
+    /// for amount in amounts { try await account.sendWhenRoom(.deposit(amount)) }
+    /// ```
     ///
     /// Senders are served in order of arrival, and each task's messages arrive in the order sent. Waits with every
     /// overflow rule except `dropOldest`, which makes space at once.

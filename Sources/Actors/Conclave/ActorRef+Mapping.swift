@@ -3,7 +3,9 @@ internal import Synchronization
 extension ActorRef {
     /// Returns a reference to the same actor that takes other messages, and converts each with `transform`.
     ///
-    ///     sensor.send(.subscribe(context.myself.mapping(Double.self) { .temperature($0) }))
+    /// ```swift
+    /// sensor.send(.subscribe(context.myself.mapping(Double.self) { .temperature($0) }))
+    /// ```
     ///
     /// No actor lies in between: `transform` runs on the sender's thread, and its result goes straight into the
     /// mailbox. So one sender's messages stay in order across both references. Monitors, links and stops apply to the

@@ -2,6 +2,12 @@ public import Synchronization
 
 /// A reference to an actor that takes `Message`.
 ///
+/// ```swift
+/// let alice = try system.spawn("alice") { Account() }
+/// alice.send(.deposit(10))
+/// print(try await alice.ask { .balance($0) })  // 10
+/// ```
+///
 /// Cheap to copy and valid across restarts. Messages from one sender arrive in the order sent. Messages that the actor
 /// has not received when it ends, or that are sent later, become dead letters.
 public struct ActorRef<Message>: Sendable {
@@ -10,6 +16,12 @@ public struct ActorRef<Message>: Sendable {
     @usableFromInline init(_ cell: ActorCell) { self.cell = cell }
 
     /// Sends `message` and returns at once.
+    ///
+    /// ```swift
+    /// let alice = try system.spawn("alice") { Account() }
+    /// alice.send(.deposit(10))
+    /// print(try await alice.ask { .balance($0) })  // 10
+    /// ```
     ///
     /// A message that is not `Sendable` is moved, so the caller cannot use it again. A full bounded mailbox applies its
     /// overflow rule. `offer` and `sendWhenRoom` also report the result.
@@ -84,6 +96,11 @@ public struct ActorRef<Message>: Sendable {
 
     /// Asks the actor to stop after the current message, with the reason `shutdown`.
     ///
+    /// ```swift
+    /// account.stop()
+    /// _ = try await account.terminated()
+    /// ```
+    ///
     /// A permanent actor is then restarted, and so is a transient one whose `stopping` throws. Otherwise its queued
     /// messages become dead letters, unless it was spawned with `SpawnOptions.stopsAfterMail`.
     public func stop() {
@@ -92,6 +109,11 @@ public struct ActorRef<Message>: Sendable {
     }
 
     /// Like `stop`, but the actor first receives the messages that are waiting now, and then runs `batchEnded`.
+    ///
+    /// ```swift
+    /// account.send(.deposit(10))
+    /// account.stopAfterMail()  // the account still receives the deposit
+    /// ```
     ///
     /// Returns at once. There is no time limit, and a running handler is not cancelled. If the actor is restarted
     /// meanwhile, the stop applies to the next incarnation. The overflow rule still applies: with `dropOldest` or
@@ -104,11 +126,25 @@ public struct ActorRef<Message>: Sendable {
 
     /// Like `stop`, but with the reason `killed` and without the `stopping` hook.
     ///
+    /// ```swift
+    /// do {
+    ///     print(try await rates.ask { .rate("EUR", $0) })
+    /// } catch AskError.timeout {
+    ///     print("no answer")
+    ///     rates.kill()
+    /// }
+    /// ```
+    ///
     /// A transient actor is restarted too. A handler that has not returned 0.1 s later is abandoned: see
     /// <doc:Supervision>.
     public func kill() { if !ThreadState.current.isDiscarding { cell.kill() } }
 
     /// Waits until the actor has ended and returns the reason; `noProcess` if it had already ended.
+    ///
+    /// ```swift
+    /// let reason = try await account.terminated()
+    /// if case .failed(let error) = reason { print("the account has failed: \(error)") }
+    /// ```
     ///
     /// - Throws: `CancellationError` as soon as the calling task is cancelled. The actor is not affected.
     public func terminated() async throws(CancellationError) -> ExitReason { try await cell.waitForEnd() }

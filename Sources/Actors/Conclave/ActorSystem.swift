@@ -4,6 +4,14 @@ internal import Synchronization
 
 /// A tree of actors with the threads and timers they share.
 ///
+/// ```swift
+/// let system = ActorSystem("bank")
+/// let account = try system.spawn("alice") { Account() }
+/// account.send(.deposit(10))
+/// print(try await account.ask(timeout: .seconds(30)) { .balance($0) })  // 10
+/// await system.shutdown()
+/// ```
+///
 /// Actors spawned here are children of its root, which supervises them one for one. A system lives until `shutdown`,
 /// even without references to it.
 public final class ActorSystem: @unchecked Sendable {
@@ -66,6 +74,11 @@ public final class ActorSystem: @unchecked Sendable {
     )
 
     /// Makes a system whose actors run on Dispatch's threads.
+    ///
+    /// ```swift
+    /// let system = ActorSystem("bank")
+    /// let alice = try system.spawn("alice") { Account() }
+    /// ```
     ///
     /// - Parameters:
     ///   - name: a human-readable name.
@@ -201,7 +214,15 @@ public final class ActorSystem: @unchecked Sendable {
 
     /// Starts an actor under the system's root, running its `started` hook on the calling thread.
     ///
-    /// The parameters are those of `Context.spawn`.
+    /// ```swift
+    /// let alice = try system.spawn("alice") { Account() }
+    /// alice.send(.deposit(10))
+    /// ```
+    ///
+    /// - Parameters:
+    ///   - name: unique among the root's children.
+    ///   - options: how the actor is restarted and stopped, and where it runs.
+    ///   - make: makes the behaviour, once for each incarnation.
     /// - Throws: `SpawnError`, or the error of `make` or `started`. Then no actor is left behind.
     @inlinable
     @discardableResult
@@ -217,6 +238,12 @@ public final class ActorSystem: @unchecked Sendable {
 
     /// Permanently stops an actor spawned here, according to its `shutdown` option.
     ///
+    /// ```swift
+    /// let account = try system.spawn(options: SpawnOptions(restart: .permanent)) { Account() }
+    /// account.stop()  // a permanent actor restarts
+    /// system.stop(account)  // now it ends for good
+    /// ```
+    ///
     /// Returns at once. Does nothing if the actor or the system has ended.
     public func stop<Message>(_ actor: ActorRef<Message>) {
         let isOurs = actor.cell.system === self && actor.cell.parent.map { $0.parent == nil } == true
@@ -229,6 +256,14 @@ public final class ActorSystem: @unchecked Sendable {
     public static var shutdownTime: Duration { .seconds(30) }
 
     /// Stops all actors in reverse start order, waits for them, and releases all threads and timers.
+    ///
+    /// ```swift
+    /// let system = ActorSystem("bank")
+    /// let account = try system.spawn("alice") { Account() }
+    /// account.send(.deposit(10))
+    /// print(try await account.ask(timeout: .seconds(30)) { .balance($0) })  // 10
+    /// await system.shutdown()
+    /// ```
     ///
     /// Waits even if the calling task is cancelled. Also returns if the system has already been shut down.
     ///
@@ -258,6 +293,11 @@ public final class ActorSystem: @unchecked Sendable {
 
     /// Like `shutdown`, but each actor first receives the messages that are waiting when its turn to stop comes.
     ///
+    /// ```swift
+    /// account.send(.deposit(10))
+    /// await system.shutdownAfterMail(within: .seconds(10))
+    /// ```
+    ///
     /// These include what its younger siblings and their children have sent while they stopped, unless the siblings
     /// stop together. They do not include what its own children send in `stopping`. `SpawnOptions.stopsAfterMail` has
     /// the rules for handlers and timeouts.
@@ -281,6 +321,11 @@ public final class ActorSystem: @unchecked Sendable {
 
     /// Waits until the system has ended, by `shutdown` or because actors exceeded its restart intensity.
     ///
+    /// ```swift
+    /// let reason = try await system.terminated()
+    /// print("the system has ended: \(reason)")
+    /// ```
+    ///
     /// - Throws: `CancellationError` as soon as the calling task is cancelled. The system is not affected.
     public func terminated() async throws(CancellationError) -> ExitReason {
         guard let root else { return .noProcess }
@@ -288,6 +333,16 @@ public final class ActorSystem: @unchecked Sendable {
     }
 
     /// Runs the system until it ends, shutting it down if the task is cancelled.
+    ///
+    /// ```swift
+    /// struct ActorService: Service {
+    ///     let system: ActorSystem
+    ///
+    ///     func run() async throws {
+    ///         try await cancelWhenGracefulShutdown { try await system.run(shutdownWithin: .seconds(30)) }
+    ///     }
+    /// }
+    /// ```
     ///
     /// For hosts that run services and cancel their tasks to stop them. It leaves no thread or timer behind.
     ///

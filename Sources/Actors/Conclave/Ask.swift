@@ -1,6 +1,18 @@
 extension ActorRef {
     /// Sends a request and waits for the reply.
     ///
+    /// ```swift
+    /// print(try await alice.ask { .balance($0) })  // 10
+    /// ```
+    ///
+    /// ```swift
+    /// do {
+    ///     try await alice.ask { .withdraw(50, $0) }
+    /// } catch is Overdrawn {
+    ///     print("refused")
+    /// }
+    /// ```
+    ///
     /// The timeout and a cancellation end the ask even while the handler runs, and the handler sees nothing of the
     /// calling task. An actor can give up both for speed: see `SpawnOptions.borrowsTaskThreads`.
     ///
@@ -40,6 +52,16 @@ extension ActorRef {
 extension Context {
     /// Sends a request to another actor and receives the reply or error as a message.
     ///
+    /// ```swift
+    /// mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+    ///     switch message {
+    ///     case .audit: context.ask(account, { .balance($0) }) { .found($0) }
+    ///     case .found(.success(let total)): print("\(account) has \(total)")
+    ///     case .found(.failure(let error)): print("\(account) does not answer: \(error)")
+    ///     }
+    /// }
+    /// ```
+    ///
     /// Never blocks: this actor continues with its mailbox. The reply arrives in order with other messages from
     /// `target`. When the incarnation ends, the ask is cancelled, unless it was made in `stopping`.
     ///
@@ -60,6 +82,10 @@ extension Context {
     }
 
     /// Like the other `ask`. With `holdingMailbox`, the reply or error is the next message that this actor receives.
+    ///
+    /// ```swift
+    /// context.ask(account, holdingMailbox: true, { .balance($0) }) { .found($0) }
+    /// ```
     ///
     /// The current handler runs to its end. Then all messages and `batchEnded` wait, as for a handler that awaits.
     /// The reply therefore overtakes them, even those that `target` has sent earlier. Stops, kills and the ends of
@@ -86,6 +112,11 @@ extension Context {
     }
 
     /// Cancels an ask and discards its reply, even if already sent. The target may still handle the request.
+    ///
+    /// ```swift
+    /// let pending = context.ask(account, { .balance($0) }) { .found($0) }
+    /// context.cancel(pending)
+    /// ```
     public func cancel(_ ask: PendingAsk) {
         call { if ask.promise.isAsked(by: $0) { ask.promise.withdraw(isChosen: true) } }
     }

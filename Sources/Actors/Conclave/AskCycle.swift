@@ -1,5 +1,13 @@
 /// The error of an ask whose handler is part of a cycle of asynchronous handlers that await each other.
 ///
+/// ```swift
+/// do {
+///     print(try await account.ask { .balance($0) })
+/// } catch let cycle as AskCycle {
+///     print("these actors wait for each other: \(cycle.actors)")
+/// }
+/// ```
+///
 /// If all requests of the cycle wait in mailboxes, the ask that closes it fails at once, and its request is not
 /// delivered. Any other ask in a cycle throws this error in place of `AskError.timeout`, and its outcome is unknown.
 /// An actor that asks its own reference gets `AskError.selfCall`. <doc:Blocking> has the rules.

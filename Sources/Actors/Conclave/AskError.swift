@@ -1,4 +1,13 @@
 /// Why an ask failed.
+///
+/// ```swift
+/// do {
+///     print(try await rates.ask { .rate("EUR", $0) })
+/// } catch AskError.timeout {
+///     print("no answer")
+///     rates.kill()
+/// }
+/// ```
 public enum AskError: Error, Sendable {
     /// No reply came in time, though the actor may still handle the request.
     case timeout

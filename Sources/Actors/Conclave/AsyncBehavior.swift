@@ -1,5 +1,20 @@
 /// A closed actor whose `receive` and hooks may await.
 ///
+/// ```swift
+/// struct Totals: AsyncBehavior {
+///     enum Message { case sum([ActorRef<Account.Message>], Reply<Int>) }
+///
+///     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async throws {
+///         switch message {
+///         case .sum(let accounts, let reply):
+///             var sum = 0
+///             for account in accounts { sum += try await account.ask { .balance($0) } }
+///             reply(sum)
+///         }
+///     }
+/// }
+/// ```
+///
 /// It is **not re-entrant**: while a handler awaits, this actor's messages wait. Stops, kills, monitors and the ends of
 /// children are handled meanwhile. Handlers and their child tasks run on the system's workers, one at a time.
 /// <doc:Blocking> says how a handler runs work in parallel.
@@ -29,9 +44,26 @@ public protocol AsyncBehavior: ActorBehavior, SendableMetatype {
     @_spi(Hooks) mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) async throws
 
     /// Handles one message before the next is received, failing the actor with `ExitReason.failed` if it throws.
+    ///
+    /// ```swift
+    /// mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async throws {
+    ///     guard case .pay(let amount) = message else { return }
+    ///     do {
+    ///         try await account.ask { .withdraw(amount, $0) }
+    ///         cash.send(amount)
+    ///     } catch is Overdrawn {}
+    /// }
+    /// ```
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async throws
 
     /// Runs when the mailbox is empty or the batch limit is reached, so that the actor can flush buffered work.
+    ///
+    /// ```swift
+    /// mutating func batchEnded(_ context: borrowing Context<String>) async throws {
+    ///     try await upload(lines)
+    ///     lines = []
+    /// }
+    /// ```
     ///
     /// It also runs if monitors, links or ends of children keep interrupting the batches.
     mutating func batchEnded(_ context: borrowing Context<Message>) async throws

@@ -4,10 +4,11 @@
 /// restart begins with the first function.
 ///
 /// ```swift
-/// func closed(_ message: consuming Door, _ context: borrowing Context<Door>) -> Becoming<Door>.Next {
+/// @Sendable func closed(_ message: consuming Door, _ context: borrowing Context<Door>) -> Becoming<Door>.Next {
 ///     if case .open = message { .become(opened) } else { .same }
 /// }
 /// let door = try system.spawn { Becoming(closed) }
+/// door.send(.open)
 /// ```
 public struct Becoming<Message>: Behavior {
     /// Handles one message, failing the actor if it throws.

@@ -1,5 +1,11 @@
 /// The requirements shared by `Behavior` and `AsyncBehavior`, the two protocols that your types conform to.
 ///
+/// ```swift
+/// static func start(_ make: @escaping @Sendable () -> some ActorBehavior, in system: ActorSystem) throws {
+///     try system.spawn(options: .permanent, make)
+/// }
+/// ```
+///
 /// A behaviour runs on the system's threads. `SendableMetatype` keeps it `nonisolated` in a module whose default
 /// isolation is the main actor.
 public protocol ActorBehavior: BehaviorRuntime, SendableMetatype {
@@ -7,6 +13,13 @@ public protocol ActorBehavior: BehaviorRuntime, SendableMetatype {
     associatedtype Message
 
     /// Runs before the first message, on the thread that spawns or restarts the actor.
+    ///
+    /// ```swift
+    /// mutating func started(_ context: borrowing Context<Message>) {
+    ///     context.myself.send(.audit)
+    ///     context.every(.seconds(3600)) { .audit }
+    /// }
+    /// ```
     ///
     /// Messages that it sends to `context.myself` are received before all others, even those that waited for a restart
     /// (OTP's `handle_continue`). So a slow start can return early and continue in a handler.
@@ -18,6 +31,12 @@ public protocol ActorBehavior: BehaviorRuntime, SendableMetatype {
     mutating func started(_ context: borrowing Context<Message>) throws
 
     /// Runs once at the end of an incarnation, after its children have stopped, unless the actor was killed.
+    ///
+    /// ```swift
+    /// mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<String>) async throws {
+    ///     try await save(entries)
+    /// }
+    /// ```
     ///
     /// Your method may be declared `throws`. Its error is reported as a failure, and becomes the exit reason unless the
     /// actor has already failed.
@@ -38,6 +57,20 @@ extension ActorBehavior {
 
 /// A closed actor: it takes its `Message` and nothing else.
 ///
+/// ```swift
+/// struct Account: Behavior {
+///     enum Message { case deposit(Int), balance(Reply<Int>) }
+///     var total = 0
+///
+///     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
+///         switch message {
+///         case .deposit(let amount): total += amount
+///         case .balance(let reply): reply(total)
+///         }
+///     }
+/// }
+/// ```
+///
 /// A behaviour is a plain value inside an actor. The closure given to `spawn` makes one for each incarnation. Only one
 /// thread at a time uses it, so it needs no lock and need not be `Sendable`.
 ///
@@ -51,9 +84,27 @@ public protocol Behavior: ActorBehavior {
     associatedtype Message
 
     /// Handles one message to completion, failing the actor with `ExitReason.failed` if it throws.
+    ///
+    /// ```swift
+    /// mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
+    ///     switch message {
+    ///     case .deposit(let amount): total += amount
+    ///     case .balance(let reply): reply(total)
+    ///     }
+    /// }
+    /// ```
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws
 
     /// Runs when the mailbox is empty or the batch limit is reached, so that the actor can flush buffered work.
+    ///
+    /// ```swift
+    /// mutating func receive(_ line: consuming String, _ context: borrowing Context<String>) { lines.append(line) }
+    ///
+    /// mutating func batchEnded(_ context: borrowing Context<String>) {
+    ///     if !lines.isEmpty { print(lines.joined(separator: "\n")) }
+    ///     lines = []
+    /// }
+    /// ```
     ///
     /// It also runs if monitors, links or ends of children keep interrupting the batches.
     mutating func batchEnded(_ context: borrowing Context<Message>) throws

@@ -1,4 +1,17 @@
 /// An actor's view of itself and the runtime, which each handler borrows and cannot store.
+///
+/// ```swift
+/// struct Watcher: Behavior {
+///     let account: ActorRef<Account.Message>
+///
+///     mutating func started(_ context: borrowing Context<ExitReason>) { context.monitor(account) { $0 } }
+///
+///     mutating func receive(_ reason: consuming ExitReason, _ context: borrowing Context<ExitReason>) {
+///         print("\(account) has ended: \(reason)")
+///         context.stop()
+///     }
+/// }
+/// ```
 public struct Context<Message>: ~Copyable {
     @usableFromInline let incarnation: IncarnationPointer
 
@@ -20,9 +33,24 @@ public struct Context<Message>: ~Copyable {
     public var system: ActorSystem { cell.system }
 
     /// Ends this actor after the current message, with the reason `normal`.
+    ///
+    /// ```swift
+    /// mutating func receive(_ reason: consuming ExitReason, _ context: borrowing Context<ExitReason>) {
+    ///     print("\(account) has ended: \(reason)")
+    ///     context.stop()
+    /// }
+    /// ```
     @inlinable public func stop() { incarnation.requestNormalEnd() }
 
     /// Starts a child that stops with this actor, and runs its `started` hook before returning.
+    ///
+    /// ```swift
+    /// mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+    ///     switch message {
+    ///     case .open(let owner, let reply): reply(with: Result { try context.spawn(owner) { Account() } })
+    ///     }
+    /// }
+    /// ```
     ///
     /// An asynchronous `started` runs only until it is suspended. Its error fails the child and is not thrown.
     ///
@@ -58,12 +86,21 @@ public struct Context<Message>: ~Copyable {
     }
 
     /// Permanently stops a child according to its `shutdown` option, without waiting for it.
+    ///
+    /// ```swift
+    /// let account = try context.spawn(options: .permanent) { Account() }
+    /// context.stop(account)
+    /// ```
     public func stop<Other>(_ child: ActorRef<Other>) {
         precondition(child.cell.parent === cell, "\(child) is not a child of \(myself)")
         call { _ in child.cell.orderEnd(isFinal: true) }
     }
 
     /// Sets what happens when a child of this incarnation ends.
+    ///
+    /// ```swift
+    /// context.supervise(.oneForAll, intensity: RestartIntensity(3, per: .seconds(10)))
+    /// ```
     ///
     /// Call it in `started`, before spawning the first child. The default is one for one, with the intensity in this
     /// actor's `SpawnOptions`.
@@ -104,8 +141,21 @@ public struct Context<Message>: ~Copyable {
 
     /// Sends this actor `message` when `target` ends, or at once with `noProcess` if it has already ended.
     ///
+    /// ```swift
+    /// mutating func started(_ context: borrowing Context<ExitReason>) { context.monitor(account) { $0 } }
+    ///
+    /// mutating func receive(_ reason: consuming ExitReason, _ context: borrowing Context<ExitReason>) {
+    ///     print("\(account) has ended: \(reason)")
+    ///     context.stop()
+    /// }
+    /// ```
+    ///
     /// The message comes after everything that `target` sent to this actor. Each call makes a separate monitor.
     /// Monitors end with the incarnation that made them.
+    ///
+    /// - Parameters:
+    ///   - target: the actor to watch. Its end does not end this actor.
+    ///   - message: makes this actor's message from the reason of that end.
     @discardableResult
     public func monitor<Other>(_ target: ActorRef<Other>, _ message: @escaping (ExitReason) -> Message) -> Monitor {
         let watch = ActorWatch(watcher: cell, target: target.cell, messageWriter(message))
@@ -127,6 +177,11 @@ public struct Context<Message>: ~Copyable {
     // MARK: Timers
 
     /// Sends this actor `message` once, after `delay`, unless the timer is cancelled or the incarnation ends first.
+    ///
+    /// ```swift
+    /// let timer = context.after(.seconds(5), send: .flush)
+    /// context.cancel(timer)  // the actor does not receive the message
+    /// ```
     @discardableResult
     public func after(_ delay: Duration, send message: sending Message) -> ActorTimer {
         var message: Message? = message
@@ -134,29 +189,60 @@ public struct Context<Message>: ~Copyable {
     }
 
     /// Sends this actor a message after every `interval`, without drift, unless the previous one is still queued.
+    ///
+    /// ```swift
+    /// mutating func started(_ context: borrowing Context<Message>) {
+    ///     context.myself.send(.audit)
+    ///     context.every(.seconds(3600)) { .audit }
+    /// }
+    /// ```
     @discardableResult
     public func every(_ interval: Duration, send message: @escaping () -> Message) -> ActorTimer {
         addTimer(after: interval, every: interval, message)
     }
 
     /// Cancels a timer and discards its message, even if it is already in the mailbox.
+    ///
+    /// ```swift
+    /// let timer = context.after(.seconds(5), send: .flush)
+    /// context.cancel(timer)  // the actor does not receive the message
+    /// ```
     public func cancel(_ timer: ActorTimer) {
         // The timer of another actor belongs to another thread.
         call { if timer.timer.target === $0 { timer.timer.cancel() } }
     }
 
     /// Like `after`. Cancels the timer with this name first, so that only the latest one is received.
+    ///
+    /// ```swift
+    /// do {
+    ///     guard let letter = try await client.query(.oldest) else { return }
+    ///     try await send(letter)
+    ///     _ = try await client.submit(.sent(id: letter.id))
+    /// } catch {
+    ///     context.startTimer("retry", after: .seconds(1), send: .check)
+    /// }
+    /// ```
     public func startTimer(_ name: String, after delay: Duration, send message: sending Message) {
         var message: Message? = message
         addTimer(name, after: delay, every: nil) { message.take().unsafelyUnwrapped }
     }
 
     /// Like `every`. Cancels the timer with this name first.
+    ///
+    /// ```swift
+    /// context.startTimer("poll", every: .seconds(10)) { .poll }
+    /// ```
     public func startTimer(_ name: String, every interval: Duration, send message: @escaping () -> Message) {
         addTimer(name, after: interval, every: interval, message)
     }
 
     /// Cancels the timer with this name, if there is one, and discards its message even if it is in the mailbox.
+    ///
+    /// ```swift
+    /// context.startTimer("flush", after: .seconds(5), send: .flush)
+    /// context.cancelTimer("flush")
+    /// ```
     public func cancelTimer(_ name: String) { call { $0.sideTable?.activities.namedTimers[name]?.cancel() } }
 
     @discardableResult

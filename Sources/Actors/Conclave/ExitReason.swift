@@ -1,4 +1,9 @@
 /// Why an actor or one of its incarnations ended, in OTP's terms.
+///
+/// ```swift
+/// let reason = try await account.terminated()
+/// if case .failed(let error) = reason { print("the account has failed: \(error)") }
+/// ```
 public enum ExitReason: Sendable {
     /// It stopped by itself.
     case normal

@@ -1,4 +1,11 @@
 /// A set of actors with the same message type. A member that ends is removed before any monitor is notified.
+///
+/// ```swift
+/// let savers = system.registry.group("savers", of: Account.Message.self)
+/// savers.join(alice)
+/// savers.join(bob)
+/// savers.broadcast(.deposit(5))
+/// ```
 public final class Group<Message>: @unchecked Sendable {
     // SAFETY: the variables are only accessed under `lock`.
 
@@ -28,6 +35,13 @@ public final class Group<Message>: @unchecked Sendable {
     }
 
     /// Adds `actor` to the group, unless it is already a member or has ended.
+    ///
+    /// ```swift
+    /// let savers = system.registry.group("savers", of: Account.Message.self)
+    /// savers.join(alice)
+    /// savers.join(bob)
+    /// savers.broadcast(.deposit(5))
+    /// ```
     ///
     /// A reference from `ActorRef.mapping` may replace earlier ones: see there.
     public func join(_ actor: ActorRef<Message>) {
@@ -66,13 +80,22 @@ public final class Group<Message>: @unchecked Sendable {
     }
 
     /// Sends `message` to all current members, in the order they joined.
+    ///
+    /// ```swift
+    /// let savers = system.registry.group("savers", of: Account.Message.self)
+    /// savers.join(alice)
+    /// savers.join(bob)
+    /// savers.broadcast(.deposit(5))
+    /// ```
     public func broadcast(_ message: Message) where Message: Sendable {
         for member in all { member.actor.send(message) }
     }
 
     /// Returns the members in turns, in the order they joined, or nil if the group is empty.
     ///
-    ///     workers.nextMember()?.send(.resize(image))
+    /// ```swift
+    /// savers.nextMember()?.send(.deposit(5))
+    /// ```
     public func nextMember() -> ActorRef<Message>? {
         defer { SimulatedEffect.record(.shares) }
         return lock.withLock { entries.next(after: &lastChosen) }?.actor

@@ -1,5 +1,27 @@
 /// An optional observer of every actor and message, for traces and metrics, that costs nothing when absent.
 ///
+/// ```swift
+/// struct ActorMetrics: ActorInstrument {
+///     func messageSent(to actor: ActorInfo, from sender: ActorInfo?) -> UInt64 {
+///         DispatchTime.now().uptimeNanoseconds
+///     }
+///     func handlerBegins(in actor: ActorInfo, mark: UInt64?) {
+///         guard let mark else { return }
+///         Metrics.Timer(label: "actor_mailbox_wait", dimensions: [("behavior", actor.behaviorName)])
+///             .recordNanoseconds(DispatchTime.now().uptimeNanoseconds - mark)
+///     }
+///     func handlerEnded(in actor: ActorInfo, error: (any Error)?) {
+///         let outcome = error == nil ? "handled" : "failed"
+///         Counter(label: "actor_messages", dimensions: [("behavior", actor.behaviorName), ("outcome", outcome)])
+///             .increment()
+///     }
+/// }
+/// ```
+///
+/// ```swift
+/// let measured = ActorSystem("bank", instrument: ActorMetrics())
+/// ```
+///
 /// Many threads may call it at the same time. The calls must be short and must not block. Each has an empty default.
 ///
 /// A mark is a number that the instrument chooses, such as a time. It travels with the message. <doc:Observability> has
@@ -10,11 +32,33 @@ public protocol Instrument: Sendable {
     /// The task-local values that follow each message to its handler. Read once, when the system is made.
     var carriedValues: [CarriedValue] { get }
     /// Returns the mark for a message that is about to be sent, by `sender` if it comes from an actor.
+    ///
+    /// ```swift
+    /// func messageSent(to actor: ActorInfo, from sender: ActorInfo?) -> UInt64 {
+    ///     DispatchTime.now().uptimeNanoseconds
+    /// }
+    /// ```
     func messageSent(to actor: ActorInfo, from sender: ActorInfo?) -> UInt64
     /// Called on a handler's thread before the handler runs. `mark` is nil for DOWNs, timers, replies and stashed
     /// messages.
+    ///
+    /// ```swift
+    /// func handlerBegins(in actor: ActorInfo, mark: UInt64?) {
+    ///     guard let mark else { return }
+    ///     Metrics.Timer(label: "actor_mailbox_wait", dimensions: [("behavior", actor.behaviorName)])
+    ///         .recordNanoseconds(DispatchTime.now().uptimeNanoseconds - mark)
+    /// }
+    /// ```
     func handlerBegins(in actor: ActorInfo, mark: UInt64?)
     /// Called when this thread's most recent handler ends, with the error it threw, if any.
+    ///
+    /// ```swift
+    /// func handlerEnded(in actor: ActorInfo, error: (any Error)?) {
+    ///     let outcome = error == nil ? "handled" : "failed"
+    ///     Counter(label: "actor_messages", dimensions: [("behavior", actor.behaviorName), ("outcome", outcome)])
+    ///         .increment()
+    /// }
+    /// ```
     func handlerEnded(in actor: ActorInfo, error: (any Error)?)
     /// Called after each successful start, with `incarnation` counting from 1 and including failed starts.
     func actorStarted(_ actor: ActorInfo, incarnation: Int)
@@ -23,6 +67,28 @@ public protocol Instrument: Sendable {
 }
 
 /// A name for `Instrument` that does not clash with `import Tracing`.
+///
+/// ```swift
+/// struct ActorMetrics: ActorInstrument {
+///     func messageSent(to actor: ActorInfo, from sender: ActorInfo?) -> UInt64 {
+///         DispatchTime.now().uptimeNanoseconds
+///     }
+///     func handlerBegins(in actor: ActorInfo, mark: UInt64?) {
+///         guard let mark else { return }
+///         Metrics.Timer(label: "actor_mailbox_wait", dimensions: [("behavior", actor.behaviorName)])
+///             .recordNanoseconds(DispatchTime.now().uptimeNanoseconds - mark)
+///     }
+///     func handlerEnded(in actor: ActorInfo, error: (any Error)?) {
+///         let outcome = error == nil ? "handled" : "failed"
+///         Counter(label: "actor_messages", dimensions: [("behavior", actor.behaviorName), ("outcome", outcome)])
+///             .increment()
+///     }
+/// }
+/// ```
+///
+/// ```swift
+/// let measured = ActorSystem("bank", instrument: ActorMetrics())
+/// ```
 public typealias ActorInstrument = Instrument
 
 extension Instrument {
@@ -41,6 +107,14 @@ extension Instrument {
 }
 
 /// An instrument's view of an actor, which is cheap to copy and computes its properties on demand.
+///
+/// ```swift
+/// func handlerEnded(in actor: ActorInfo, error: (any Error)?) {
+///     let outcome = error == nil ? "handled" : "failed"
+///     Counter(label: "actor_messages", dimensions: [("behavior", actor.behaviorName), ("outcome", outcome)])
+///         .increment()
+/// }
+/// ```
 public struct ActorInfo: Sendable, Hashable {
     private let cell: ActorCell
 

@@ -1,5 +1,11 @@
 /// An actor's mailbox, chosen when the actor is spawned.
 ///
+/// ```swift
+/// let bounded = SpawnOptions(mailbox: .bounded(100, overflow: .rejectNewest))
+/// let donations = try system.spawn("donations", options: bounded) { Account() }
+/// if donations.offer(.deposit(5)) != nil { print("busy, try again later") }
+/// ```
+///
 /// The capacity limits only messages. Monitors, exits, timers and answers are never refused, and keep their place among
 /// the messages. Each monitor, link, timer and open ask adds at most one node.
 public enum Mailbox: Hashable, Sendable {

@@ -2,6 +2,12 @@ internal import Synchronization
 
 /// A directory that maps each name to one actor, which may have several names.
 ///
+/// ```swift
+/// let treasury = try system.spawn { Account() }
+/// try system.registry.register("treasury", treasury)
+/// system.registry.lookup("treasury", of: Account.Message.self)?.send(.deposit(100))
+/// ```
+///
 /// An actor keeps its names when it is restarted. When the actor ends, its names are freed before any monitor is
 /// notified.
 ///
@@ -31,6 +37,12 @@ public final class Registry: @unchecked Sendable {
 
     /// Gives `actor` a name; to name itself, an actor uses `Context.register`.
     ///
+    /// ```swift
+    /// let treasury = try system.spawn { Account() }
+    /// try system.registry.register("treasury", treasury)
+    /// system.registry.lookup("treasury", of: Account.Message.self)?.send(.deposit(100))
+    /// ```
+    ///
     /// If the actor has the name through another reference with the same message type, such as an earlier result of
     /// `ActorRef.mapping`, lookups return `actor` from now on.
     ///
@@ -47,6 +59,12 @@ public final class Registry: @unchecked Sendable {
     }
 
     /// Returns the actor with this name, or nil if no actor has it or the message type differs.
+    ///
+    /// ```swift
+    /// let treasury = try system.spawn { Account() }
+    /// try system.registry.register("treasury", treasury)
+    /// system.registry.lookup("treasury", of: Account.Message.self)?.send(.deposit(100))
+    /// ```
     public func lookup<Message>(_ name: String, of message: Message.Type = Message.self) -> ActorRef<Message>? {
         guard let cell = visibleEntry(name)?.cell, cell.header.pointee.runtime.messageType == message else {
             return nil
@@ -64,6 +82,13 @@ public final class Registry: @unchecked Sendable {
     public var names: [String] { lock.withLock { entries.filter(\.value.isVisible) }.keys.sorted() }
 
     /// Returns the group with this name and message type, which is created on first use and never removed.
+    ///
+    /// ```swift
+    /// let savers = system.registry.group("savers", of: Account.Message.self)
+    /// savers.join(alice)
+    /// savers.join(bob)
+    /// savers.broadcast(.deposit(5))
+    /// ```
     public func group<Message>(_ name: String, of message: Message.Type = Message.self) -> Group<Message> {
         let key = GroupKey(name: name, message: ObjectIdentifier(message))
         lock.lock()
@@ -133,6 +158,10 @@ extension RegistryError: CustomStringConvertible {
 
 extension Context {
     /// Registers this actor under `name`, unless it already has that name.
+    ///
+    /// ```swift
+    /// try context.register("treasury")
+    /// ```
     ///
     /// A name taken in `started` can be looked up once the start has succeeded.
     ///

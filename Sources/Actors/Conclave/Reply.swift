@@ -1,5 +1,23 @@
 /// A single-use reply token that travels inside a message and may be stored and called later.
 ///
+/// ```swift
+/// struct Account: Behavior {
+///     enum Message { case deposit(Int), withdraw(Int, Reply<Void>), balance(Reply<Int>) }
+///     var total = 0
+///
+///     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
+///         switch message {
+///         case .deposit(let amount): total += amount
+///         case .withdraw(let amount, let reply):
+///             guard amount <= total else { return reply(throwing: Overdrawn()) }
+///             total -= amount
+///             reply()
+///         case .balance(let reply): reply(total)
+///         }
+///     }
+/// }
+/// ```
+///
 /// The first call wins. Later calls, and calls after the asker stopped waiting, are discarded and counted in
 /// `ActorSystem.lateReplyCount`.
 ///
@@ -13,6 +31,10 @@ public struct Reply<Value>: Sendable {
     @inlinable init(_ promise: AskPromise) { token = ReplyToken(promise) }
 
     /// Replies by moving the value to the asker.
+    ///
+    /// ```swift
+    /// mutating func receive(_ reply: consuming Reply<Int>, _ context: borrowing Context<Reply<Int>>) { reply(cents) }
+    /// ```
     @inlinable
     public func callAsFunction(_ value: consuming sending Value) { _ = deliver(value) }
 
@@ -33,6 +55,12 @@ public struct Reply<Value>: Sendable {
     }
 
     /// Fails the ask: the asker gets `error` instead of a value.
+    ///
+    /// ```swift
+    /// guard amount <= total else { return reply(throwing: Overdrawn()) }
+    /// total -= amount
+    /// reply()
+    /// ```
     public func callAsFunction(throwing error: any Error) {
         token.promise.recordSend()
         SimulatedEffect.record(.shares)
@@ -42,6 +70,14 @@ public struct Reply<Value>: Sendable {
     }
 
     /// Replies with the value, or fails the ask.
+    ///
+    /// ```swift
+    /// mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+    ///     switch message {
+    ///     case .open(let owner, let reply): reply(with: Result { try context.spawn(owner) { Account() } })
+    ///     }
+    /// }
+    /// ```
     public func callAsFunction<Failure: Error>(with result: sending Result<Value, Failure>) {
         switch result {
         case .success(let value): self(value)
@@ -60,6 +96,12 @@ public struct Reply<Value>: Sendable {
 
 extension Reply where Value == Void {
     /// Replies without a value.
+    ///
+    /// ```swift
+    /// guard amount <= total else { return reply(throwing: Overdrawn()) }
+    /// total -= amount
+    /// reply()
+    /// ```
     @inlinable public func callAsFunction() { callAsFunction(()) }
 }
 

@@ -1,5 +1,9 @@
 /// The limit for restarts (OTP's restart intensity): at most `maximum` within `period`.
 ///
+/// ```swift
+/// context.supervise(.oneForAll, intensity: RestartIntensity(3, per: .seconds(10)))
+/// ```
+///
 /// If it is exceeded, the parent ends with all its children, and its own supervisor decides. A `DynamicSupervisor`
 /// whose children have their own budgets ends only the child.
 public struct RestartIntensity: Hashable, Sendable {
@@ -19,6 +23,15 @@ public struct RestartIntensity: Hashable, Sendable {
     public var budget: Budget
 
     /// At most `maximum` restarts within `period`.
+    ///
+    /// ```swift
+    /// context.supervise(.oneForAll, intensity: RestartIntensity(3, per: .seconds(10)))
+    /// ```
+    ///
+    /// - Parameters:
+    ///   - maximum: zero or more. With zero, the first restart exceeds the limit.
+    ///   - period: above zero.
+    ///   - budget: whether the children share the limit, or each has its own.
     public init(_ maximum: Int, per period: Duration, budget: Budget = .shared) {
         precondition(maximum >= 0, "the maximum of a restart intensity cannot be negative")
         precondition(period > .zero, "the period of a restart intensity must be above zero")

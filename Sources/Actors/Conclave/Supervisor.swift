@@ -1,5 +1,14 @@
 /// An actor that only supervises: it starts its children in order, restarts them, and stops them in reverse.
 ///
+/// ```swift
+/// try system.spawn("bank") {
+///     Supervisor(strategy: .oneForAll) { context in
+///         try context.spawn("cash", options: .permanent) { Account() }
+///         try context.spawn("fees", options: .permanent) { Account() }
+///     }
+/// }
+/// ```
+///
 /// If a child fails to start, the children before it are stopped and the supervisor's own start fails.
 public struct Supervisor: Behavior {
     /// A supervisor takes no messages.
@@ -11,6 +20,15 @@ public struct Supervisor: Behavior {
     private let startChildren: (borrowing Context<Never>) throws -> Void
 
     /// Makes a supervisor that calls `startChildren` after passing the other parameters to `Context.supervise`.
+    ///
+    /// ```swift
+    /// try system.spawn("bank") {
+    ///     Supervisor(strategy: .oneForAll) { context in
+    ///         try context.spawn("cash", options: .permanent) { Account() }
+    ///         try context.spawn("fees", options: .permanent) { Account() }
+    ///     }
+    /// }
+    /// ```
     public init(
         strategy: SupervisionStrategy = .oneForOne,
         intensity: RestartIntensity? = nil,
@@ -39,14 +57,23 @@ public struct Supervisor: Behavior {
 extension ActorSystem {
     /// Starts a supervisor and returns it with what `startChildren` returns, such as the references to its children.
     ///
-    ///     let (_, bank) = try system.spawnSupervisor(strategy: .oneForAll) { context in
-    ///         (ledger: try context.spawn(options: .permanent) { Ledger() },
-    ///          audit: try context.spawn(options: .permanent) { Audit() })
-    ///     }
-    ///     bank.ledger.send(.deposit(10))
+    /// ```swift
+    /// let (_, exchange) = try system.spawnSupervisor("exchange", strategy: .restForOne) { context in
+    ///     let rates = try context.spawn("rates", options: .permanent) { Rates() }
+    ///     let desk = try context.spawn("desk", options: .permanent) { Desk(rates: rates) }
+    ///     return (rates: rates, desk: desk)
+    /// }
+    /// ```
     ///
-    /// The supervisor is never restarted, so the references stay valid until the children end for good. The other
-    /// parameters are those of `Supervisor` and `spawn`.
+    /// The supervisor is never restarted, so the references stay valid until the children end for good.
+    ///
+    /// - Parameters:
+    ///   - name: unique among the root's children.
+    ///   - strategy: which children are restarted when one has failed.
+    ///   - intensity: how often that may happen; nil for the default. One more failure ends the supervisor and its
+    ///     children.
+    ///   - autoShutdown: whether the supervisor ends when its significant children have ended.
+    ///   - startChildren: spawns the children with the context that it gets.
     /// - Throws: `SpawnError`, or what `startChildren` throws. Then no actor is left behind.
     public func spawnSupervisor<Children: Sendable>(
         _ name: String? = nil,

@@ -25,6 +25,15 @@ public struct DeadLetter: Sendable {
 }
 
 /// An event that an operator may want to see or count.
+///
+/// ```swift
+/// system.onEvent { event in
+///     switch event {
+///     case .restartIntensityExceeded(let path, let child): logger.critical("\(path) gave up over \(child)")
+///     default: break
+///     }
+/// }
+/// ```
 public enum SystemEvent: Sendable {
     case deadLetter(DeadLetter)
     /// A handler or a hook threw.

@@ -1,5 +1,10 @@
 /// The actors of a system as a tree of values.
 ///
+/// ```swift
+/// let snapshot = await system.snapshot()
+/// for actor in snapshot.actors { print(actor.path, actor.state) }
+/// ```
+///
 /// Each actor describes itself between two messages, so the tree does not show one single moment. An actor that starts
 /// or ends meanwhile may be missing.
 public struct SystemSnapshot: Sendable {

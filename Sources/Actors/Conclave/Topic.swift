@@ -2,6 +2,12 @@ internal import Synchronization
 
 /// Events from any number of publishers for any number of subscribers: actors, and tasks that iterate.
 ///
+/// ```swift
+/// let bonuses = Topic<Int>()
+/// bonuses.subscribe(alice) { .deposit($0) }
+/// bonuses.publish(3)
+/// ```
+///
 /// Each subscriber gets the events of one publisher in the order published. Publishing never waits. An event goes to an
 /// actor's mailbox, subject to its capacity, or into the limited buffer of a sequence.
 public final class Topic<Event: Sendable>: @unchecked Sendable {
@@ -21,6 +27,12 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     private let subscribers = Atomic<Int>(0)
 
     /// A topic without subscribers.
+    ///
+    /// ```swift
+    /// let bonuses = Topic<Int>()
+    /// bonuses.subscribe(alice) { .deposit($0) }
+    /// bonuses.publish(3)
+    /// ```
     public init() {}
 
     deinit {
@@ -31,6 +43,12 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     }
 
     /// Delivers `event` to all current subscribers.
+    ///
+    /// ```swift
+    /// let bonuses = Topic<Int>()
+    /// bonuses.subscribe(alice) { .deposit($0) }
+    /// bonuses.publish(3)
+    /// ```
     public func publish(_ event: Event) {
         guard hasSubscribers, !ThreadState.current.isDiscarding else { return }
         for subscriber in lock.withLock({ entries }).all {
@@ -51,6 +69,12 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     // MARK: Actors
 
     /// Sends `actor` a message for each event from now on, until the actor ends or `unsubscribe` is called.
+    ///
+    /// ```swift
+    /// let bonuses = Topic<Int>()
+    /// bonuses.subscribe(alice) { .deposit($0) }
+    /// bonuses.publish(3)
+    /// ```
     ///
     /// A second subscription replaces the first, so an actor may subscribe in `started`. Ignores ended actors. A
     /// reference from `ActorRef.mapping` may also replace earlier ones: see there.
@@ -86,6 +110,10 @@ public final class Topic<Event: Sendable>: @unchecked Sendable {
     // MARK: Tasks
 
     /// Returns a sequence of future events for one task to iterate.
+    ///
+    /// ```swift
+    /// for await bonus in bonuses.events(limit: 100) { print(bonus) }
+    /// ```
     ///
     /// The sequence ends when the task is cancelled, or once `finish` has been called.
     ///

@@ -2,6 +2,12 @@ internal import ConclaveSystem
 
 /// Whether an actor that traps fails alone or ends the process.
 ///
+/// ```swift
+/// let imports = ActorSystem("imports", trapIsolation: .upTo(32))
+/// let parser = try imports.spawn("parser", options: .permanent) { Parser() }
+/// parser.send(.parse([]))  // traps: the parser is restarted, the others continue
+/// ```
+///
 /// Swift traps on an index out of range, unwrapping nil, an overflow, a failed precondition and `fatalError`. A stack
 /// overflow is a trap too. With isolation, the actor ends with `failed(ActorTrap.trapped)` and its supervisor decides.
 /// Other actors are not affected. Isolation works only on Linux. Elsewhere the system logs a warning.
@@ -22,6 +28,12 @@ public struct TrapIsolation: Sendable, Hashable {
     public static let off = TrapIsolation(limit: 0)
 
     /// The process survives the first `limit` traps (1 to 128) in the system's actors, and 256 in all systems.
+    ///
+    /// ```swift
+    /// let imports = ActorSystem("imports", trapIsolation: .upTo(32))
+    /// let parser = try imports.spawn("parser", options: .permanent) { Parser() }
+    /// parser.send(.parse([]))  // traps: the parser is restarted, the others continue
+    /// ```
     public static func upTo(_ limit: Int) -> TrapIsolation {
         precondition((1...128).contains(limit), "the limit of trap isolation must be between 1 and 128")
         return TrapIsolation(limit: limit)
@@ -62,6 +74,12 @@ extension ActorSystem {
 }
 
 /// The error in `ExitReason.failed` of an actor that trapped.
+///
+/// ```swift
+/// system.onEvent { event in
+///     if case .actorFailed(let path, let trap as ActorTrap) = event { print("\(path): \(trap)") }
+/// }
+/// ```
 public enum ActorTrap: Error, Hashable, CustomStringConvertible {
     /// The handler was stopped by this signal.
     case trapped(TrapSignal)

@@ -3,8 +3,11 @@
 /// Each child restarts individually, from its argument. When the supervisor ends, all children stop at the same time.
 ///
 /// ```swift
-/// let rooms = try system.spawn("rooms") { DynamicSupervisor(options: .transient) { ChatRoom(topic: $0) } }
-/// let room = try await rooms.start("swift")
+/// let reviews = try system.spawn("reviews") {
+///     DynamicSupervisor(limit: 100) { (account: ActorRef<Account.Message>) in Auditor(account: account) }
+/// }
+/// let review = try await reviews.start(bob)
+/// try await reviews.stop(review)
 /// ```
 public struct DynamicSupervisor<Argument: Sendable, Child: ActorBehavior>: Behavior {
     /// The supervisor's messages, which you normally send through the methods of its reference.
@@ -37,6 +40,14 @@ public struct DynamicSupervisor<Argument: Sendable, Child: ActorBehavior>: Behav
     }
 
     /// Makes a supervisor that has at most `limit` children, and refuses further starts with `TooManyChildren`.
+    ///
+    /// ```swift
+    /// let reviews = try system.spawn("reviews") {
+    ///     DynamicSupervisor(limit: 100) { (account: ActorRef<Account.Message>) in Auditor(account: account) }
+    /// }
+    /// let review = try await reviews.start(bob)
+    /// try await reviews.stop(review)
+    /// ```
     ///
     /// A child counts until it has ended permanently, also while it waits to restart. The other initialiser describes
     /// the other parameters.
@@ -145,8 +156,20 @@ public struct DynamicSupervisorMessage<Argument: Sendable, ChildMessage>: Sendab
 extension ActorRef {
     /// Starts a child of this dynamic supervisor.
     ///
+    /// ```swift
+    /// let reviews = try system.spawn("reviews") {
+    ///     DynamicSupervisor(limit: 100) { (account: ActorRef<Account.Message>) in Auditor(account: account) }
+    /// }
+    /// let review = try await reviews.start(bob)
+    /// try await reviews.stop(review)
+    /// ```
+    ///
     /// If the caller times out or is cancelled first, the child is not started, or is stopped again.
     ///
+    /// - Parameters:
+    ///   - argument: the supervisor makes the child's behaviour from it, also at each restart.
+    ///   - name: unique among the supervisor's children.
+    ///   - timeout: how long to wait for the start.
     /// - Throws: `SpawnError`, `TooManyChildren`, the error of making or starting the child, or `AskError`.
     public func start<Argument, ChildMessage>(
         _ argument: Argument,
@@ -157,6 +180,14 @@ extension ActorRef {
     }
 
     /// Permanently stops a child of this dynamic supervisor and waits for it to end.
+    ///
+    /// ```swift
+    /// let reviews = try system.spawn("reviews") {
+    ///     DynamicSupervisor(limit: 100) { (account: ActorRef<Account.Message>) in Auditor(account: account) }
+    /// }
+    /// let review = try await reviews.start(bob)
+    /// try await reviews.stop(review)
+    /// ```
     ///
     /// The timeout is 30 s longer than the child's shutdown time, or 30 s if the child has none.
     ///

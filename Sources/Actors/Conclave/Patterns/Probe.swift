@@ -1,9 +1,13 @@
 /// An actor that records its messages, so that a test can wait for them.
 ///
 /// ```swift
-/// let probe = try Probe<Alarm.Message>(in: system)
-/// sensor.send(.watch(probe.ref))
-/// guard case .tooHot(let degrees) = try await probe.next() else { … }
+/// let cash = try Probe<Int>(in: system)
+/// let teller = try system.spawn { Teller(account: account, cash: cash.ref) }
+/// teller.send(.pay(70))
+/// teller.send(.pay(70))
+/// teller.send(.pay(30))
+/// #expect(try await cash.next() == 70)
+/// #expect(try await cash.next() == 30)
 /// ```
 ///
 /// It waits on its system's clock, so it works in a simulation, too.
@@ -13,6 +17,17 @@ public struct Probe<Message>: Sendable {
     private let record: ProbeRecord<Message>
 
     /// Starts a probe. It keeps each message until `next` takes it.
+    ///
+    /// ```swift
+    /// let cash = try Probe<Int>(in: system)
+    /// let teller = try system.spawn { Teller(account: account, cash: cash.ref) }
+    /// teller.send(.pay(70))
+    /// teller.send(.pay(70))
+    /// teller.send(.pay(30))
+    /// #expect(try await cash.next() == 70)
+    /// #expect(try await cash.next() == 30)
+    /// ```
+    ///
     /// - Throws: `SpawnError`.
     public init(_ name: String? = nil, in system: ActorSystem) throws {
         let record = ProbeRecord<Message>()
@@ -22,6 +37,17 @@ public struct Probe<Message>: Sendable {
 
     /// Takes the oldest message, or waits for one. Finds each message that was sent before the call, however short
     /// `time` is. A call that throws takes no message.
+    ///
+    /// ```swift
+    /// let cash = try Probe<Int>(in: system)
+    /// let teller = try system.spawn { Teller(account: account, cash: cash.ref) }
+    /// teller.send(.pay(70))
+    /// teller.send(.pay(70))
+    /// teller.send(.pay(30))
+    /// #expect(try await cash.next() == 70)
+    /// #expect(try await cash.next() == 30)
+    /// ```
+    ///
     /// - Throws: `ProbeError.noMessage` after `time`, or `CancellationError`.
     public func next(within time: Duration = .seconds(5)) async throws -> sending Message {
         guard let message = try await first(within: time, takes: true) else { throw ProbeError.noMessage(within: time) }
@@ -29,6 +55,11 @@ public struct Probe<Message>: Sendable {
     }
 
     /// Checks that no message is queued and none arrives within `time`. Does not consume messages.
+    ///
+    /// ```swift
+    /// try await cash.expectNothing(for: .milliseconds(100))
+    /// ```
+    ///
     /// - Throws: `ProbeError.message` at once if there is one, or `CancellationError`.
     public func expectNothing(for time: Duration) async throws {
         if let message = try await first(within: time, takes: false) { throw ProbeError.message("\(message.value)") }

@@ -3,6 +3,11 @@ public import Conclave
 extension ActorSystem {
     /// Connects to `address` and starts an actor that serves the connection, below the system's root.
     ///
+    /// ```swift
+    /// let client = try system.connect(to: .loopback(port: 7400)) { Client(connection: $0) }
+    /// client.send([1])
+    /// ```
+    ///
     /// Returns at once. The actor may send before it is connected; the bytes wait. If the attempt fails,
     /// ``ConnectionBehavior/inputEnded(_:_:)`` is called. The kernel may take minutes to notice that a machine does not
     /// answer.
@@ -23,6 +28,14 @@ extension ActorSystem {
     }
 
     /// Starts an actor below the system's root that connects to `host`, and connects again at each restart.
+    ///
+    /// ```swift
+    /// var options = SpawnOptions(restart: .permanent, backoff: RestartBackoff(.milliseconds(100), upTo: .seconds(10)))
+    /// options.restartsWithoutLimit = true
+    /// try system.connect(toHost: HostAddress("localhost:\(port)"), timeout: .seconds(5), options: options) {
+    ///     Subscriber(connection: $0, deliver: deliver)
+    /// }
+    /// ```
     ///
     /// Returns at once. The actor may send before it is connected; the bytes wait. If the attempt fails or times out,
     /// ``ConnectionBehavior/inputEnded(_:_:)`` gets the error.
@@ -62,6 +75,10 @@ extension Context {
     }
 
     /// Starts a child that connects to `host`, and connects again at each restart.
+    ///
+    /// ```swift
+    /// let child = try context.connect(toHost: target, options: options) { Relay(connection: $0, other: myself) }
+    /// ```
     ///
     /// Like `connect` of `ActorSystem`, but this actor supervises the child.
     @discardableResult

@@ -2,6 +2,12 @@ import Conclave
 
 /// A TCP connection, owned by the ``ConnectionBehavior`` actor that serves it.
 ///
+/// ```swift
+/// mutating func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Never>) throws {
+///     try connection.send(bytes)
+/// }
+/// ```
+///
 /// The connection closes when its actor ends, whatever the reason.
 public final class Connection {
     /// 16 MB.
@@ -20,6 +26,12 @@ public final class Connection {
 
     /// Sends `bytes` without waiting.
     ///
+    /// ```swift
+    /// mutating func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Never>) throws {
+    ///     try connection.send(bytes)
+    /// }
+    /// ```
+    ///
     /// Bytes arrive in the order sent. Output from several queued messages is written in one system call. After the
     /// connection is lost, `bytes` are dropped, and ``ConnectionBehavior/inputEnded(_:_:)`` or
     /// ``ConnectionBehavior/outputFailed(_:_:)`` gets the error.
@@ -32,6 +44,13 @@ public final class Connection {
 
     /// Stops the actor once all output is sent, discarding any further input.
     ///
+    /// ```swift
+    /// func receive(_ answer: consuming Message, _ context: borrowing Context<Message>) throws {
+    ///     try connection.send(answer)
+    ///     connection.finish()
+    /// }
+    /// ```
+    ///
     /// The other side then reads all output and the end of the stream, even if it still sends. For that, the socket
     /// stays open until the other side closes it or has received everything, but at most 30 s after the actor's end.
     /// A shutdown waits for this output too, even if the call is in `stopping`.
@@ -42,15 +61,48 @@ public final class Connection {
 
     /// Sends the end of the stream after all output. The actor continues, and still gets input.
     ///
+    /// ```swift
+    /// mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
+    ///     switch message {
+    ///     case .bytes(let bytes): try connection.send(bytes)
+    ///     case .drained: connection.resumeInput()
+    ///     case .stopped: connection.finish()
+    ///     case .ended:
+    ///         connection.closeOutput()
+    ///         endDirection()
+    ///     }
+    /// }
+    /// ```
+    ///
     /// A later ``send(_:)`` fails the actor with a ``SocketError``.
     public func closeOutput() { resource.driver.withLock { $0.request(.closeRequested) } }
 
     /// Holds back further bytes and the end of the stream until ``resumeInput()``. A loss is still reported.
     ///
+    /// ```swift
+    /// func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Message>) {
+    ///     if !isLost { connection.pauseInput() }
+    ///     other?.send(.bytes(bytes))
+    /// }
+    /// ```
+    ///
     /// The other side has to wait once the kernel's buffers are full. Calls are not counted.
     public func pauseInput() { resource.driver.withLock { $0.isPaused = true } }
 
     /// Ends the pause that ``pauseInput()`` began.
+    ///
+    /// ```swift
+    /// mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
+    ///     switch message {
+    ///     case .bytes(let bytes): try connection.send(bytes)
+    ///     case .drained: connection.resumeInput()
+    ///     case .stopped: connection.finish()
+    ///     case .ended:
+    ///         connection.closeOutput()
+    ///         endDirection()
+    ///     }
+    /// }
+    /// ```
     public func resumeInput() { resource.driver.withLock { $0.isPaused = false } }
 
     /// Whether input waits while the other side does not read the actor's output. True by default.
@@ -62,6 +114,13 @@ public final class Connection {
     }
 
     /// Turns on TCP keepalive, so that an idle connection is lost if the other machine no longer answers.
+    ///
+    /// ```swift
+    /// func connectionOpened(_ context: borrowing Context<Never>) throws {
+    ///     connection.enableKeepAlive()
+    ///     try connection.send(Array("subscribe\n".utf8))
+    /// }
+    /// ```
     ///
     /// The times count whole seconds, and are clamped to the range from 1 s to 9 hours.
     ///
@@ -84,6 +143,14 @@ public final class Connection {
 }
 
 /// There is no space for more output, because the other side reads too slowly.
+///
+/// ```swift
+/// do {
+///     try connection.send(bytes)
+/// } catch {
+///     context.stop()  // disconnects a client that reads too slowly
+/// }
+/// ```
 public struct OutputFull: Error, Hashable, Sendable, CustomStringConvertible {
     /// The maximum number of unsent bytes on the connection.
     public let limitBytes: Int

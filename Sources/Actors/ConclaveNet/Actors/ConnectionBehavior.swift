@@ -27,15 +27,32 @@ public protocol ConnectionBehavior: OpenBehavior, SendableMetatype {
     var connection: Connection { get }
 
     /// Called once, when the connection is open: after `started` and before any input, unless the actor is finishing.
+    ///
+    /// ```swift
+    /// func connectionOpened(_ context: borrowing Context<Never>) throws {
+    ///     connection.enableKeepAlive()
+    ///     try connection.send(Array("subscribe\n".utf8))
+    /// }
+    /// ```
     mutating func connectionOpened(_ context: borrowing Context<Message>) throws
 
     /// Handles bytes that have arrived: at least one, at most 256 KB, in the order sent.
+    ///
+    /// ```swift
+    /// mutating func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Never>) throws {
+    ///     try connection.send(bytes)
+    /// }
+    /// ```
     ///
     /// TCP is a stream. The other side's message may arrive in several chunks, or several messages in one chunk.
     /// Throwing fails the actor.
     mutating func bytesReceived(_ bytes: [UInt8], _ context: borrowing Context<Message>) throws
 
     /// Called at most once, when the input has ended and all bytes have been received.
+    ///
+    /// ```swift
+    /// func inputEnded(_ failure: SocketError?, _ context: borrowing Context<Message>) { connection.finish() }
+    /// ```
     ///
     /// `failure` says why the connection is lost, or could not be made. It is nil if the other side has closed only its
     /// own half: it may still read, and gets what the actor sends now.
@@ -46,10 +63,22 @@ public protocol ConnectionBehavior: OpenBehavior, SendableMetatype {
 
     /// Called after one or more sends, when the kernel has taken all output, unless the actor is finishing.
     ///
+    /// ```swift
+    /// func outputDrained(_ context: borrowing Context<Message>) { other?.send(.drained) }
+    /// ```
+    ///
     /// Send the next part of a large output here, or resume the input that causes the output.
     mutating func outputDrained(_ context: borrowing Context<Message>) throws
 
     /// Called at most once, for a loss that ``inputEnded(_:_:)`` cannot report now.
+    ///
+    /// ```swift
+    /// mutating func outputFailed(_ failure: SocketError, _ context: borrowing Context<Message>) throws {
+    ///     if hasInputEnded { throw failure }
+    ///     isLost = true
+    ///     connection.resumeInput()  // pass on what arrived before the loss
+    /// }
+    /// ```
     ///
     /// That is so if the input has ended before or is paused. By default, the actor ends once output is dropped, or if
     /// its input is paused.

@@ -2,6 +2,13 @@ public import Conclave
 
 /// Accepts connections on a socket and starts an actor for each.
 ///
+/// ```swift
+/// let socket = try Socket.listen(on: .loopback(port: 7400))
+/// try system.spawn("listener", options: .permanent) {
+///     Listener(on: socket) { Echo(connection: $0) }
+/// }
+/// ```
+///
 /// The actors are children of the listener and are never restarted: a connection that failed is lost. To spawn the
 /// listener itself, use `.permanent`. The socket outlives a restart, so waiting clients stay in the kernel's queue.
 ///
@@ -75,7 +82,9 @@ extension Listener where Accepted: ConnectionBehavior {
     ///
     /// ```swift
     /// let socket = try Socket.listen(on: .loopback(port: 7400))
-    /// try system.spawn("listener", options: .permanent) { Listener(on: socket) { Echo(connection: $0) } }
+    /// try system.spawn("listener", options: .permanent) {
+    ///     Listener(on: socket) { Echo(connection: $0) }
+    /// }
     /// ```
     ///
     /// - Parameters:

@@ -1,5 +1,9 @@
 /// A password or a shared key.
 ///
+/// ```swift
+/// let secret = Secret(try Data(contentsOf: URL(filePath: "cluster-secret")))
+/// ```
+///
 /// A secret prints as `<secret>`, also inside other values and in `dump`. It stays in ordinary memory, so a core dump
 /// contains it.
 public struct Secret: Sendable {
@@ -8,6 +12,10 @@ public struct Secret: Sendable {
     private let digest: [UInt8]
 
     /// Makes a secret of at least one byte. For a key, use at least 16 random bytes.
+    ///
+    /// ```swift
+    /// let secret = Secret(try Data(contentsOf: URL(filePath: "cluster-secret")))
+    /// ```
     public init(_ bytes: some Sequence<UInt8>) {
         revealed = Array(bytes)
         precondition(!revealed.isEmpty, "a secret must not be empty")

@@ -1,5 +1,9 @@
 /// A host and a port. The host is an IPv4 address, an IPv6 address or a name.
 ///
+/// ```swift
+/// let port = try RaftPort(on: HostAddress("0.0.0.0:7101"))
+/// ```
+///
 /// Making a value does not look the name up. Names are kept in lower case, and `localhost` means 127.0.0.1.
 public struct HostAddress: Hashable, Sendable {
     private enum Place: Hashable, Sendable {
@@ -14,6 +18,10 @@ public struct HostAddress: Hashable, Sendable {
     private let place: Place
 
     /// Parses `db-1.example.org:7101`, `10.0.0.1:7101` or `[fd00::1]:7101`.
+    ///
+    /// ```swift
+    /// let port = try RaftPort(on: HostAddress("0.0.0.0:7101"))
+    /// ```
     ///
     /// A name has at most 249 bytes: ASCII letters, digits, `-`, `_`, and dots between its parts or at its end.
     ///

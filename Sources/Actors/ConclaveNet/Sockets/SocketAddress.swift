@@ -2,6 +2,10 @@ import ConclaveSystem
 
 /// A numeric IPv4 or IPv6 address and a port, with no name lookup except for `localhost`.
 ///
+/// ```swift
+/// let address = try SocketAddress("0.0.0.0:7400", loopbackOnly: false)
+/// ```
+///
 /// For a host that may have a name, see ``HostAddress``.
 public struct SocketAddress: Hashable, Sendable {
     package enum Family: Hashable, Sendable {
@@ -29,6 +33,10 @@ public struct SocketAddress: Hashable, Sendable {
     package var family: Family { ip.isIPv6 ? .ipv6 : .ipv4 }
 
     /// 127.0.0.1 with the given port.
+    ///
+    /// ```swift
+    /// let socket = try Socket.listen(on: .loopback(port: 7400))
+    /// ```
     public static func loopback(port: UInt16) -> SocketAddress {
         SocketAddress(ip: .loopback, port: port)
     }
@@ -65,6 +73,10 @@ extension SocketAddress {
     }
 
     /// Parses `127.0.0.1:7001`, `localhost:7001` or `[::1]:7001`.
+    ///
+    /// ```swift
+    /// let address = try SocketAddress("0.0.0.0:7400", loopbackOnly: false)
+    /// ```
     ///
     /// - Parameters:
     ///   - text: a numeric host and a port.

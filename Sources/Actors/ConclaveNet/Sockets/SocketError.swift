@@ -1,6 +1,15 @@
 import ConclaveSystem
 
 /// The operating system refused an operation on a socket, or a connection is lost.
+///
+/// ```swift
+/// do {
+///     return try Socket.listen(on: .loopback(port: 7400))
+/// } catch {
+///     guard error.isAddressInUse else { throw error }
+///     return try Socket.listen(on: .loopback(port: 0))
+/// }
+/// ```
 public struct SocketError: Error, Hashable, Sendable {
     /// What was attempted.
     public enum Operation: String, Sendable {

@@ -1,5 +1,11 @@
 /// State that runs the functions sent to it, one at a time, in the order each sender sent them (Clojure's agents).
 ///
+/// ```swift
+/// let visits = Agent(0, in: system)
+/// visits.send { $0 += 1 }
+/// print(try await visits.get())  // 1
+/// ```
+///
 /// **An action that throws changes nothing.** The state stays as it was, and what the action sent to agents is
 /// discarded. Such sends are held until the action succeeds. Messages to closed actors are not held, nor are sends from
 /// the `started` hook of an actor that the action spawns. `AgentErrorMode` decides what happens after a throw.
@@ -12,6 +18,12 @@ public struct Agent<State: Sendable>: Sendable {
     private let system: ActorSystem
 
     /// Makes an agent under the root of `system`, or one that has already ended if the system is shut down.
+    ///
+    /// ```swift
+    /// let visits = Agent(0, in: system)
+    /// visits.send { $0 += 1 }
+    /// print(try await visits.get())  // 1
+    /// ```
     @inlinable
     public init(_ state: State, in system: ActorSystem, onError mode: AgentErrorMode<State> = .fail) {
         let recipe = AgentRecipe(state, AgentRules(onError: mode), restart: .temporary, AgentLoop())
@@ -43,6 +55,19 @@ public struct Agent<State: Sendable>: Sendable {
 
     /// Makes an agent with a validator, an error handler or other rules.
     ///
+    /// ```swift
+    /// var rules = AgentRules<Int>()
+    /// rules.validator = { count in if count < 0 { throw OutOfNotes() } }
+    /// rules.onError = .continue { error, _ in print("refused: \(error)") }
+    /// let notes = try Agent(2, in: system, name: "notes", rules: rules)
+    /// ```
+    ///
+    /// - Parameters:
+    ///   - state: the initial state, which the validator must accept.
+    ///   - system: the agent is a child of its root.
+    ///   - name: unique among the root's children.
+    ///   - options: how the agent's actor is restarted and stopped.
+    ///   - rules: which states the agent accepts, and what follows an error.
     /// - Throws: `SpawnError`, or the validator's error for `state`.
     @inlinable
     public init(
@@ -108,12 +133,22 @@ extension SpawnOptions {
 
 extension Agent {
     /// Runs `action`, which must not block, on the state, using one of the system's workers.
+    ///
+    /// ```swift
+    /// let visits = Agent(0, in: system)
+    /// visits.send { $0 += 1 }
+    /// print(try await visits.get())  // 1
+    /// ```
     @inlinable
     public func send(_ action: consuming @escaping @Sendable (inout State) -> Void) {
         submit(.run(consume action))  // without `consume`, the function is retained and released
     }
 
     /// Like `send`, but passes `argument` to the action, so that the action need not capture it.
+    ///
+    /// ```swift
+    /// for count in 1...3 { sum.send(count) { total, count in total += count } }
+    /// ```
     ///
     /// In an optimised build, this allocates no memory if the argument is at most 24 bytes and the action is a closure
     /// literal that captures nothing.
@@ -128,15 +163,33 @@ extension Agent {
 
     /// Runs an action that may throw; see `Agent` for what happens to the state then.
     ///
+    /// ```swift
+    /// stock.send { count in
+    ///     count -= 3
+    ///     if count < 0 { throw OutOfStock() }  // undoes the subtraction
+    /// }
+    /// ```
+    ///
     /// The old state is kept until the action succeeds, so the first change copies the storage of a large array.
     public func send(_ action: @escaping @Sendable (inout State) throws -> Void) { submit(.attempt(action)) }
 
     /// Like `send`, but runs `action` on a thread that may block, while later actions wait in the mailbox.
     ///
+    /// ```swift
+    /// stock.sendBlocking { count in count = try countRows() }
+    /// ```
+    ///
     /// `snapshot` returns the old state meanwhile, so the first change copies the storage of a large array.
     public func sendBlocking(_ action: @escaping @Sendable (inout State) throws -> Void) { submit(.block(action)) }
 
     /// Runs `action`, which must not block, after everything that this sender has sent so far, and returns its result.
+    ///
+    /// ```swift
+    /// let ticket = try await visits.ask { count in
+    ///     count += 1
+    ///     return count
+    /// }
+    /// ```
     ///
     /// If the action throws or the validator refuses its state, nothing changes. The caller and the error handler get
     /// the error, and the agent continues in either mode. The action is skipped if the caller gives up before it
@@ -184,12 +237,22 @@ extension Agent {
 
     /// The state after everything that this sender has sent so far.
     ///
+    /// ```swift
+    /// let visits = Agent(0, in: system)
+    /// visits.send { $0 += 1 }
+    /// print(try await visits.get())  // 1
+    /// ```
+    ///
     /// - Throws: `AskError`, like `ActorRef.ask`. `AgentError.failed` if the agent has failed.
     public func get(timeout: Duration = .seconds(5)) async throws -> State {
         try await request(.get, timeout: timeout)
     }
 
     /// Like `get`, but blocks the calling thread. The rules of `ActorRef.askBlocking` apply.
+    ///
+    /// ```swift
+    /// func isSoldOut(_ stock: Agent<Int>) throws -> Bool { try stock.getBlocking() == 0 }
+    /// ```
     @available(*, noasync, message: "use get, which does not block the thread")
     public func getBlocking(timeout: Duration = .seconds(5)) throws -> State {
         guard let ref else { throw AskError.noProcess }
@@ -200,6 +263,11 @@ extension Agent {
 
     /// Waits until everything that this sender has sent so far has run.
     ///
+    /// ```swift
+    /// stock.send { $0 += 1 }
+    /// if await stock.settled() { print("the action has run") }
+    /// ```
+    ///
     /// Returns false if the agent has failed or ended, or if the task is cancelled.
     @discardableResult
     public func settled() async -> Bool {
@@ -209,6 +277,10 @@ extension Agent {
     }
 
     /// Returns the changes of later actions and restarts, in order. The sequence ends when the agent ends.
+    ///
+    /// ```swift
+    /// for await change in stock.changes() { print("from \(change.old) to \(change.new)") }
+    /// ```
     ///
     /// While an agent is watched, each action works on a copy of the state.
     ///
@@ -234,6 +306,12 @@ extension Agent {
 
 extension Registry {
     /// Gives `agent` a name, under the same rules as an actor.
+    ///
+    /// ```swift
+    /// try system.registry.register("visits", visits)
+    /// system.registry.agent("visits", of: Int.self)?.send { $0 += 1 }
+    /// ```
+    ///
     /// - Throws: `RegistryError.nameTaken` if another actor has the name, `ended` if the agent has ended.
     public func register<State>(_ name: String, _ agent: Agent<State>) throws(RegistryError) {
         guard let ref = agent.ref, !ThreadState.current.isDiscarding else { throw .ended }
@@ -241,6 +319,11 @@ extension Registry {
     }
 
     /// Returns the agent with this name, or nil if no agent has it or the type of its state differs.
+    ///
+    /// ```swift
+    /// try system.registry.register("visits", visits)
+    /// system.registry.agent("visits", of: Int.self)?.send { $0 += 1 }
+    /// ```
     public func agent<State>(_ name: String, of state: State.Type = State.self) -> Agent<State>? {
         visibleEntry(name)?.agent as? Agent<State>
     }
@@ -250,6 +333,10 @@ extension Registry {
 
 extension Agent {
     /// Restarts an agent that has failed.
+    ///
+    /// ```swift
+    /// try await stock.restart(with: 0, discardingHeld: true)
+    /// ```
     ///
     /// - Parameters:
     ///   - state: the new state.
@@ -261,9 +348,20 @@ extension Agent {
     }
 
     /// Stops the agent permanently, turning actions that have not run into dead letters.
+    ///
+    /// ```swift
+    /// stock.stop()
+    /// _ = try await stock.terminated()
+    /// ```
     public func stop() { if !ThreadState.current.isDiscarding { ref?.cell.orderEnd(isFinal: true) } }
 
     /// Waits until the agent has ended and returns the reason.
+    ///
+    /// ```swift
+    /// stock.stop()
+    /// _ = try await stock.terminated()
+    /// ```
+    ///
     /// - Throws: `CancellationError` as soon as the calling task is cancelled.
     public func terminated() async throws(CancellationError) -> ExitReason {
         guard let ref else { return .noProcess }

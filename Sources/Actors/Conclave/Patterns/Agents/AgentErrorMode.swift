@@ -1,4 +1,10 @@
 /// What an agent does after an action that throws.
+///
+/// ```swift
+/// var rules = AgentRules<Int>()
+/// rules.validator = { count in if count < 0 { throw OutOfNotes() } }
+/// rules.onError = .continue { error, _ in print("refused: \(error)") }
+/// ```
 public enum AgentErrorMode<State: Sendable>: Sendable {
     /// The agent runs no more actions until `restart` is called.
     ///

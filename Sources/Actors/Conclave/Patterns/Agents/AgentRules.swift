@@ -1,4 +1,11 @@
 /// Which states an agent accepts, what follows an error, and how the state is read.
+///
+/// ```swift
+/// var rules = AgentRules<Int>()
+/// rules.validator = { count in if count < 0 { throw OutOfNotes() } }
+/// rules.onError = .continue { error, _ in print("refused: \(error)") }
+/// let notes = try Agent(2, in: system, name: "notes", rules: rules)
+/// ```
 public struct AgentRules<State: Sendable>: Sendable {
     /// What happens after an action that throws.
     public var onError: AgentErrorMode<State>
@@ -19,6 +26,11 @@ public struct AgentRules<State: Sendable>: Sendable {
     public var copiesForSnapshots: Bool
 
     /// All rules have defaults.
+    ///
+    /// ```swift
+    /// let rules = AgentRules<Int>(validator: { if $0 < 0 { throw OutOfStock() } })
+    /// let stock = try Agent(10, in: system, rules: rules)
+    /// ```
     public init(
         onError: AgentErrorMode<State> = .fail,
         validator: (@Sendable (State) throws -> Void)? = nil,

@@ -1,5 +1,10 @@
 /// Waits for the next value from any of several channels, or returns nil once all are closed and empty.
 ///
+/// ```swift
+/// let cases: [SelectCase<String>] = [.receive(from: urgent) { $0 }, .receive(from: routine) { $0 }]
+/// while let job = try await select(cases) { print(job) }
+/// ```
+///
 /// Takes one value from one channel. If several have a value, the first in `cases` is served. So a channel that always
 /// has a value starves the later channels: `select(fairly:)` lets them take turns. A value never overtakes one that was
 /// sent before it on an earlier channel.
@@ -14,6 +19,12 @@ public func select<Output: Sendable>(_ cases: [SelectCase<Output>]) async throws
 }
 
 /// Like `select(_:)`, but channels that have a value take turns.
+///
+/// ```swift
+/// let changes: [SelectCase<Int>] = [.receive(from: payments) { $0 }, .receive(from: refunds) { -$0 }]
+/// var income = 0
+/// while let change = try await select(fairly: changes) { income += change }
+/// ```
 ///
 /// Serves the channel that a fair `select` has served least recently. So in a loop, each other channel overtakes a
 /// channel's next value at most once. The channels remember their turns, so the caller may make `cases` anew for each
@@ -58,6 +69,12 @@ func takeFirstReady<Output: Sendable>(_ cases: [SelectCase<Output>], turn: UInt6
 }
 
 /// A channel that `select` receives from, or a limit for its wait.
+///
+/// ```swift
+/// let changes: [SelectCase<Int>] = [.receive(from: payments) { $0 }, .receive(from: refunds) { -$0 }]
+/// var income = 0
+/// while let change = try await select(fairly: changes) { income += change }
+/// ```
 public struct SelectCase<Output: Sendable>: Sendable {
     /// Exactly one of these two is set.
     @usableFromInline var channel: SelectedChannel<Output>?
@@ -72,6 +89,12 @@ public struct SelectCase<Output: Sendable>: Sendable {
     var isReady: Bool { unretainedChannel?._withUnsafeGuaranteedRef { $0.isReady() } == true }
 
     /// Receives from `channel` and runs `transform` in the task that calls `select`.
+    ///
+    /// ```swift
+    /// let changes: [SelectCase<Int>] = [.receive(from: payments) { $0 }, .receive(from: refunds) { -$0 }]
+    /// var income = 0
+    /// while let change = try await select(fairly: changes) { income += change }
+    /// ```
     @inlinable
     public static func receive<Element>(
         from channel: Channel<Element>,
@@ -81,6 +104,10 @@ public struct SelectCase<Output: Sendable>: Sendable {
     }
 
     /// Like `receive(from:_:)`, but also runs `transform` with nil if `channel` is closed and empty.
+    ///
+    /// ```swift
+    /// let next = try await select([.receiveOrEnd(from: urgent) { $0 ?? "closed" }, .receive(from: routine) { $0 }])
+    /// ```
     ///
     /// Closing a channel can thus signal an end to any number of tasks. From then on this case is always ready, so
     /// `select` neither waits nor returns nil. Leave the loop, or remove the case.
@@ -143,6 +170,10 @@ public struct SelectCase<Output: Sendable>: Sendable {
     }
 
     /// Makes `select` return `output()` if no channel has had a value for `duration`. Then no value is taken.
+    ///
+    /// ```swift
+    /// let job = try await select([.receive(from: urgent) { $0 }, .timeout(after: .seconds(1)) { "idle" }])
+    /// ```
     ///
     /// Each call of `select` starts the time anew. A value that is already waiting wins, wherever this case is listed.
     /// A timeout is not a channel: `select` still returns nil once no open channel and no value is left.

@@ -6,9 +6,11 @@ internal import Synchronization
 /// until the next message starts it again. No message is lost in between.
 ///
 /// ```swift
-/// let rooms = try system.spawn("rooms") { KeyedActors(idleTime: .seconds(60)) { ChatRoom(topic: $0) } }
-/// rooms.send(.join(user), to: "swift")
-/// let users = try await rooms.ask("swift") { .count($0) }
+/// let accounts = try system.spawn("accounts") {
+///     KeyedActors(idleTime: .seconds(600)) { (owner: String) in Account() }
+/// }
+/// accounts.send(.deposit(10), to: "carol")
+/// print(try await accounts.ask("carol") { .balance($0) })  // 10
 /// ```
 ///
 /// If an actor ends for any reason, a new one receives the messages in its mailbox, in order. If it ended before
@@ -79,6 +81,14 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
 
     /// Makes the actor that starts and stops the others.
     ///
+    /// ```swift
+    /// let accounts = try system.spawn("accounts") {
+    ///     KeyedActors(idleTime: .seconds(600)) { (owner: String) in Account() }
+    /// }
+    /// accounts.send(.deposit(10), to: "carol")
+    /// print(try await accounts.ask("carol") { .balance($0) })  // 10
+    /// ```
+    ///
     /// - Parameters:
     ///   - idleTime: how long an actor may go without messages. Then it is stopped, unless it has timers, background
     ///     work, outstanding asks, stashed messages or an unanswered `Reply`. A `receiveTimeout` does not count.
@@ -95,6 +105,12 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     }
 
     /// Makes the actor that starts and stops the others, and runs at most `limit` of them.
+    ///
+    /// ```swift
+    /// let accounts = try system.spawn("accounts") {
+    ///     KeyedActors(idleTime: .seconds(600), limit: 10_000) { (owner: String) in Account() }
+    /// }
+    /// ```
     ///
     /// At the limit, a new key waits until the least recently used actor has stopped. Actors that would not be stopped
     /// as idle are passed over. <doc:ActorRules> says when a key may start beyond the limit. The other

@@ -19,6 +19,10 @@ public struct KeyedMessage<Key: Hashable & Sendable, ChildMessage> {
     @inlinable consuming func take() -> Request { request }
 
     /// A message to the actor with this key. For use in `Context.ask`.
+    ///
+    /// ```swift
+    /// try await accounts.sendWhenRoom(.to("carol", .deposit(10)))
+    /// ```
     @inlinable
     public static func to(_ key: Key, _ message: ChildMessage) -> Self { Self(request: .deliver(key, message)) }
 
@@ -92,6 +96,10 @@ extension KeyedMessage: ForwardedMessage {
 
 extension ActorRef {
     /// Sends a message to the actor with this key, and starts the actor if necessary. Returns at once.
+    ///
+    /// ```swift
+    /// accounts.send(.deposit(10), to: "carol")
+    /// ```
     @inlinable
     public func send<Key, ChildMessage>(_ message: consuming sending ChildMessage, to key: Key)
     where Message == KeyedMessage<Key, ChildMessage> {
@@ -99,6 +107,10 @@ extension ActorRef {
     }
 
     /// Asks the actor with this key, and starts the actor if necessary.
+    ///
+    /// ```swift
+    /// print(try await accounts.ask("carol") { .balance($0) })  // 10
+    /// ```
     ///
     /// The other parameters and the errors are those of `ask`. If the actor fails to start, the error says why.
     @inlinable
@@ -120,6 +132,11 @@ extension ActorRef {
     ) async throws where Message == KeyedMessage<Key, ChildMessage> {}
 
     /// The keys of the running actors, in start order.
+    ///
+    /// ```swift
+    /// for owner in try await accounts.keys() { accounts.send(.deposit(1), to: owner) }
+    /// ```
+    ///
     /// - Throws: `AskError`.
     public func keys<Key, ChildMessage>(timeout: Duration = .seconds(5)) async throws -> [Key]
     where Message == KeyedMessage<Key, ChildMessage> { try await ask(timeout: timeout) { .keys($0) } }

@@ -1,4 +1,10 @@
 /// What the workers of a pool do. Each worker has its own value of this type, and a new one after a restart.
+///
+/// ```swift
+/// struct WordCounter: PoolWorker {
+///     func perform(_ text: String) -> Int { text.split(separator: " ").count }
+/// }
+/// ```
 public protocol PoolWorker: SendableMetatype {
     associatedtype Job: Sendable
     associatedtype Output: Sendable
@@ -10,6 +16,14 @@ public protocol PoolWorker: SendableMetatype {
 
 /// Like `PoolWorker`, for jobs that await. A worker runs one job at a time, so the number of workers limits how many
 /// jobs are under way.
+///
+/// ```swift
+/// struct BalanceReader: AsyncPoolWorker {
+///     func perform(_ account: ActorRef<Account.Message>) async throws -> Int {
+///         try await account.ask { .balance($0) }
+///     }
+/// }
+/// ```
 public protocol AsyncPoolWorker: SendableMetatype {
     associatedtype Job: Sendable
     associatedtype Output: Sendable
@@ -19,6 +33,15 @@ public protocol AsyncPoolWorker: SendableMetatype {
 }
 
 /// A fixed number of supervised workers that pull jobs from one bounded queue.
+///
+/// ```swift
+/// let statements = try WorkerPool(workers: 4, in: system) { (account: ActorRef<Account.Message>) in
+///     let total = try await account.ask { .balance($0) }
+///     return "\(account): \(total)"
+/// }
+/// async let first = statements.submit(alice)
+/// async let second = statements.submit(bob)
+/// ```
 ///
 /// A worker gets a job only when it asks for one. So no job waits behind a long one while another worker is idle. Jobs
 /// start in the order of submission. The pool is an actor below the system's root, and the workers are its children.
@@ -34,6 +57,17 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
     private let cancelsJobs: Bool
 
     /// Starts a pool whose workers are made by `make`.
+    ///
+    /// ```swift
+    /// let pool = try WorkerPool(workers: 4, in: system) { WordCounter() }
+    /// ```
+    ///
+    /// - Parameters:
+    ///   - workers: how many jobs run at the same time.
+    ///   - system: the pool is a child of its root.
+    ///   - name: unique among the root's children.
+    ///   - options: the limit of the queue, the retries, and how the pool stops.
+    ///   - make: makes one worker, at its start and at each restart.
     /// - Throws: `SpawnError`, or the error of `make`. Then no actor is left behind.
     public init<Worker: PoolWorker>(
         workers: Int = ActorSystem.processorCount,
@@ -50,6 +84,17 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
     }
 
     /// Starts a pool of asynchronous workers made by `make`.
+    ///
+    /// ```swift
+    /// let readers = try WorkerPool(workers: 16, in: system) { BalanceReader() }
+    /// ```
+    ///
+    /// - Parameters:
+    ///   - workers: how many jobs run at the same time.
+    ///   - system: the pool is a child of its root.
+    ///   - name: unique among the root's children.
+    ///   - options: the limit of the queue, the retries, and how the pool stops.
+    ///   - make: makes one worker, at its start and at each restart.
     /// - Throws: `SpawnError`, or the error of `make`. Then no actor is left behind.
     public init<Worker: AsyncPoolWorker>(
         workers: Int = ActorSystem.processorCount,
@@ -83,6 +128,18 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
     }
 
     /// Starts a pool whose workers call `perform`.
+    ///
+    /// ```swift
+    /// let squares = try WorkerPool(in: system) { (number: Int) in number * number }
+    /// print(try await squares.submit(12))
+    /// ```
+    ///
+    /// - Parameters:
+    ///   - workers: how many jobs run at the same time.
+    ///   - system: the pool is a child of its root.
+    ///   - name: unique among the root's children.
+    ///   - options: the limit of the queue, the retries, and how the pool stops.
+    ///   - perform: does one job. Several workers call it at the same time.
     /// - Throws: `SpawnError`.
     public init(
         workers: Int = ActorSystem.processorCount,
@@ -95,6 +152,22 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
     }
 
     /// Starts a pool whose workers call `perform`, which may await.
+    ///
+    /// ```swift
+    /// let statements = try WorkerPool(workers: 4, in: system) { (account: ActorRef<Account.Message>) in
+    ///     let total = try await account.ask { .balance($0) }
+    ///     return "\(account): \(total)"
+    /// }
+    /// async let first = statements.submit(alice)
+    /// async let second = statements.submit(bob)
+    /// ```
+    ///
+    /// - Parameters:
+    ///   - workers: how many jobs run at the same time.
+    ///   - system: the pool is a child of its root.
+    ///   - name: unique among the root's children.
+    ///   - options: the limit of the queue, the retries, and how the pool stops.
+    ///   - perform: does one job. Several workers call it at the same time.
     /// - Throws: `SpawnError`.
     public init(
         workers: Int = ActorSystem.processorCount,
@@ -109,6 +182,12 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
     }
 
     /// Submits a job and waits for its result.
+    ///
+    /// ```swift
+    /// async let first = statements.submit(alice)
+    /// async let second = statements.submit(bob)
+    /// print(try await [first, second].joined(separator: ", "))  // /alice: 18, /branch/bob: 5
+    /// ```
     ///
     /// - Parameters:
     ///   - job: the job.
@@ -147,18 +226,33 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
     }
 
     /// Ends the pool after the current jobs: see `PoolOptions.shutdown`. Waiting jobs fail with `AskError.stopped`.
+    ///
+    /// ```swift
+    /// readers.stop()
+    /// _ = try await readers.terminated()
+    /// ```
     public func stop() {
         sharedQueue.withLock { $0.isStopping = true }
         ref.stop()
     }
 
     /// Waits until the pool has ended and returns the reason.
+    ///
+    /// ```swift
+    /// readers.stop()
+    /// _ = try await readers.terminated()
+    /// ```
+    ///
     /// - Throws: `CancellationError` as soon as the calling task is cancelled.
     public func terminated() async throws(CancellationError) -> ExitReason { try await ref.terminated() }
 }
 
 extension Context {
     /// Submits a job to a pool. The result comes back as a message made by `message`. Never blocks.
+    ///
+    /// ```swift
+    /// context.submit("to be or not", to: pool) { .found($0) }
+    /// ```
     ///
     /// The errors are those of `WorkerPool.submit`.
     public func submit<Job, Output>(
@@ -178,6 +272,10 @@ extension Context {
 }
 
 /// Options of a worker pool.
+///
+/// ```swift
+/// let forPools = PoolOptions(shutdown: .timeout(.seconds(20)))
+/// ```
 public struct PoolOptions: Sendable {
     /// The maximum number of waiting jobs. Further ones fail with `PoolError.queueFull`.
     public var queueLimit: Int
@@ -208,6 +306,10 @@ public struct PoolOptions: Sendable {
     public var cancelsJobWhenCallerGivesUp = false
 
     /// All options have defaults.
+    ///
+    /// ```swift
+    /// let forPools = PoolOptions(shutdown: .timeout(.seconds(20)))
+    /// ```
     public init(
         queueLimit: Int = 1024,
         retries: Int = 0,
@@ -226,6 +328,14 @@ public struct PoolOptions: Sendable {
 }
 
 /// Why a job has no result.
+///
+/// ```swift
+/// do {
+///     print(try await pool.submit("to be or not"))
+/// } catch PoolError.queueFull {
+///     print("busy, try again later")
+/// }
+/// ```
 public enum PoolError: Error {
     /// The queue has reached `PoolOptions.queueLimit`.
     case queueFull

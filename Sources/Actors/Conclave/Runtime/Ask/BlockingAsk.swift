@@ -3,8 +3,17 @@ internal import Dispatch
 extension ActorRef {
     /// Like `ask`, but blocks the calling thread, which must not be running a handler or a task.
     ///
+    /// ```swift
+    /// func balance(of account: ActorRef<Account.Message>) throws -> Int {
+    ///     try account.askBlocking { .balance($0) }
+    /// }
+    /// ```
+    ///
     /// An action of `Agent.sendBlocking` may call it.
     ///
+    /// - Parameters:
+    ///   - timeout: how long to block.
+    ///   - request: makes the message with the token that the actor replies through.
     /// - Precondition: the caller is no handler or hook, and the system is not simulated. Actors use `Context.ask`.
     /// - Throws: the error that the actor passed to `reply(throwing:)`, or `AskError`.
     @available(*, noasync, message: "use ask, which does not block the thread")

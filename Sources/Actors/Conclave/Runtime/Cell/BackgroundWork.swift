@@ -1,7 +1,15 @@
 extension Context {
     /// Starts asynchronous work in the background. Its result comes back as a message made by `message`.
     ///
-    ///     context.run { try await client.fetch(url) } then: { .fetched($0) }
+    /// ```swift
+    /// mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
+    ///     switch message {
+    ///     case .check(let name, let reply):
+    ///         context.run({ [fetchScore] in try await fetchScore(name) }) { .fetched($0, reply) }
+    ///     case .fetched(let score, let reply): reply(with: score)
+    ///     }
+    /// }
+    /// ```
     ///
     /// Never blocks: this actor continues with its mailbox. The work runs on Swift's global executor. When the
     /// incarnation ends, the work is cancelled and its result is not received.
@@ -24,6 +32,11 @@ extension Context {
     }
 
     /// Cancels the task of `work`. Its result is not received, even if it is already in the mailbox.
+    ///
+    /// ```swift
+    /// let work = context.run({ try await account.ask { .balance($0) } }) { .found($0) }
+    /// context.cancel(work)
+    /// ```
     public func cancel(_ work: BackgroundWork) { call { if work.job.target === $0 { work.job.cancel() } } }
 }
 

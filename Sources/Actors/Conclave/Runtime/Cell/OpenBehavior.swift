@@ -1,16 +1,35 @@
 /// An actor that also accepts closures from `ActorRef.run`, each of which runs on the behaviour as one message.
 ///
+/// ```swift
+/// struct Fees: OpenBehavior {
+///     var cents = 50
+///
+///     mutating func receive(_ reply: consuming Reply<Int>, _ context: borrowing Context<Reply<Int>>) { reply(cents) }
+/// }
+/// ```
+///
+/// ```swift
+/// let fees = try system.spawn("fees") { Fees() }
+/// fees.run { (fees: inout Fees, context) in fees.cents = 70 }
+/// ```
+///
 /// There is nothing to implement. Actors that do not conform have no extra cost.
 public protocol OpenBehavior: Behavior {}
 
 extension ActorRef {
     /// Runs `code` on the actor's behaviour, as one message, in order with the sender's other messages.
     ///
+    /// ```swift
+    /// let fees = try system.spawn("fees") { Fees() }
+    /// fees.run { (fees: inout Fees, context) in fees.cents = 70 }
+    /// print(try await fees.ask { $0 })  // 70
+    /// ```
+    ///
     /// If `code` throws, the actor fails, as it does when `receive` throws. If the actor ends before it runs the code,
     /// the code becomes a dead letter. Code does not count towards the capacity of a bounded mailbox. Code cannot
     /// travel, so it is always a dead letter if the actor lives on another server.
     ///
-    /// The closure names the behaviour: `account.run { (account: inout Account, context) in account.total = 0 }`.
+    /// The closure must name the type of the behaviour.
     ///
     /// - Precondition: the actor's behaviour is an `Opened`. The type of the reference does not ensure this, because
     ///   two behaviours may receive the same messages.

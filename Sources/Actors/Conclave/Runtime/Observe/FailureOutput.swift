@@ -6,6 +6,11 @@ internal import Synchronization
 /// Unless the program calls `ActorSystem.onLog`, it also gets all errors of a Raft node or a cluster, and the
 /// warnings about durable actors and jobs.
 ///
+/// ```swift
+/// let system = ActorSystem("bank", failureOutput: .none)
+/// system.onLog { print("\($0.level): \($0.text)") }
+/// ```
+///
 /// Each failure is one line. Actors never wait for the output. The process prints at most ten lines per second, and
 /// then the number of lines left out. Warnings take at most five of them. A failed start is not printed if `spawn`
 /// throws its error. A shutdown prints at most ten lines about actors, and the number of the others.

@@ -1,6 +1,10 @@
 extension ActorSystem {
     /// A snapshot of what the actors of this system are doing.
     ///
+    /// ```swift
+    /// print(await system.snapshot())
+    /// ```
+    ///
     /// Asks all actors at once, without stopping any. An actor that does not answer within `patience`, because it is
     /// busy or waits for a worker, has no `details`.
     ///

@@ -1,7 +1,7 @@
 extension SystemSnapshot: CustomStringConvertible {
     /// The tree, one line for each actor.
     ///
-    /// ```
+    /// ```text
     /// bank: 3 actors, 2 dead letters, 0 late replies
     /// /
     /// └─ teller  receiving, mailbox 0, 2 restarts

@@ -20,6 +20,15 @@ extension BlockingError: CustomStringConvertible {
 extension Context {
     /// Runs blocking code on this thread while another thread runs the other actors.
     ///
+    /// ```swift
+    /// mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) throws {
+    ///     switch message {
+    ///     case .read(let path, let reply):
+    ///         reply(try context.blocking { try? String(contentsOfFile: path, encoding: .utf8) })
+    ///     }
+    /// }
+    /// ```
+    ///
     /// The handler and this actor's mailbox wait for `body`. Other actors are not delayed. If no other actor has work,
     /// the cost is about that of an uncontended lock. On an actor with its own thread, this method only runs `body`.
     ///

@@ -84,6 +84,11 @@ public struct Exit: Sendable {
 extension Context {
     /// Links this actor and `other`, so that when one ends, the other ends with the same reason.
     ///
+    /// ```swift
+    /// context.trapExits { .exit($0) }
+    /// context.link(socket)
+    /// ```
+    ///
     /// A failure or a kill ends the other actor ahead of its waiting messages, whatever its options. The reason
     /// `shutdown` ends it after the messages that wait by then, and `normal` does not end it. An actor that traps exits
     /// receives a message instead, after everything that the other actor sent.

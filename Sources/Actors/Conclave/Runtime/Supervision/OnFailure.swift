@@ -1,4 +1,14 @@
 /// What an actor does after it has thrown an error: see `SpawnOptions.onFailure`.
+///
+/// ```swift
+/// let byError = SpawnOptions(restart: .permanent) { error in
+///     switch error {
+///     case is DecodingError: .resume  // keeps the state, and receives the next message
+///     case is CancellationError: .stop  // ends without a restart
+///     default: .restart
+///     }
+/// }
+/// ```
 public enum OnFailure: Hashable, Sendable {
     /// The actor keeps its state, including the handler's changes up to the error, and receives its next message.
     ///

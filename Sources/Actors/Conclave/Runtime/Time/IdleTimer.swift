@@ -1,6 +1,12 @@
 extension Context {
     /// Sends this actor a message once it has been idle for `delay`, restarting the wait with each new message.
     ///
+    /// ```swift
+    /// func restartIdleLimit(_ context: borrowing Context<Message>) {
+    ///     context.receiveTimeout(after: .seconds(60)) { .idle }
+    /// }
+    /// ```
+    ///
     /// Only messages sent to the actor restart the wait, not timers, replies, DOWNs or this message. The actor is not
     /// idle while a handler or hook runs or awaits, or while an ask holds its mailbox. A second call replaces the
     /// first. The timeout ends with the incarnation.
