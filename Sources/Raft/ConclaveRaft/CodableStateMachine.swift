@@ -6,6 +6,20 @@
 
 /// A state machine whose state, commands, queries and responses are `Codable`. The library encodes them as JSON.
 ///
+/// ```swift
+/// struct Scores: CodableStateMachine {
+///     struct Command: Codable { let player: String, points: Int }
+///     var points: [String: Int] = [:]
+///
+///     mutating func apply(_ command: Command) -> Int {
+///         points[command.player, default: 0] += command.points
+///         return answer(command.player)
+///     }
+///
+///     func answer(_ player: String) -> Int { points[player, default: 0] }
+/// }
+/// ```
+///
 /// Implement `apply` and `answer`. The rules of `StateMachine` apply. If `apply` needs the index of its entry, adopt
 /// ``IndexedCodableStateMachine``.
 ///
@@ -20,9 +34,30 @@ public protocol CodableStateMachine: StateMachine, Codable where Response: Codab
     associatedtype Command: Codable, Sendable
 
     /// Applies a committed command. Called once per command, in log order. Report a rejection in the response.
+    ///
+    /// ```swift
+    /// mutating func apply(_ command: Command) -> Int {
+    ///     switch command {
+    ///     case .add(let amount, let bonus): total += amount + (bonus ?? 0)
+    ///     case .double: total *= 2
+    ///     }
+    ///     return total
+    /// }
+    /// ```
     mutating func apply(_ command: Command) -> Response
 
     /// The first `machineVersion` that applies this command as this build does; 0 by default.
+    ///
+    /// ```swift
+    /// static let machineVersion = 1
+    ///
+    /// static func requiredVersion(of command: Command) -> Int {
+    ///     switch command {
+    ///     case .add(_, bonus: nil): 0
+    ///     case .add, .double: 1
+    ///     }
+    /// }
+    /// ```
     static func requiredVersion(of command: Command) -> Int
 }
 
@@ -122,6 +157,11 @@ package struct UnreadableState: Error, CustomStringConvertible {
 
 extension RaftClient where Machine: CodableStateMachine {
     /// Encodes a command, applies it exactly once and returns its response.
+    ///
+    /// ```swift
+    /// let client = try RaftClient([node], in: system)
+    /// let total = try await client.submit(Scores.Command(player: "ada", points: 3))
+    /// ```
     ///
     /// - Throws: `NotDone`, `OutcomeUnknown` or `AnswerLost`, like the overload that takes bytes. If the command
     ///   cannot be encoded and decoded, throws that error and submits nothing.

@@ -2,6 +2,36 @@ public import RaftCore
 
 /// A deterministic state machine that all servers of a cluster replicate.
 ///
+/// ```swift
+/// struct Scores: StateMachine {
+///     var points: [String: Int] = [:]
+///
+///     mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> Int {
+///         let win = try JSONDecoder().decode(Win.self, from: Data(command))
+///         points[win.player, default: 0] += win.points
+///         return points[win.player, default: 0]
+///     }
+///
+///     func answer(_ player: String) -> Int { points[player, default: 0] }
+///
+///     static func encode(_ response: Int) -> [UInt8] { Array("\(response)".utf8) }
+///
+///     static func decode(response: [UInt8]) throws -> Int {
+///         try JSONDecoder().decode(Int.self, from: Data(response))
+///     }
+///
+///     func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws {
+///         try JSONEncoder().encode(points).withUnsafeBytes(write)
+///     }
+///
+///     mutating func restoreSnapshot(_ read: ((UnsafeRawBufferPointer) throws -> Void) throws -> Void) throws {
+///         var data = Data()
+///         try read { data.append(contentsOf: $0) }
+///         points = try JSONDecoder().decode([String: Int].self, from: data)
+///     }
+/// }
+/// ```
+///
 /// The same commands in the same order must give the same state and the same responses on every server. So `apply` must
 /// not read a clock, use random numbers, or depend on other programs or on the iteration order of a dictionary or set.
 /// A node starts with an empty state. It restores the last snapshot, and applies the later commands again.
@@ -25,26 +55,59 @@ public protocol StateMachine: Sendable {
 
     /// Applies a committed command. Called once per command, in log order.
     ///
+    /// ```swift
+    /// mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> Int {
+    ///     let win = try JSONDecoder().decode(Win.self, from: Data(command))
+    ///     points[win.player, default: 0] += win.points
+    ///     return points[win.player, default: 0]
+    /// }
+    /// ```
+    ///
     /// - Parameters:
-    /// - command: the bytes that a client submitted.
-    /// - wantsResponse: false if no client waits. The response is then ignored.
+    ///   - command: the bytes that a client submitted.
+    ///   - wantsResponse: false if no client waits. The response is then ignored.
     /// - Throws: only if this build cannot read the command. The server then stops, so that its state does not diverge.
     mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) throws -> Response
 
     /// Applies a committed command, given the index of its entry. By default, calls the form without an index.
+    ///
+    /// ```swift
+    /// func apply(_ command: ArraySlice<UInt8>, at index: LogIndex, wantsResponse: Bool) -> Int {
+    ///     database.run("INSERT INTO orders VALUES (?, ?)", Int(index.rawValue), Int(command.first ?? 0))
+    ///     return Int(index.rawValue)
+    /// }
+    /// ```
     ///
     /// The index is the same on all nodes, and grows with each command. It has gaps, because the log has other entries.
     mutating func apply(_ command: ArraySlice<UInt8>, at index: LogIndex, wantsResponse: Bool) throws -> Response
 
     /// Called after each batch, before a query, snapshot or hash uses the state; does nothing by default.
     ///
+    /// ```swift
+    /// mutating func apply(_ command: ArraySlice<UInt8>, wantsResponse: Bool) { pending += command }
+    ///
+    /// mutating func batchEnded() {
+    ///     total = pending.reduce(total, &+)
+    ///     pending = []
+    /// }
+    /// ```
+    ///
     /// - Throws: if the state machine cannot continue. The server stops; a restart resumes from the last snapshot.
     mutating func batchEnded() throws
 
     /// Encodes a response so that any server can return it when the command is retried.
+    ///
+    /// ```swift
+    /// static func encode(_ response: Int) -> [UInt8] { Array("\(response)".utf8) }
+    /// ```
     static func encode(_ response: Response) -> [UInt8]
 
     /// Decodes the bytes from `encode`.
+    ///
+    /// ```swift
+    /// static func decode(response: [UInt8]) -> Int { Int(String(decoding: response, as: UTF8.self)) ?? 0 }
+    /// ```
+    ///
     /// - Throws: if this build cannot read them. The retried command then fails with `AnswerLost`.
     static func decode(response: [UInt8]) throws -> Response
 
@@ -58,6 +121,10 @@ public protocol StateMachine: Sendable {
 
     /// Returns a copy of the state that later commands do not change, for `writeSnapshot` and `contentHash`.
     ///
+    /// ```swift
+    /// func prepareSnapshot() -> Orders { Orders(database: database.copy()) }
+    /// ```
+    ///
     /// Called between two batches. Commands and queries wait meanwhile, so it must be fast. By default it returns
     /// `self`. That is a copy if the machine is a value. A struct that keeps its state behind a reference must
     /// implement this method, or be a class. Several copies may exist at once, so each needs its own storage.
@@ -70,6 +137,12 @@ public protocol StateMachine: Sendable {
 
     /// Writes the whole state in chunks of any size.
     ///
+    /// ```swift
+    /// func writeSnapshot(_ write: (UnsafeRawBufferPointer) throws -> Void) throws {
+    ///     try database.serialized().withUnsafeBytes(write)
+    /// }
+    /// ```
+    ///
     /// Called on the result of `prepareSnapshot`, on another thread, while the original answers queries. A node that
     /// stops does not wait for this method: `write` then throws. A simulation calls it several times on one copy, so
     /// release the copy's resources in a `deinit`.
@@ -79,6 +152,14 @@ public protocol StateMachine: Sendable {
 
     /// Restores the state that `writeSnapshot` wrote. `read` passes the bytes in order, in chunks of any size that are
     /// valid only during the call.
+    ///
+    /// ```swift
+    /// func restoreSnapshot(_ read: ((UnsafeRawBufferPointer) throws -> Void) throws -> Void) throws {
+    ///     var bytes: [UInt8] = []
+    ///     try read { bytes += $0 }
+    ///     database.replaceContent(with: bytes)
+    /// }
+    /// ```
     ///
     /// Called on the machine that the node was started with. If that is a value, it has applied no command. State
     /// behind a reference may have, so replace all of it.
@@ -94,6 +175,10 @@ public protocol StateMachine: Sendable {
 
     /// Whether `apply` can read a command; by default true.
     ///
+    /// ```swift
+    /// static func canApply(_ command: ArraySlice<UInt8>) -> Bool { command.count == 1 }
+    /// ```
+    ///
     /// Each server calls this before it stores a command, because an unreadable command would stop every server. The
     /// result must be true for every command that an earlier build has accepted, and false for a command that this
     /// build understands only in part.
@@ -105,6 +190,11 @@ public protocol StateMachine: Sendable {
     static var machineVersion: Int { get }
 
     /// The first `machineVersion` that applies this command as this build does; 0 by default.
+    ///
+    /// ```swift
+    /// static let machineVersion = 1
+    /// static func requiredVersion(of command: ArraySlice<UInt8>) -> Int { command.first == 255 ? 1 : 0 }
+    /// ```
     ///
     /// Until every member runs at least that version, the command fails with `NotDone`. Not called while
     /// `machineVersion` is 0.
@@ -119,6 +209,10 @@ public protocol StateMachine: Sendable {
     var contentHash: UInt64? { get }
 
     /// Answers a query from the current state.
+    ///
+    /// ```swift
+    /// func answer(_ lock: String) -> Grant? { grants[lock] }
+    /// ```
     func answer(_ query: Query) -> Response
 }
 

@@ -26,14 +26,18 @@ public enum MemberChange: Hashable, Sendable {
 extension RaftClient {
     /// Adds a node to the cluster.
     ///
+    /// ```swift
+    /// try await client.add(NodeID(4), port: port.number)
+    /// ```
+    ///
     /// Start the node first, with `RaftNodeOptions(joining:id:)` and empty storage.
     ///
     /// - Parameters:
-    /// - node: an id that is not in use.
-    /// - port: over TCP, the node's port on 127.0.0.1 (`RaftPort.number`). Nil on an in-memory network.
-    /// - part: a `voter` is promoted once it catches up, after this method returns. Until then it does not count toward
-    ///   a majority.
-    /// - timeout: the total time for all attempts.
+    ///   - node: an id that is not in use.
+    ///   - port: over TCP, the node's port on 127.0.0.1 (`RaftPort.number`). Nil on an in-memory network.
+    ///   - part: a `voter` is promoted once it catches up, after this method returns. Until then it does not count
+    ///     toward a majority.
+    ///   - timeout: the total time for all attempts.
     /// - Throws: `ChangeRefused`; `NotDone` if no leader was found in time; `OutcomeUnknown` if the change may have
     ///   been made.
     public func add(
@@ -46,6 +50,10 @@ extension RaftClient {
     }
 
     /// Adds a node that listens at `address`, which may be on another machine. See `add(_:port:as:timeout:)`.
+    ///
+    /// ```swift
+    /// try await client.add(NodeID(4), at: HostAddress("scores-4:7101"))
+    /// ```
     ///
     /// The members connect to the node as soon as its name resolves. This method does not wait for that.
     ///
@@ -76,14 +84,18 @@ extension RaftClient {
 
     /// Applies several membership changes atomically.
     ///
+    /// ```swift
+    /// try await client.change([.promote(NodeID(4)), .remove(NodeID(1))])
+    /// ```
+    ///
     /// During the change, decisions need a majority of both the old and the new voters (joint consensus, Raft
     /// dissertation §4.3). As with `add`, a new voter starts as a learner and is promoted later.
     ///
     /// To replace nodes, first add the new ones as learners. Then promote them and remove the old ones in one change.
     ///
     /// - Parameters:
-    /// - changes: 1 to 32 changes, each for a different node.
-    /// - timeout: the total time for all attempts, including waiting for learners to catch up.
+    ///   - changes: 1 to 32 changes, each for a different node.
+    ///   - timeout: the total time for all attempts, including waiting for learners to catch up.
     /// - Throws: the same errors as `promote`, for the first change that is not possible. None of the changes is made.
     public func change(_ changes: [MemberChange], timeout: Duration = .seconds(60)) async throws {
         try await change(changes, addresses: [:], timeout: timeout)
@@ -119,6 +131,10 @@ extension RaftClient {
 
     /// Removes a node from the cluster, first transferring leadership if necessary.
     ///
+    /// ```swift
+    /// try await client.remove(NodeID(1))
+    /// ```
+    ///
     /// Stop the node once its `RaftStatus.standing` is `removed`. Its id can be reused with empty storage.
     ///
     /// - Throws: the same errors as `add`.
@@ -129,8 +145,8 @@ extension RaftClient {
     /// Transfers leadership to another voter, delaying commands for less time than an election takes.
     ///
     /// - Parameters:
-    /// - node: a voter. Nil lets the leader choose.
-    /// - timeout: the total time for all attempts.
+    ///   - node: a voter. Nil lets the leader choose.
+    ///   - timeout: the total time for all attempts.
     /// - Throws: the same errors as `add`.
     public func transferLeadership(to node: NodeID? = nil, timeout: Duration = .seconds(10)) async throws {
         try await change(.transferLeadership(to: node), timeout)

@@ -3,6 +3,11 @@ import Synchronization
 
 /// Sends commands and queries to a cluster's leader through nodes in this process.
 ///
+/// ```swift
+/// let client = try RaftClient([node], in: system)
+/// let total = try await client.submit(Scores.Command(player: "ada", points: 3))
+/// ```
+///
 /// Commands are applied exactly once: the client keeps a session and retries until it gets a response or times out. Any
 /// number of tasks can share a client. Their commands run concurrently, in no guaranteed order.
 ///
@@ -17,9 +22,16 @@ public final class RaftClient<Machine: StateMachine>: Sendable {
     /// See `ServerHooks`.
     let onSubmit: (@Sendable (Any) -> Void)?
 
+    /// Starts a client that reaches the cluster through these nodes.
+    ///
+    /// ```swift
+    /// let client = try RaftClient([node], in: system)
+    /// let total = try await client.submit(Scores.Command(player: "ada", points: 3))
+    /// ```
+    ///
     /// - Parameters:
-    /// - nodes: at least one. If a node knows no leader or does not answer, the next one is used.
-    /// - system: the actor system for the client's actor, for example that of the first node.
+    ///   - nodes: at least one. If a node knows no leader or does not answer, the next one is used.
+    ///   - system: the actor system for the client's actor, for example that of the first node.
     /// - Throws: the error of `spawn`.
     public init(_ nodes: [RaftNode<Machine>], in system: ActorSystem) throws {
         precondition(!nodes.isEmpty, "a client needs a node")
@@ -36,9 +48,13 @@ public final class RaftClient<Machine: StateMachine>: Sendable {
 
     /// Applies a command exactly once and returns its response.
     ///
+    /// ```swift
+    /// print(try await client.submit(Array("add 3".utf8)))
+    /// ```
+    ///
     /// - Parameters:
-    /// - command: the bytes for `StateMachine.apply`. Must fit in a log entry.
-    /// - timeout: the total time for all attempts.
+    ///   - command: the bytes for `StateMachine.apply`. Must fit in a log entry.
+    ///   - timeout: the total time for all attempts.
     /// - Throws: `NotDone` if the command was not applied and never will be, including when the task was cancelled
     ///   early enough; `OutcomeUnknown` if it may have been applied; `AnswerLost` if it was applied but its response is
     ///   lost.
@@ -58,6 +74,10 @@ public final class RaftClient<Machine: StateMachine>: Sendable {
     }
 
     /// Runs a linearizable query, which sees every command that completed before the query started.
+    ///
+    /// ```swift
+    /// let points = try await client.query("ada", timeout: .seconds(2))
+    /// ```
     ///
     /// The query runs at most once, and does not start after this method has thrown. The exception is a query that a
     /// node with a full disk forwards to the leader.

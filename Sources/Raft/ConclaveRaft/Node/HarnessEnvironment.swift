@@ -5,6 +5,16 @@ public import RaftCore
 
 /// What a `ProcessCluster` of the product `ConclaveHarness` tells one of its servers.
 ///
+/// ```swift
+/// let node = try RaftNode(
+///     server.raftOptions(cluster: "locks"),
+///     machine: Locks(),
+///     storage: .directory(server.directory),
+///     transport: server.transport(),
+///     in: system
+/// )
+/// ```
+///
 /// A server reads it with ``current()``, and starts its node with ``raftOptions(cluster:)`` and ``transport(secret:)``.
 /// A server of an actor cluster passes it to `ActorClusterOptions`. All addresses are on 127.0.0.1.
 public struct HarnessEnvironment: Hashable, Sendable {
@@ -47,10 +57,25 @@ public struct HarnessEnvironment: Hashable, Sendable {
 
     /// Reads this process's environment variables. Returns nil if no harness has started the process.
     ///
+    /// ```swift
+    /// guard let server = try HarnessEnvironment.current() else { return print("run this in a ProcessCluster") }
+    /// let cluster = try await ActorCluster(ActorClusterOptions(server), in: system)
+    /// ```
+    ///
     /// - Throws: an error that names a variable that is missing or invalid.
     public static func current() throws -> HarnessEnvironment? { try read(CurrentProcess.environmentVariable) }
 
     /// The options of a founder, with its routes. The node also reports its role to the harness, on standard error.
+    ///
+    /// ```swift
+    /// let node = try RaftNode(
+    ///     server.raftOptions(cluster: "locks"),
+    ///     machine: Locks(),
+    ///     storage: .directory(server.directory),
+    ///     transport: server.transport(),
+    ///     in: system
+    /// )
+    /// ```
     ///
     /// The node keeps a short log, so that it takes and sends snapshots within a short test.
     public func raftOptions(cluster: String) -> RaftNodeOptions {
@@ -63,12 +88,26 @@ public struct HarnessEnvironment: Hashable, Sendable {
 
     /// Opens the server's port for the others.
     ///
+    /// ```swift
+    /// let node = try RaftNode(
+    ///     server.raftOptions(cluster: "locks"),
+    ///     machine: Locks(),
+    ///     storage: .directory(server.directory),
+    ///     transport: server.transport(),
+    ///     in: system
+    /// )
+    /// ```
+    ///
     /// - Throws: `RaftPortTaken`.
     public func transport(secret: Secret? = nil) throws -> RaftTransport {
         .tcp(try RaftPort(peerPort), addresses: peers, secret: secret)
     }
 
     /// Adds a line to the harness's timeline at once. Lines of `print` wait in a buffer, and a kill loses them.
+    ///
+    /// ```swift
+    /// system.onLog { server.log($0.text) }
+    /// ```
     public func log(_ text: String) { HarnessReporter.write(text) }
 
     /// Where the server listens for the others: the port of its own entry in ``peers``.

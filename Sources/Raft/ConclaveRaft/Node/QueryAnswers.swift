@@ -97,6 +97,14 @@ public struct QueryAnswers<Machine: StateMachine>: AsyncSequence, Sendable {
 }
 
 /// Why a watch has ended. Watch on another node.
+///
+/// ```swift
+/// do {
+///     for try await answer in node.watch("ada") { print(answer.response) }
+/// } catch let error as WatchError {
+///     print("watch on another node: \(error)")
+/// }
+/// ```
 public struct WatchError: Error, Hashable, Sendable, CustomStringConvertible {
     /// What has happened to the node.
     public enum Reason: Hashable, Sendable {

@@ -32,6 +32,12 @@ public final class RaftNetwork: Sendable {
     public init() {}
 
     /// Drops all messages from and to `node` until `heal`. No node is notified, as with an unplugged cable.
+    ///
+    /// ```swift
+    /// network.isolate(node.status.id)
+    /// network.cut(from: NodeID(2), to: NodeID(3))
+    /// network.heal()  // ends both faults
+    /// ```
     public func isolate(_ node: NodeID) {
         state.withLock { state in
             for other in state.stations.keys where other != node {
@@ -42,9 +48,21 @@ public final class RaftNetwork: Sendable {
     }
 
     /// Drops all messages from `from` to `to` until `heal`.
+    ///
+    /// ```swift
+    /// network.isolate(node.status.id)
+    /// network.cut(from: NodeID(2), to: NodeID(3))
+    /// network.heal()  // ends both faults
+    /// ```
     public func cut(from: NodeID, to: NodeID) { state.withLock { _ = $0.cut.insert(Link(from: from, to: to)) } }
 
     /// Repairs all links.
+    ///
+    /// ```swift
+    /// network.isolate(node.status.id)
+    /// network.cut(from: NodeID(2), to: NodeID(3))
+    /// network.heal()  // ends both faults
+    /// ```
     public func heal() { state.withLock { $0.cut = [] } }
 
     /// Calls `filter` for each message that would arrive. If it returns false, the message is dropped.

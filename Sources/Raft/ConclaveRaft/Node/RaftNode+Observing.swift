@@ -4,6 +4,10 @@ public import RaftCore
 extension RaftNode {
     /// The time since 1970 that the clocks of a majority of the voters have reached.
     ///
+    /// ```swift
+    /// let isGranted = try await client.submit(Leases.Command(name: "printer", time: node.agreedTime()))
+    /// ```
+    ///
     /// `apply` must not read a clock. So put this time into the commands that need one. It is this node's own time of
     /// day, unless that differs from the majority's by more than 0.5 s. One wrong clock never moves it ahead.
     ///
@@ -32,6 +36,12 @@ extension RaftNode {
     }
 
     /// For each other member, the last entry that it is known to have synced. Nil unless this node leads.
+    ///
+    /// ```swift
+    /// for (member, index) in await node.followerProgress() ?? [:] {
+    ///     print("\(member) has \(index.rawValue) of \(node.status.lastIndex.rawValue) entries")
+    /// }
+    /// ```
     ///
     /// A member lags by the difference to `RaftStatus.lastIndex`. A new leader reports zero until a member answers.
     /// A member that is down does not lag in an idle cluster: see `RaftStatus.silentPeers`.

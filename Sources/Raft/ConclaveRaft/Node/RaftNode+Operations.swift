@@ -12,6 +12,10 @@ public import RaftCore
 extension RaftNode {
     /// Checks whether this node can answer a query and keep a command. Takes at most 2 s, and writes nothing.
     ///
+    /// ```swift
+    /// print(await node.checkHealth())
+    /// ```
+    ///
     /// A healthy node is a member that reaches its leader, has caught up, and has its files, disk space and memory.
     /// Its state machine is not too busy to answer, and its snapshots do not fail.
     public func checkHealth() async -> RaftHealth {
@@ -19,6 +23,10 @@ extension RaftNode {
     }
 
     /// Checks whether this node should get requests: for a load balancer, and between the restarts of an upgrade.
+    ///
+    /// ```swift
+    /// print(await node.checkReadiness() ? "200 OK" : "503 Service Unavailable")
+    /// ```
     ///
     /// Like ``checkHealth()``, but a node passes if its snapshots fail, or its memory or disk is nearly full. These
     /// problems affect all nodes at once, and the command that ends them must still reach a node.
@@ -37,6 +45,10 @@ extension RaftNode {
 
     /// The machine's `contentHash` and the last entry that it has applied. Nodes at the same index have the same hash.
     ///
+    /// ```swift
+    /// if let content = await node.contentHash() { print("hash \(content.hash) at \(content.index)") }
+    /// ```
+    ///
     /// - Returns: nil if the machine has no hash, its `prepareSnapshot` throws, or the node has stopped.
     public func contentHash() async -> (index: LogIndex, hash: UInt64)? {
         let state: StateHash? = await withCheckedContinuation { continuation in
@@ -48,13 +60,17 @@ extension RaftNode {
 
     /// Saves the state to a file, with every command that any node acknowledged before the call.
     ///
+    /// ```swift
+    /// try await node.saveBackup(to: "scores.backup")
+    /// ```
+    ///
     /// The cluster keeps running. The file is replaced only by a complete, checked and synced backup, which only its
     /// owner can read. A backup of another cluster, or one with later data, is replaced only with `isForced`. See
     /// `RaftStorage.restore(backup:cluster:id:)`.
     ///
     /// - Parameters:
-    /// - path: a regular file or a new name, in a directory that exists.
-    /// - timeout: how long to keep asking for a leader's confirmation that this node is up to date.
+    ///   - path: a regular file or a new name, in a directory that exists.
+    ///   - timeout: how long to keep asking for a leader's confirmation that this node is up to date.
     /// - Returns: the last entry in the backup.
     /// - Throws: `NotDone` without that confirmation; `RaftNodeError` if the snapshot or the file cannot be written;
     ///   `CancellationError`.

@@ -4,6 +4,11 @@ import RaftCore
 extension RaftNode {
     /// Answers a query from this node's own state, without asking the other nodes.
     ///
+    /// ```swift
+    /// let answer = try await node.readLocally("ada")
+    /// print("\(answer.response) points at \(answer.index)")
+    /// ```
+    ///
     /// The answer may be out of date, also while a restarted node applies its log again. For the latest state, use
     /// ``RaftClient/query(_:timeout:)``.
     ///
@@ -17,7 +22,11 @@ extension RaftNode {
 
     /// The answers to a query as this node's state changes, beginning with an up-to-date one.
     ///
-    ///     for try await answer in node.watch(.oldest) { show(answer.response) }
+    /// ```swift
+    /// for try await answer in node.watch(.oldest) {
+    ///     print("at entry \(answer.index.rawValue), the oldest letter is \(answer.response?.text ?? "none")")
+    /// }
+    /// ```
     ///
     /// ``QueryAnswers`` has the guarantees.
     public func watch(_ query: Machine.Query) -> QueryAnswers<Machine> { QueryAnswers(node: self, query: query) }

@@ -5,6 +5,16 @@ public import RaftCore
 import Synchronization
 
 /// The settings of a node.
+///
+/// ```swift
+/// let node = try RaftNode(
+///     RaftNodeOptions(cluster: "locks", id: id, members: [NodeID(1), NodeID(2), NodeID(3)]),
+///     machine: Locks(),
+///     storage: .directory("locks-\(id)"),
+///     transport: transport,
+///     in: system
+/// )
+/// ```
 public struct RaftNodeOptions: Sendable {
     /// The cluster's name, which must match on all nodes and in their stored data.
     public var cluster: String
@@ -93,6 +103,21 @@ public struct RaftNodeOptions: Sendable {
     package var internals = NodeInternals()
 
     /// Settings for a founder of a cluster.
+    ///
+    /// ```swift
+    /// let node = try RaftNode(
+    ///     RaftNodeOptions(cluster: "locks", id: id, members: [NodeID(1), NodeID(2), NodeID(3)]),
+    ///     machine: Locks(),
+    ///     storage: .directory("locks-\(id)"),
+    ///     transport: transport,
+    ///     in: system
+    /// )
+    /// ```
+    ///
+    /// - Parameters:
+    ///   - cluster: the cluster's name, the same on all nodes.
+    ///   - id: this node's id.
+    ///   - members: the ids of all founders, including this node.
     public init(cluster: String, id: NodeID, members: Set<NodeID>) {
         precondition(members.contains(id), "\(id) is not among the members \(members.sorted())")
         self.cluster = cluster
@@ -101,6 +126,10 @@ public struct RaftNodeOptions: Sendable {
     }
 
     /// Settings for a node that waits until `RaftClient.add` adds it to a cluster.
+    ///
+    /// ```swift
+    /// let options = RaftNodeOptions(joining: "scores", id: NodeID(4))
+    /// ```
     public init(joining cluster: String, id: NodeID) {
         self.cluster = cluster
         self.id = id
@@ -214,6 +243,16 @@ public struct RaftNodeError: Error, Sendable, CustomStringConvertible {
 
 /// A running node: a replica of `Machine` with one vote.
 ///
+/// ```swift
+/// let node = try RaftNode(
+///     RaftNodeOptions(cluster: "locks", id: id, members: [NodeID(1), NodeID(2), NodeID(3)]),
+///     machine: Locks(),
+///     storage: .directory("locks-\(id)"),
+///     transport: transport,
+///     in: system
+/// )
+/// ```
+///
 /// Its actors form a supervision tree under the root of an actor system, which hosts at most one node. The node stops
 /// when the system shuts down. If one of its actors fails, for example because of a disk error, the whole node stops.
 /// `ActorSystem.run` then shuts the system down and throws, so that the process can restart. To start a new node from
@@ -232,12 +271,22 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
     /// Starts a node. Initializes empty storage, or resumes from existing data. Blocks while it reads the whole
     /// log.
     ///
+    /// ```swift
+    /// let node = try RaftNode(
+    ///     RaftNodeOptions(cluster: "locks", id: id, members: [NodeID(1), NodeID(2), NodeID(3)]),
+    ///     machine: Locks(),
+    ///     storage: .directory("locks-\(id)"),
+    ///     transport: transport,
+    ///     in: system
+    /// )
+    /// ```
+    ///
     /// - Parameters:
-    /// - options: the settings of this node.
-    /// - machine: a state machine that has not applied any command.
-    /// - storage: must not be used by another node.
-    /// - transport: the connection to the other nodes. Must be of the same kind on all nodes.
-    /// - system: must not have another node.
+    ///   - options: the settings of this node.
+    ///   - machine: a state machine that has not applied any command.
+    ///   - storage: must not be used by another node.
+    ///   - transport: the connection to the other nodes. Must be of the same kind on all nodes.
+    ///   - system: must not have another node.
     /// - Throws: `RaftNodeError`.
     public init(
         _ options: RaftNodeOptions,
@@ -378,6 +427,11 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
     public var status: RaftStatus { server.status.current }
 
     /// Waits until the node has stopped.
+    ///
+    /// ```swift
+    /// if case .failed(let error) = try await node.terminated() { throw error }
+    /// ```
+    ///
     /// - Returns: `normal` or `shutdown` after a system shutdown; `failed` if the node must be restarted.
     /// - Throws: `CancellationError` as soon as the calling task is cancelled. The node is not affected.
     public func terminated() async throws(CancellationError) -> ExitReason {

@@ -22,12 +22,17 @@ extension RaftStorage {
 
     /// Starts a new cluster from a file of `RaftNode.saveBackup(to:)`. Call it for one node, whose storage is empty.
     ///
+    /// ```swift
+    /// let storage = RaftStorage.directory("restored")
+    /// try storage.restore(backup: "scores.backup", cluster: "scores-2", id: NodeID(1))
+    /// ```
+    ///
     /// After a crash or an error, call it again.
     ///
     /// - Parameters:
-    /// - path: the backup.
-    /// - cluster: a name that no cluster has had before, so that the old and the new nodes refuse each other.
-    /// - id: the only member of the new cluster.
+    ///   - path: the backup.
+    ///   - cluster: a name that no cluster has had before, so that the old and the new nodes refuse each other.
+    ///   - id: the only member of the new cluster.
     /// - Throws: `RaftNodeError` if the backup is damaged, or this storage is not empty or cannot be written.
     public func restore(backup path: String, cluster: String, id: NodeID) throws(RaftNodeError) {
         try restore(backup: path, cluster: cluster, id: id, check: nil)
@@ -49,14 +54,19 @@ extension RaftStorage {
     /// Starts a new cluster from the data of a stopped node, after a majority of its cluster is lost for good. Call it
     /// for one node, whose storage is empty.
     ///
+    /// ```swift
+    /// let recovered = RaftStorage.directory("recovered")
+    /// try recovered.recover(from: .directory("data-3"), cluster: "scores-2", id: NodeID(1))
+    /// ```
+    ///
     /// Commands that only the lost nodes had are lost, even if they were acknowledged. Commands whose outcome was
     /// unknown may be applied. `survivor` keeps its data. After a crash or an error, call it again.
     ///
     /// - Parameters:
-    /// - survivor: the storage of the remaining node with the highest `RaftStatus.lastTerm`, and among those the
-    ///   highest `lastIndex`. A longer log that ends in an earlier term may lack acknowledged commands.
-    /// - cluster: a name that no cluster has had before, so that the old and the new nodes refuse each other.
-    /// - id: the only member of the new cluster.
+    ///   - survivor: the storage of the remaining node with the highest `RaftStatus.lastTerm`, and among those the
+    ///     highest `lastIndex`. A longer log that ends in an earlier term may lack acknowledged commands.
+    ///   - cluster: a name that no cluster has had before, so that the old and the new nodes refuse each other.
+    ///   - id: the only member of the new cluster.
     /// - Throws: `RaftNodeError` if `survivor` is in use or has no data, if `cluster` is its name, or if this storage
     ///   is not empty or cannot be written.
     public func recover(from survivor: RaftStorage, cluster: String, id: NodeID) throws(RaftNodeError) {

@@ -2,6 +2,11 @@ public import ConclaveNet
 public import RaftCore
 
 /// The connection between the nodes of a cluster.
+///
+/// ```swift
+/// let port = try RaftPort(7101)
+/// let transport = RaftTransport.tcp(port, peers: [NodeID(2): 7102, NodeID(3): 7103])
+/// ```
 public struct RaftTransport: Sendable {
     enum Kind: Sendable {
         case network(RaftNetwork)
@@ -11,16 +16,27 @@ public struct RaftTransport: Sendable {
     let kind: Kind
 
     /// A network in this process.
+    ///
+    /// ```swift
+    /// let network = RaftNetwork()  // one for all nodes
+    /// let transport = RaftTransport.inMemory(network)
+    /// let node = try RaftNode(options, machine: Scores(), storage: .memory(), transport: transport, in: system)
+    /// ```
     public static func inMemory(_ network: RaftNetwork) -> RaftTransport { RaftTransport(kind: .network(network)) }
 
     /// TCP on 127.0.0.1.
     ///
+    /// ```swift
+    /// let port = try RaftPort(7101)
+    /// let transport = RaftTransport.tcp(port, peers: [NodeID(2): 7102, NodeID(3): 7103])
+    /// ```
+    ///
     /// - Parameters:
-    /// - port: the port on which this node listens.
-    /// - peers: the ports of the other founders; may include this node's own. Empty for a node that joins: the members
-    ///   connect to it when it is added.
-    /// - secret: at least 16 random bytes, the same on all nodes. Nodes prove to each other that they know it. Without
-    ///   a secret, any program on this machine can connect as a node.
+    ///   - port: the port on which this node listens.
+    ///   - peers: the ports of the other founders; may include this node's own. Empty for a node that joins: the
+    ///     members connect to it when it is added.
+    ///   - secret: at least 16 random bytes, the same on all nodes. Nodes prove to each other that they know it.
+    ///     Without a secret, any program on this machine can connect as a node.
     public static func tcp(_ port: RaftPort, peers: [NodeID: UInt16], secret: Secret? = nil) -> RaftTransport {
         let addresses = peers.mapValues { HostAddress.loopback(port: $0) }
         return RaftTransport(kind: .tcp(TCPSettings(port: port, addresses: addresses, secret: secret, isLocal: true)))
@@ -28,17 +44,23 @@ public struct RaftTransport: Sendable {
 
     /// TCP between machines. It is encrypted only with `RaftNodeOptions.encryption`.
     ///
+    /// ```swift
+    /// let secret = Secret(try Data(contentsOf: URL(filePath: "cluster-secret")))
+    /// let port = try RaftPort(on: HostAddress("0.0.0.0:7101"))
+    /// try await serveLocks(id, over: .tcp(port, addresses: addresses, secret: secret))
+    /// ```
+    ///
     /// A node looks up a peer's name at each attempt to connect, and never on a worker. So it waits for a name that
     /// does not resolve yet, and follows a name that moves.
     ///
     /// - Parameters:
-    /// - port: where this node listens.
-    /// - addresses: where each founder is reached, including this node. A node that joins passes only its own address:
-    ///   the members connect to it when it is added.
-    /// - secret: at least 16 random bytes, the same on all nodes. Nodes prove to each other that they know it. Without
-    ///   a secret, `RaftNode` refuses every host except 127.0.0.1, ::1 and localhost.
-    /// - oldSecret: a second secret that the node accepts, and offers to peers that refuse `secret`. To change the
-    ///   secret without an outage, restart one node after the other with both, and then again with only the new one.
+    ///   - port: where this node listens.
+    ///   - addresses: where each founder is reached, including this node. A node that joins passes only its own
+    ///     address: the members connect to it when it is added.
+    ///   - secret: at least 16 random bytes, the same on all nodes. Nodes prove to each other that they know it.
+    ///     Without a secret, `RaftNode` refuses every host except 127.0.0.1, ::1 and localhost.
+    ///   - oldSecret: a second secret that the node accepts, and offers to peers that refuse `secret`. To change the
+    ///     secret without an outage, restart one node after the other with both, and then again with only the new one.
     public static func tcp(
         _ port: RaftPort,
         addresses: [NodeID: HostAddress],
@@ -51,6 +73,11 @@ public struct RaftTransport: Sendable {
 
 /// A port where a node listens for other nodes. It is opened immediately, so that its number can be passed to the other
 /// nodes before any node starts. The port is free again when the node has stopped and this value is released.
+///
+/// ```swift
+/// let port = try RaftPort(7101)
+/// let transport = RaftTransport.tcp(port, peers: [NodeID(2): 7102, NodeID(3): 7103])
+/// ```
 public struct RaftPort: Sendable {
     package let socket: Socket
     /// Has the port that the kernel chose.
@@ -58,11 +85,22 @@ public struct RaftPort: Sendable {
 
     /// Listens on 127.0.0.1.
     ///
+    /// ```swift
+    /// let port = try RaftPort(7101)
+    /// let transport = RaftTransport.tcp(port, peers: [NodeID(2): 7102, NodeID(3): 7103])
+    /// ```
+    ///
     /// - Parameter number: 0 selects a free port.
     /// - Throws: `RaftPortTaken`.
     public init(_ number: UInt16 = 0) throws { try self.init(on: .loopback(port: number)) }
 
     /// Listens on an address of this machine.
+    ///
+    /// ```swift
+    /// let secret = Secret(try Data(contentsOf: URL(filePath: "cluster-secret")))
+    /// let port = try RaftPort(on: HostAddress("0.0.0.0:7101"))
+    /// try await serveLocks(id, over: .tcp(port, addresses: addresses, secret: secret))
+    /// ```
     ///
     /// - Parameter address: `0.0.0.0:7101` listens on all IPv4 addresses, even if they change, and `[::]:7101` on all
     ///   IPv6 addresses. A name must already point to this machine. It is looked up once, which blocks the caller.

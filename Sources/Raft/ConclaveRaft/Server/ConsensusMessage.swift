@@ -98,8 +98,8 @@ package struct ConsensusOptions: Sendable {
 
     /// Sets the heartbeat and the election timeout, and derives all other times.
     /// - Parameters:
-    /// - heartbeat: must be in `heartbeatRange`.
-    /// - electionTimeout: the minimum, in `electionTimeoutRange`. The maximum is twice as long.
+    ///   - heartbeat: must be in `heartbeatRange`.
+    ///   - electionTimeout: the minimum, in `electionTimeoutRange`. The maximum is twice as long.
     package mutating func setTimes(heartbeat: Duration, electionTimeout: Duration) {
         precondition(
             Self.heartbeatRange.contains(heartbeat),

@@ -35,13 +35,13 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
     /// Real nodes, simulations and tests all start their servers here. They differ only in what they pass.
     ///
     /// - Parameters:
-    /// - machine: a state machine that has not applied any command. Evaluated once the log is open.
-    /// - disk: has the server's log and snapshots, or is empty.
-    /// - network: returns the transport of the server with this handshake.
-    /// - clock: compared with the other servers' clocks, unless the machine is a `CommandStamper` with a clock of its
-    ///   own. Nil compares none.
-    /// - random: draws the seed of the timeouts, and the number of this start. Both must differ between servers and
-    ///   between starts.
+    ///   - machine: a state machine that has not applied any command. Evaluated once the log is open.
+    ///   - disk: has the server's log and snapshots, or is empty.
+    ///   - network: returns the transport of the server with this handshake.
+    ///   - clock: compared with the other servers' clocks, unless the machine is a `CommandStamper` with a clock of its
+    ///     own. Nil compares none.
+    ///   - random: draws the seed of the timeouts, and the number of this start. Both must differ between servers and
+    ///     between starts.
     /// - Throws: errors of `openLog`, of `network` and of starting the actors; `RestoreError` and `LogError` for
     ///   invalid data on the disk. Damage that another server can repair is not an error: the server then starts in
     ///   quarantine (rule P34).

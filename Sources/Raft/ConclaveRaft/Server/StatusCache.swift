@@ -3,6 +3,11 @@ public import RaftCore
 import Synchronization
 
 /// The status of a server in its cluster.
+///
+/// ```swift
+/// let status = node.status
+/// if status.role == .leader { print("leads in term \(status.term)") }
+/// ```
 public struct RaftStatus: Hashable, Sendable {
     /// The id of the server.
     public package(set) var id: NodeID
