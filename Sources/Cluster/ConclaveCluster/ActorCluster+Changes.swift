@@ -1,12 +1,14 @@
 extension ActorCluster {
     /// The keys of a kind that have changed after a position, with their states. Works on every server.
     ///
-    ///     for try await page in cluster.changes(of: Order.self, after: try database.position()) {
-    ///         try database.transaction {
-    ///             for change in page.changes { try database.save(change.key, change.state) }
-    ///             try database.save(position: page.end)
-    ///         }
+    /// ```swift
+    /// for try await page in cluster.changes(of: Order.self, after: try database.position()) {
+    ///     try database.transaction {
+    ///         for change in page.changes { try database.save(change.key, change.state) }
+    ///         try database.save(position: page.end)
     ///     }
+    /// }
+    /// ```
     ///
     /// ``DurableChanges`` has the guarantees. From the first iteration of a kind on, the cluster records its deletions,
     /// and cannot return to release 0.5.0. This server need not host the type.

@@ -6,46 +6,23 @@ import Synchronization
 extension ActorCluster {
     /// Lets this server run durable actors of a type, and returns the reference through which it reaches all of them.
     ///
+    /// ```swift
+    /// let accounts = try cluster.host(Account.self)
+    /// accounts.send(.credit(20), to: "ann")
+    /// let paid = try await accounts.ask("ann") { .pay(5, to: "bob", $0) }
+    /// ```
+    ///
     /// The keys spread over the servers that host the type. Other servers can call ``reference(to:)`` instead. A second
     /// call returns the same reference, which works like that of `KeyedActors`. A key has 1 to 255 bytes, and is
-    /// compared by its bytes.
-    /// The reference's `keys()` lists the stored keys, and fails, like `DurableDirectory.keys`.
-    ///
-    /// The log reports stored states whose fields seem renamed, or have another type. To check more, and to stop a bad
-    /// build before it stores anything, first call ``requireCompatibleTypes(_:)``.
+    /// compared by its bytes. The reference's `keys()` lists the stored keys, and fails, like `DurableDirectory.keys`.
+    /// To stop a bad build before it stores anything, first call ``requireCompatibleTypes(_:)``.
     ///
     /// Messages through one reference reach a key in order, each at most once. A move loses none. While the owners
-    /// are not reachable, they wait, up to the limits below. Then 10,000 more fill the reference, which is a mailbox
-    /// with the rule `suspendSender`.
-    /// One key takes at most 10,000 waiting asks and 20,000 waiting sends, and further ones fail with `limit`. A caller
-    /// of `sendWhenRoom` waits for its key instead.
-    ///
-    /// `offer` encodes the message on the caller's thread. A message that it accepts gets its turn, unless this server
-    /// or the key's owner fails, or they lose their connection. It returns the message in these cases:
-    ///
-    /// - The reference is full, or this server stops.
-    /// - The key has 20,000 offered messages on their way, or 128 MiB.
-    /// - All keys together have 384 MiB of them, and this key has 64 KiB; or all keys have 512 MiB.
-    /// - The key or the message is invalid or too large. The log then says why, because a retry cannot succeed.
-    ///
-    /// A server counts each call until its outcome, so that one slow key or kind cannot stop the others:
-    ///
-    /// | when | then |
-    /// |---|---|
-    /// | a key has 2 MB or 500 calls in flight | its further calls wait, up to 128 MiB |
-    /// | all keys have 40 MB or 10,000 calls in flight | each key gets an equal part of that, and at least one call |
-    /// | all calls take 384 MiB | a `send` or an ask fails with `limit` if its key's calls take 2 MB |
-    /// | all calls take 512 MiB | messages wait in the reference of each kind whose calls take 2.5 MB |
-    /// | 10,000 keys have calls | messages wait in the reference of each kind that has 625 of those keys |
-    ///
-    /// In the first two rows, a call counts as its size plus 4 KiB. In the others, as its size plus 300 bytes.
+    /// are not reachable, messages wait. <doc:DurableRules> has the limits, and the rules for `offer` and timeouts.
     ///
     /// An ask throws `RemoteError` if the handler threw, unless the error is among ``DurableBehavior/declaredErrors``.
     /// It throws `ClusterError` if the cluster refused the turn. After `AskError.timeout` or `outcomeUnknown`, the
     /// message may have taken effect. A failed `send` is a dead letter.
-    /// An ask that has timed out before its turn has started is not started later. Between two servers, it may still
-    /// start up to a second after its timeout, plus the difference of their clocks. Without this margin, unequal clocks
-    /// could expire an ask early.
     ///
     /// - Throws: `ClusterError`, with `nameTaken` if this server uses another type with the same kind, or with
     ///   `invalid` if an error or its name is declared in two ways, or if two functions of an agent have one name.
@@ -88,6 +65,11 @@ extension ActorCluster {
     }
 
     /// Returns the reference that ``host(_:)`` returns, but runs none of the actors on this server.
+    ///
+    /// ```swift
+    /// let libraries = try cluster.reference(to: Library.self)
+    /// try await libraries.sendWhenRoom(.to("city", DurableAgentCall(Lend(book: "Emma", reader: "Bob"))))
+    /// ```
     ///
     /// Messages wait while no active server hosts the type. This server can still call `host` later.
     ///
@@ -144,6 +126,10 @@ extension ActorCluster {
 
     /// Saves the cluster's state to a file, with every turn that was committed before the call.
     ///
+    /// ```swift
+    /// try await cluster.saveBackup(to: "shop.backup")
+    /// ```
+    ///
     /// The cluster keeps running. To restore, start one server with ``ActorClusterOptions/restoreFrom``, empty storage
     /// and a new `name`. Its fencing tokens are higher than the old cluster's.
     ///
@@ -166,6 +152,10 @@ extension ActorCluster {
 
 extension ActorRef {
     /// Asks a durable actor, so that a retry with the same `requestID` takes effect at most once.
+    ///
+    /// ```swift
+    /// let paid = try await accounts.ask("ann", requestID: "order-17") { .pay(5, to: "bob", $0) }
+    /// ```
     ///
     /// A retry gets the first answer, on any server. An actor keeps its last 64 ids, each with an answer of up to
     /// 4 KiB, and every id for `ActorClusterOptions.requestIDRetention`. If only the id is kept, the retry throws

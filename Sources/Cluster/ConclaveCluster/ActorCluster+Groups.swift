@@ -5,6 +5,12 @@ import ConclaveRemote
 extension ActorCluster {
     /// Returns the group with this name, whose members are on all servers that this one reaches.
     ///
+    /// ```swift
+    /// let carts = try cluster.group("carts", of: Cart.Message.self)
+    /// carts.join(cart)
+    /// carts.broadcast(.add(price: 1))
+    /// ```
+    ///
     /// Join actors on their own server: each server announces its own members, and the others learn of them shortly
     /// after. A lost connection removes that server's members until it is back. Groups need no majority.
     ///

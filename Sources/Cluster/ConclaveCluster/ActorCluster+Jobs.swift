@@ -6,9 +6,11 @@ extension ActorCluster {
     /// Lets this server run the jobs of a type. Returns at once. Any server that calls it takes jobs when it has
     /// capacity.
     ///
-    ///     try cluster.run(Charge.self, limit: 16) { job, attempt in
-    ///         try await payments.charge(job.cents, idempotencyKey: attempt.key)
-    ///     }
+    /// ```swift
+    /// try cluster.run(Charge.self, limit: 16, timeout: .seconds(5), attempts: 3) { job, attempt in
+    ///     try await partners.charge(job.cents, order: job.order, key: attempt.key)
+    /// }
+    /// ```
     ///
     /// The work begins only after the job's turn is committed. It may run more than once, also after it has returned,
     /// and always gets the same key. If it throws, another attempt follows, unless the error is a ``JobFailure``.
@@ -42,6 +44,14 @@ extension ActorCluster {
     }
 
     /// Lets this server run the jobs of a type, with all options. See ``run(_:limit:timeout:attempts:backoff:_:)``.
+    ///
+    /// ```swift
+    /// let options = JobOptions(rate: JobRate(10, per: .seconds(1)))
+    /// try cluster.run(Charge.self, options: options) { job, attempt in try await charge(job.cents, attempt.key) }
+    /// ```
+    ///
+    /// - Throws: `ClusterError`, with `nameTaken` if this server already runs this kind of job, or with `invalid` for
+    ///   invalid options.
     public func run<Job: DurableJob>(
         _ type: Job.Type,
         options: JobOptions,
@@ -51,6 +61,13 @@ extension ActorCluster {
     }
 
     /// Lets this server run the jobs of a kind. See ``run(_:limit:timeout:attempts:backoff:_:)``.
+    ///
+    /// ```swift
+    /// try cluster.run(charge) { cents, attempt in try await bank.charge(cents, idempotencyKey: attempt.key) }
+    /// ```
+    ///
+    /// - Throws: `ClusterError`, with `nameTaken` if this server already runs this kind of job, or with `invalid` for
+    ///   invalid options.
     public func run<Input, Value, Message>(
         _ kind: JobKind<Input, Value, Message>,
         options: JobOptions = JobOptions(),

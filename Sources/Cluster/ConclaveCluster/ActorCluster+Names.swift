@@ -7,6 +7,11 @@ import Synchronization
 extension ActorCluster {
     /// Gives an actor of this process a name that no other actor of the cluster has.
     ///
+    /// ```swift
+    /// let cart = try system.spawn { Cart() }
+    /// try await cluster.register(cart, as: "carts/42")
+    /// ```
+    ///
     /// Returns when a majority has the name on disk. The actor keeps it across its restarts, until it is
     /// unregistered. The name is freed shortly after the actor ends. If this server's lease ends, the actor is killed
     /// and loses the name. If its supervisor then restarts it, it has no name until it is registered again.
@@ -70,6 +75,12 @@ extension ActorCluster {
     }
 
     /// Returns the actor with this name. Sees every registration that returned before the call, on any server.
+    ///
+    /// ```swift
+    /// let found = try await cluster.find("carts/42", of: Cart.Message.self)
+    /// found.send(.add(price: 5))
+    /// let total = try await found.ask { .total($0) }
+    /// ```
     ///
     /// The reference belongs to that actor, and does not follow the name. If it ends with `noConnection`, find the name
     /// again. Messages of another type than the actor's become dead letters.

@@ -5,7 +5,9 @@ import ConclaveRaft
 extension ActorCluster {
     /// The committed state of a durable actor. Works on every server, writes nothing, and runs no handler.
     ///
-    ///     let order = try await cluster.state(of: Order.self, key: "17")
+    /// ```swift
+    /// let order = try await cluster.state(of: Order.self, key: "17")
+    /// ```
     ///
     /// The read is linearizable. Like an ask, it comes after the sends that turns have committed to the key before it.
     /// A key without state gives the value of `init()`. The calling task decodes, and readers may share the value.
@@ -21,6 +23,10 @@ extension ActorCluster {
     }
 
     /// The states of up to 1,000 keys at one moment, in the order of `keys`. Otherwise like ``state(of:key:timeout:)``.
+    ///
+    /// ```swift
+    /// let stocks = try await cluster.state(of: Stock.self, keys: ["lamp", "radio"])
+    /// ```
     public func state<Actor: DurableBehavior & Sendable>(
         of type: Actor.Type,
         keys: [String],
@@ -30,6 +36,10 @@ extension ActorCluster {
     }
 
     /// Like ``state(of:key:timeout:)``, but nil for a key without state.
+    ///
+    /// ```swift
+    /// if try await cluster.storedState(of: Order.self, key: "17") == nil { print("no such order") }
+    /// ```
     ///
     /// A key has a state from the first turn that changes it until its deletion, even if it equals `init()` again.
     public func storedState<Actor: DurableBehavior & Sendable>(
@@ -56,11 +66,16 @@ extension ActorCluster {
 
     /// Lets this server find durable actors by one to four stored fields. See <doc:ReadsAndIndexes>.
     ///
-    ///     let byCustomer = try cluster.index(Order.self, by: "customer", "placed")
+    /// ```swift
+    /// let byAddress = try cluster.index(Member.self, by: "addresses")
+    /// ```
     ///
     /// The call returns at once, and the server builds the index in memory while turns continue. It need not host the
     /// type, and other servers need not have the index. A second call with the same fields returns the same index.
     ///
+    /// - Parameters:
+    ///   - type: the durable actors to find.
+    ///   - fields: the names of stored fields. A query gives values for the first fields, and may bound the next one.
     /// - Throws: `ClusterError`, with `invalid` for a field that the type lacks or that holds no simple values, with
     ///   `limit` for a 65th index, or with `nameTaken` if this server uses another type with the same kind.
     @discardableResult

@@ -4,6 +4,10 @@ import ConclaveClusterState
 extension ActorCluster {
     /// Offers to run an actor of which the cluster has at most one, and returns a reference that follows it.
     ///
+    /// ```swift
+    /// let billing = try cluster.singleton("billing") { token in Billing(token: token) }
+    /// ```
+    ///
     /// Call this on each server that may run it. One of them makes the behaviour. If that server fails or stops,
     /// another one makes a new behaviour with a higher token. State does not move. A cluster has at most 1,000
     /// singletons.
@@ -50,6 +54,11 @@ extension ActorCluster {
     }
 
     /// Returns the router to a singleton, without offering to run it here. See `singleton(_:options:_:)`.
+    ///
+    /// ```swift
+    /// let billing = try cluster.singleton("billing", of: Int.self)
+    /// billing.send(500)
+    /// ```
     ///
     /// - Throws: `ClusterError`, with `nameTaken` if this server uses the singleton with another type.
     public func singleton<Message: Codable & Sendable>(

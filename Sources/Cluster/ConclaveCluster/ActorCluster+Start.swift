@@ -9,6 +9,11 @@ import RaftCore
 extension ActorCluster {
     /// Starts a cluster of one server that keeps its data in `directory`. See ``ActorClusterOptions/init(directory:)``.
     ///
+    /// ```swift
+    /// let cluster = try await ActorCluster(directory: "bank-data", in: system)
+    /// let accounts = try cluster.host(Account.self)
+    /// ```
+    ///
     /// - Throws: `RaftNodeError` if another process uses the directory, if its data is damaged, or if its cluster has
     ///   other servers.
     public convenience init(directory: String, in system: ActorSystem) async throws {
@@ -16,6 +21,16 @@ extension ActorCluster {
     }
 
     /// Starts a server from its storage, or initializes empty storage.
+    ///
+    /// ```swift
+    /// let options = ActorClusterOptions(
+    ///     id: NodeID(1),
+    ///     peers: [NodeID(1): "shop-1:7101", NodeID(2): "shop-2:7101", NodeID(3): "shop-3:7101"],
+    ///     secret: Secret(secretBytes),
+    ///     directory: "/var/lib/shop"
+    /// )
+    /// let cluster = try await ActorCluster(options, in: system)
+    /// ```
     ///
     /// Does not wait for the other servers. Calls that need a majority wait for it until their timeout.
     ///

@@ -8,8 +8,10 @@ extension ActorCluster {
 
     /// Throws if this build would refuse or lose stored data. Call it before ``host(_:)``.
     ///
-    ///     try await cluster.requireCompatibleTypes([Order.self, Stock.self])
-    ///     let orders = try cluster.host(Order.self)
+    /// ```swift
+    /// try await cluster.requireCompatibleTypes([Order.self, Stock.self])
+    /// let orders = try cluster.host(Order.self)
+    /// ```
     ///
     /// A build that fails here has stored nothing, so you can roll it back. An older build that keeps the fields that
     /// it does not know passes. Otherwise like ``checkTypes(_:)``.

@@ -7,10 +7,11 @@ import Synchronization
 
 /// One server of a cluster whose actors talk to each other, and whose names and singletons are unique by consensus.
 ///
-///     let cluster = try await ActorCluster(options, in: system)
-///     try await cluster.register(cart, as: "carts/42")
-///     let found = try await cluster.find("carts/42", of: Cart.Message.self)
-///     let billing = try cluster.singleton("billing") { token in Billing(token: token) }
+/// ```swift
+/// let cluster = try await ActorCluster(options, in: system)
+/// let orders = try cluster.host(Order.self)
+/// print(try await orders.ask("17") { .total($0) })
+/// ```
 ///
 /// A server owns names and singletons under a lease, which it renews with a majority. If the lease ends, the server
 /// kills its singletons and its named actors, and then rejoins. Only after that do other servers take them over. A
@@ -109,6 +110,11 @@ public final class ActorCluster: Sendable {
 
     /// Adds a server to the running cluster. Start it first, with `ActorClusterOptions(joiningAs:)`.
     ///
+    /// ```swift
+    /// try await cluster.add(NodeID(2), at: "bank-2:7101")
+    /// try await cluster.add(NodeID(3), at: "bank-3:7101")
+    /// ```
+    ///
     /// A cluster has at most nine servers. Up to five vote: the leader promotes running servers, and demotes those that
     /// have been silent for five leases (10 s by default). No name and no singleton moves when a server joins.
     ///
@@ -152,6 +158,10 @@ public final class ActorCluster: Sendable {
 
     /// Removes a server for good. Its id can be used again with empty storage.
     ///
+    /// ```swift
+    /// try await cluster.remove(NodeID(3))
+    /// ```
+    ///
     /// If that is this server, it first hands its singletons over, and stops afterwards even if the call fails.
     /// `stop` and `terminated` wait for that. Any other server loses its names and singletons as if it had crashed.
     ///
@@ -193,6 +203,11 @@ public final class ActorCluster: Sendable {
     /// Hands this server's singletons over at once, stops its named actors, and stops the server. A shutdown of the
     /// system does the same.
     ///
+    /// ```swift
+    /// await cluster.stop()
+    /// await system.shutdown()
+    /// ```
+    ///
     /// A named actor that has not ended after half a lease (1 s by default) is killed. The stop passes on the
     /// messages for singletons and other servers as long as that makes progress: see <doc:ClusterRules>. A shutdown
     /// ends the routers first, so call this before it if singletons send to each other.
@@ -215,6 +230,10 @@ public final class ActorCluster: Sendable {
 
     /// Waits until this server has stopped, so that the program can exit. That includes a removal of this server that
     /// it has begun itself.
+    ///
+    /// ```swift
+    /// if case .failed(let error) = try await cluster.terminated() { throw error }
+    /// ```
     ///
     /// - Returns: `shutdown` after a stop. After `failed`, for example because of a disk error, restart the program.
     /// - Throws: `CancellationError` as soon as the calling task is cancelled. The server is not affected.

@@ -7,6 +7,16 @@ public import RaftCore
 
 /// The settings of one server of an `ActorCluster`.
 ///
+/// ```swift
+/// let options = ActorClusterOptions(
+///     id: NodeID(1),
+///     peers: [NodeID(1): "shop-1:7101", NodeID(2): "shop-2:7101", NodeID(3): "shop-3:7101"],
+///     secret: Secret(secretBytes),
+///     directory: "/var/lib/shop"
+/// )
+/// let cluster = try await ActorCluster(options, in: system)
+/// ```
+///
 /// An address is a host and a port, such as `shop-1.example.org:7101`. Port 0 selects a free port, which
 /// `ActorCluster.address` then reports. Restart a server with the options of its first start.
 public struct ActorClusterOptions: Sendable {
@@ -154,6 +164,11 @@ public struct ActorClusterOptions: Sendable {
 
     /// Settings for a cluster of one server that runs alone: it has the id 1, opens no port, and needs no flag.
     ///
+    /// ```swift
+    /// var options = ActorClusterOptions(directory: "shop-data")
+    /// options.name = "shop"
+    /// ```
+    ///
     /// If the directory is empty or missing, a new cluster begins in it, and the log warns of that. So that this never
     /// makes a second cluster, the server adds no others, and refuses a directory whose cluster has others. To grow,
     /// restart it with ``init(address:secret:directory:isNewCluster:)`` and `isNewCluster: false`.
@@ -164,6 +179,22 @@ public struct ActorClusterOptions: Sendable {
     }
 
     /// Settings for a founder. The cluster is founded when all `peers` run for the first time.
+    ///
+    /// ```swift
+    /// let options = ActorClusterOptions(
+    ///     id: NodeID(1),
+    ///     peers: [NodeID(1): "shop-1:7101", NodeID(2): "shop-2:7101", NodeID(3): "shop-3:7101"],
+    ///     secret: Secret(secretBytes),
+    ///     directory: "/var/lib/shop"
+    /// )
+    /// let cluster = try await ActorCluster(options, in: system)
+    /// ```
+    ///
+    /// - Parameters:
+    ///   - id: this server's key in `peers`.
+    ///   - peers: the addresses of all founders, including this server.
+    ///   - secret: the same on all servers. Without one, only loopback addresses are allowed.
+    ///   - directory: where this server keeps its data. No other process may use it.
     public init(id: NodeID, peers: [NodeID: String], secret: Secret? = nil, directory: String) {
         self.id = id
         self.peers = peers
@@ -173,6 +204,16 @@ public struct ActorClusterOptions: Sendable {
 
     /// Settings for a cluster that starts as one server, with the id 1.
     ///
+    /// ```swift
+    /// let options = ActorClusterOptions(
+    ///     address: "bank-1:7101",
+    ///     secret: secret,
+    ///     directory: "bank-data",
+    ///     isNewCluster: false
+    /// )
+    /// let cluster = try await ActorCluster(options, in: system)
+    /// ```
+    ///
     /// Pass true for ``isNewCluster`` only at the first start, for example from a flag on the command line. With false,
     /// an empty directory is an error. A server that needs no others can use ``init(directory:)`` instead.
     public init(address: String = "127.0.0.1:0", secret: Secret? = nil, directory: String, isNewCluster: Bool) {
@@ -181,12 +222,28 @@ public struct ActorClusterOptions: Sendable {
     }
 
     /// Settings for a server that waits until `ActorCluster.add` adds it to a running cluster.
+    ///
+    /// ```swift
+    /// let id = NodeID(4)
+    /// let options = ActorClusterOptions(joiningAs: id, address: "shop-4:7101", secret: secret, directory: "data")
+    /// ```
+    ///
+    /// - Parameters:
+    ///   - id: an id that no member has.
+    ///   - address: where the other servers reach this one.
+    ///   - secret: that of the other servers.
+    ///   - directory: where this server keeps its data. It is empty at the first start.
     public init(joiningAs id: NodeID, address: String = "127.0.0.1:0", secret: Secret? = nil, directory: String) {
         self.init(id: id, peers: [id: address], secret: secret, directory: directory)
         isFounder = false
     }
 
     /// Settings for a server that a `ProcessCluster` has started: its id, directory, ports and routes.
+    ///
+    /// ```swift
+    /// guard let server = try HarnessEnvironment.current() else { return print("run this in a ProcessCluster") }
+    /// let cluster = try await ActorCluster(ActorClusterOptions(server), in: system)
+    /// ```
     ///
     /// The server also reports its role to the harness, on standard error, and takes snapshots often.
     public init(_ harness: HarnessEnvironment) {
@@ -199,6 +256,10 @@ public struct ActorClusterOptions: Sendable {
     }
 
     /// Lets errors of this type keep their type on the way between servers, in place of a `RemoteError`.
+    ///
+    /// ```swift
+    /// options.declareError(ShopError.self, as: "shop")
+    /// ```
     ///
     /// This applies to replies, exit reasons, agents, and durable and distributed actors. Declare the type on all
     /// servers. An error is still a `RemoteError` if it holds a reference or a reply, if it exceeds 16 KiB, or if the

@@ -7,6 +7,12 @@ import Synchronization
 
 /// Runs Swift's `distributed actor` on an `ActorCluster`. Arguments and results must be `Codable`.
 ///
+/// ```swift
+/// let actors = ClusterActorSystem(cluster)
+/// let greeter = Greeter(actorSystem: actors)
+/// try await actors.register(greeter, as: "greeter")
+/// ```
+///
 /// A remote call runs at most once. An error of the called method arrives as a `RemoteError`, unless its type is
 /// declared with `ActorClusterOptions.declareError(_:as:)`. If a call fails with an `AskError`, such as `timeout` or
 /// `stopped(.noConnection)`, it may have run. A reference stays valid when its connection is lost, and works again when
@@ -35,6 +41,12 @@ public final class ClusterActorSystem: DistributedActorSystem, Sendable {
 
     /// Makes a system on one server.
     ///
+    /// ```swift
+    /// let actors = ClusterActorSystem(cluster)
+    /// let greeter = Greeter(actorSystem: actors)
+    /// try await actors.register(greeter, as: "greeter")
+    /// ```
+    ///
     /// - Parameters:
     ///   - cluster: carries the calls and keeps the names.
     ///   - callTimeout: how long a remote call waits for its result.
@@ -44,6 +56,12 @@ public final class ClusterActorSystem: DistributedActorSystem, Sendable {
     }
 
     /// Gives an actor of this system a unique name, as `ActorCluster.register` does, and returns the fencing token.
+    ///
+    /// ```swift
+    /// let actors = ClusterActorSystem(cluster)
+    /// let greeter = Greeter(actorSystem: actors)
+    /// try await actors.register(greeter, as: "greeter")
+    /// ```
     ///
     /// The name is freed when the actor is released, or by `ActorCluster.unregister`. If this server's lease ends, the
     /// actor loses its name and takes no more remote calls. Nothing can stop its local calls: see ``terminated(_:)``.
@@ -61,6 +79,10 @@ public final class ClusterActorSystem: DistributedActorSystem, Sendable {
     }
 
     /// Returns the actor with this name. If that actor has another type, its calls fail.
+    ///
+    /// ```swift
+    /// let greeting = try await actors.find("greeter", of: Greeter.self).greet("Ann")
+    /// ```
     ///
     /// - Throws: the errors of `ActorCluster.find`.
     public func find<Actor: DistributedActor>(

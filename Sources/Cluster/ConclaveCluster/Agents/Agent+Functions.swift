@@ -4,6 +4,11 @@ public import Conclave
 extension Agent where State: RemoteAgentState {
     /// Runs a function like `ask`, and returns its result. If the function throws, nothing changes.
     ///
+    /// ```swift
+    /// let local = Agent(Library(), in: system)
+    /// let isLentHere = try await local.call(Lend(book: "Emma", reader: "Ann"))
+    /// ```
+    ///
     /// - Throws: the function's error, or the other errors of `ask`.
     public func call<Function: AgentFunction<State>>(_ function: Function, timeout: Duration = .seconds(5))
         async throws -> Function.Output
@@ -12,6 +17,10 @@ extension Agent where State: RemoteAgentState {
     }
 
     /// Sends a function like `send`, and returns at once.
+    ///
+    /// ```swift
+    /// local.cast(Lend(book: "Emma", reader: "Ann"))
+    /// ```
     public func cast<Function: AgentFunction<State>>(_ function: Function) where Function.Failure == Never {
         send { (state: inout State) in _ = function(&state) }
     }

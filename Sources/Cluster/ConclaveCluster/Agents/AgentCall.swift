@@ -31,6 +31,11 @@ extension AgentCall: Codable {
 extension ActorRef {
     /// Runs a function on a ``RemoteAgent``, and returns its result.
     ///
+    /// ```swift
+    /// let library = try cluster.singleton("library") { _ in RemoteAgent(Library()) }
+    /// let isLent = try await library.call(Lend(book: "Emma", reader: "Ann"))
+    /// ```
+    ///
     /// - Throws: the errors of `ask`; the function's error, which is a `RemoteError` if it comes from another server
     ///   and its type is not declared; a `RemoteError` with the type name `UnknownFunction` if the agent's build has
     ///   not registered the function; another `RemoteError` if that build reads its arguments only in part.
@@ -42,6 +47,10 @@ extension ActorRef {
     }
 
     /// Sends a function to a ``RemoteAgent``, and returns at once. The agent's server logs a failure.
+    ///
+    /// ```swift
+    /// remote.cast(Lend(book: "Emma", reader: "Ann"))
+    /// ```
     public func cast<Function: AgentFunction>(_ function: Function) where Message == AgentCall<Function.State> {
         send(AgentCall(function))
     }

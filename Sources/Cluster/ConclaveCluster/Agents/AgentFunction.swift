@@ -3,6 +3,19 @@ import ConclaveText
 
 /// A function over an agent's state, which can travel to another server.
 ///
+/// ```swift
+/// struct Lend: AgentFunction {
+///     static let name = "lend"
+///     let book: String, reader: String
+///
+///     func callAsFunction(_ library: inout Library) -> Bool {
+///         guard library.readers[book] == nil else { return false }
+///         library.readers[book] = reader
+///         return true
+///     }
+/// }
+/// ```
+///
 /// A closure cannot travel, but a name and arguments can. The arguments are the type's properties. The code is that of
 /// the agent's own build. A ``DurableAgent``, a ``RemoteAgent`` and a local `Agent` take the same functions.
 ///
@@ -24,12 +37,27 @@ public protocol AgentFunction<State>: Codable, Sendable {
 
     /// Runs on the agent, and must not block. If it throws, the state stays as it was.
     ///
+    /// ```swift
+    /// func callAsFunction(_ library: inout Library) -> Bool {
+    ///     guard library.readers[book] == nil else { return false }
+    ///     library.readers[book] = reader
+    ///     return true
+    /// }
+    /// ```
+    ///
     /// For a function that can throw, an agent that is not durable keeps the old state. The function's first change
     /// therefore copies a large array.
     func callAsFunction(_ state: inout State) throws(Failure) -> Output
 }
 
 /// The state of an agent, with the functions that it takes.
+///
+/// ```swift
+/// struct Library: RemoteAgentState {
+///     static let functions: [any AgentFunction<Library>.Type] = [Lend.self]
+///     var readers: [String: String] = [:]
+/// }
+/// ```
 public protocol RemoteAgentState: Sendable {
     /// The registered functions. Builds may differ in them.
     static var functions: [any AgentFunction<Self>.Type] { get }

@@ -4,8 +4,10 @@ import Synchronization
 
 /// An agent whose state survives the loss of a server. It takes registered functions from any server.
 ///
-///     let library = try cluster.agent(Library.self, key: "city")
-///     let isLent = try await library.call(Lend(book: "Emma", reader: "Ann"), requestID: "loan-17")
+/// ```swift
+/// let library = try cluster.agent(Library.self, key: "city")
+/// let isLent = try await library.call(Lend(book: "Emma", reader: "Ann"), requestID: "loan-17")
+/// ```
 ///
 /// The agent is the durable actor with this key, and each function is one turn. A function may run more than once, and
 /// only one run counts. So it may read a clock, but must change only the state. Its arguments and its result can hold
@@ -36,6 +38,10 @@ public struct DurableAgent<State: DurableAgentState>: Sendable {
 
     /// Runs a function, and returns its result once the new state is committed. If it throws, nothing changes.
     ///
+    /// ```swift
+    /// if try await library.call(Lend(book: "Emma", reader: "Ann")) { print("lent") }
+    /// ```
+    ///
     /// After `AskError.timeout` or `outcomeUnknown`, the function may have taken effect. To retry safely, use
     /// ``call(_:requestID:timeout:)``.
     ///
@@ -49,6 +55,11 @@ public struct DurableAgent<State: DurableAgentState>: Sendable {
     }
 
     /// Like ``call(_:timeout:)``, but all calls with the same `requestID` take effect only once, through any server.
+    ///
+    /// ```swift
+    /// let library = try cluster.agent(Library.self, key: "city")
+    /// let isLent = try await library.call(Lend(book: "Emma", reader: "Ann"), requestID: "loan-17")
+    /// ```
     ///
     /// A retry gets the first result. The id has 1 to 255 bytes, and is kept like that of any durable actor's request.
     /// A function that has thrown or was refused keeps no id, so its retry runs.
@@ -65,10 +76,14 @@ public struct DurableAgent<State: DurableAgentState>: Sendable {
 
     /// Sends a function, and returns at once. It runs at most once, before this server's later calls and casts.
     ///
+    /// ```swift
+    /// library.cast(Lend(book: "Emma", reader: "Ann"))
+    /// ```
+    ///
     /// This server logs a failure. A crash can lose the function: use a call or ``Turn/cast(_:to:)`` if it must run.
     ///
     /// The function is discarded and logged if this server stops, or beyond the limits of `offer` in
-    /// ``ActorCluster/host(_:)``. For backpressure, use a call, or `sendWhenRoom` of the ``DurableRef``.
+    /// <doc:DurableRules>. For backpressure, use a call, or `sendWhenRoom` of the ``DurableRef``.
     public func cast(_ function: some AgentFunction<State>) {
         guard agents.offer(.to(key, DurableAgentCall(function))) != nil else { return }
         let error = refusal(of: DurableAgentCall(function))
@@ -85,6 +100,10 @@ public struct DurableAgent<State: DurableAgentState>: Sendable {
 
     /// The committed state, read on this server without a turn. It includes each call that has returned.
     ///
+    /// ```swift
+    /// let reader = try await library.state().readers["Emma"]
+    /// ```
+    ///
     /// It does not wait for a function from ``cast(_:)``.
     ///
     /// - Throws: the errors of ``ActorCluster/state(of:key:timeout:)``.
@@ -93,9 +112,18 @@ public struct DurableAgent<State: DurableAgentState>: Sendable {
     }
 
     /// The committed states, beginning with the current one. ``DurableStates`` has the guarantees.
+    ///
+    /// ```swift
+    /// for try await state in library.states() where state.readers.count > 1 { break }
+    /// ```
     public func states() -> DurableStates<State> { cluster.states(of: State.self, key: key) }
 
     /// Waits for a committed state that meets a condition. States may be skipped, so the condition should stay true.
+    ///
+    /// ```swift
+    /// let state = try await library.wait { $0.readers["Emma"] != nil }
+    /// print(state.readers)
+    /// ```
     ///
     /// - Throws: the errors of ``ActorCluster/wait(for:key:timeout:until:)``.
     @discardableResult
@@ -109,6 +137,11 @@ public struct DurableAgent<State: DurableAgentState>: Sendable {
 extension ActorCluster {
     /// Returns the durable agent with this key, and lets this server run agents of its type, as ``host(_:)`` does.
     ///
+    /// ```swift
+    /// let library = try cluster.agent(Library.self, key: "city")
+    /// let isLent = try await library.call(Lend(book: "Emma", reader: "Ann"), requestID: "loan-17")
+    /// ```
+    ///
     /// All servers reach the same agent under a key of 1 to 255 bytes. Its state is the value of `init()` until a
     /// function changes it. Further calls are cheap, for any key.
     ///
@@ -118,6 +151,10 @@ extension ActorCluster {
     }
 
     /// Like ``agent(_:key:)``, but runs no agent on this server. Functions wait while no active server hosts the type.
+    ///
+    /// ```swift
+    /// let library = try cluster.reference(toAgent: Library.self, key: "city")
+    /// ```
     public func reference<State: DurableAgentState>(toAgent type: State.Type, key: String) throws -> DurableAgent<State>
     {
         try DurableAgent(key: key, in: self, hosts: false)

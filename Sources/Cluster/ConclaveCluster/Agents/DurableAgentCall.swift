@@ -5,6 +5,11 @@ import ConclaveText
 
 /// The message of a ``DurableAgent``: a function, and the reply that takes its result.
 ///
+/// ```swift
+/// let libraries = try cluster.reference(to: Library.self)
+/// try await libraries.sendWhenRoom(.to("city", DurableAgentCall(Lend(book: "Emma", reader: "Bob"))))
+/// ```
+///
 /// The inspector shows and takes it as `{"lend":{"arguments":{"book":"Emma","reader":"Ann"}}}`.
 public struct DurableAgentCall<State: RemoteAgentState>: Sendable {
     let body: any CallBody<State>
@@ -13,6 +18,11 @@ public struct DurableAgentCall<State: RemoteAgentState>: Sendable {
     public var function: any AgentFunction<State> { body.anyFunction }
 
     /// Makes the message, for a ``DurableRef`` or a ``TestTurn``. A ``DurableAgent`` makes its own.
+    ///
+    /// ```swift
+    /// let libraries = try cluster.reference(to: Library.self)
+    /// try await libraries.sendWhenRoom(.to("city", DurableAgentCall(Lend(book: "Emma", reader: "Bob"))))
+    /// ```
     public init<Function: AgentFunction<State>>(_ function: Function, reply: Reply<Function.Output>? = nil) {
         body = TypedCall(function: function, reply: reply)
     }

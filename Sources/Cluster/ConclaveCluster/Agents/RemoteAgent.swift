@@ -4,8 +4,10 @@ import ConclaveText
 
 /// An agent that takes registered functions from any server, and runs them one at a time.
 ///
-///     let library = try cluster.singleton("library") { _ in RemoteAgent(Library()) }
-///     let isLent = try await library.call(Lend(book: "Emma", reader: "Ann"))
+/// ```swift
+/// let library = try cluster.singleton("library") { _ in RemoteAgent(Library()) }
+/// let isLent = try await library.call(Lend(book: "Emma", reader: "Ann"))
+/// ```
 ///
 /// It is an ordinary behaviour: spawn it, register it or make it a singleton. A function that throws changes nothing,
 /// and the agent continues. Unlike `Agent`, it does not hold back what a function sends.
@@ -16,6 +18,11 @@ public struct RemoteAgent<State: RemoteAgentState>: Behavior {
     private var warnings = FailureWarnings()
 
     /// Makes the behaviour with its initial state.
+    ///
+    /// ```swift
+    /// let library = try cluster.singleton("library") { _ in RemoteAgent(Library()) }
+    /// let isLent = try await library.call(Lend(book: "Emma", reader: "Ann"))
+    /// ```
     public init(_ state: State) { self.state = state }
 
     /// Fails with a `ClusterError` if two functions of `State` have the same name.

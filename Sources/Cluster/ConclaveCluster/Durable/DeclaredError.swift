@@ -1,11 +1,19 @@
 import ConclaveRemote
 
 /// A type of error that callers of a durable actor can catch by that type: see ``DurableBehavior/declaredErrors``.
+///
+/// ```swift
+/// public static let declaredErrors = [DeclaredError(SeatTaken.self, as: "seatTaken")]
+/// ```
 public struct DeclaredError: Sendable {
     fileprivate let type: any (Error & Codable).Type
     fileprivate let name: String
 
     /// Declares a type under a name of 1 to 255 bytes.
+    ///
+    /// ```swift
+    /// public static let declaredErrors = [DeclaredError(SeatTaken.self, as: "seatTaken")]
+    /// ```
     ///
     /// The name identifies the type in all builds, so keep it when you rename the type.
     public init<Failure: Error & Codable>(_ type: Failure.Type, as name: String) {

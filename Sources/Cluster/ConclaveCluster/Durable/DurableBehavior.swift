@@ -3,18 +3,23 @@ public import Conclave
 
 /// An actor for each key, whose value survives the loss of a server.
 ///
-///     struct Counter: DurableBehavior {
-///         static let kind = "counter"
-///         static let listsAllRemovedFields = true
-///         enum Message: Codable { case add(Int, Reply<Int>) }
-///         var total = 0
+/// ```swift
+/// struct Session: DurableBehavior {
+///     static let kind = "session"
+///     static let listsAllRemovedFields = true
+///     enum Message: Codable { case visit, expire }
+///     var visits = 0
 ///
-///         mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
-///             guard case .add(let amount, let reply) = message else { return }
-///             total += amount
-///             reply(total)
+///     mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+///         switch message {
+///         case .visit:
+///             visits += 1
+///             try turn.startTimer("idle", after: .seconds(1800), send: .expire)
+///         case .expire: turn.delete()
 ///         }
 ///     }
+/// }
+/// ```
 ///
 /// The encoded value is the actor's whole state, of at most 256 KiB. It may be decoded again before any turn. Neither
 /// state nor messages can hold an `ActorRef`, and only a caller's message can hold a `Reply`. See
@@ -82,7 +87,9 @@ public protocol DurableBehavior: Codable, SendableMetatype {
 
     /// The errors that reach this kind's callers with their own type; none by default.
     ///
-    ///     static let declaredErrors = [DeclaredError(SeatTaken.self, as: "seatTaken")]
+    /// ```swift
+    /// public static let declaredErrors = [DeclaredError(SeatTaken.self, as: "seatTaken")]
+    /// ```
     ///
     /// They add to those of ``ActorClusterOptions/declareError(_:as:)``, and have the same limits. Any other error of
     /// your own arrives as a `RemoteError`, even within one process.
@@ -93,12 +100,34 @@ public protocol DurableBehavior: Codable, SendableMetatype {
 
     /// Handles one message. Its changes, sends and timers commit together, and its replies leave after that.
     ///
+    /// ```swift
+    /// mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+    ///     switch message {
+    ///     case .credit(let amount): balance += amount
+    ///     case .pay(let amount, let other, let reply):
+    ///         guard amount > 0, amount <= balance else { return reply(false) }
+    ///         balance -= amount
+    ///         try turn.send(.credit(amount), to: Account.self, key: other)
+    ///         reply(true)
+    ///     case .balance(let reply): reply(balance)
+    ///     }
+    /// }
+    /// ```
+    ///
     /// If it throws, nothing changes and the caller gets a `RemoteError`, or the error itself if its type is declared.
     /// It may run more than once for a message, and only one run counts. So it must act only through `turn` and the
     /// message's replies.
     mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws
 
     /// Handles a message that only reads, and returns true. For any other, returns false without a reply.
+    ///
+    /// ```swift
+    /// func receiveReadOnly(_ message: Message) -> Bool {
+    ///     guard case .total(let reply) = message else { return false }
+    ///     reply(cents)
+    ///     return true
+    /// }
+    /// ```
     ///
     /// Each message comes here first, and reaches ``receive(_:_:)`` only if this method returns false. Otherwise the
     /// turn need not encode the state to look for changes. Order, request ids and errors are those of any turn.
@@ -139,4 +168,15 @@ extension DurableBehavior {
 }
 
 /// The reference through which a server reaches all durable actors of one kind, such as `DurableRef<Order>`.
+///
+/// ```swift
+/// func hold(_ seat: String, for guest: String, in seats: DurableRef<Seat>) async throws -> Bool {
+///     do {
+///         _ = try await seats.ask(seat) { .hold(guest: guest, $0) }
+///         return true
+///     } catch is SeatTaken {
+///         return false
+///     }
+/// }
+/// ```
 public typealias DurableRef<Actor: DurableBehavior> = ActorRef<KeyedMessage<String, Actor.Message>>

@@ -5,6 +5,12 @@ import Synchronization
 
 /// Lists and inspects a cluster's durable actors, without their types and without running them.
 ///
+/// ```swift
+/// let directory = cluster.durableActors
+/// let keys = try await directory.keys(of: "account", prefix: "a")
+/// let ann = try await directory.actor("ann", of: "account")
+/// ```
+///
 /// Each call sees every turn that was committed before it. It throws `ClusterError` without a majority within its
 /// timeout, and `CancellationError`.
 public struct DurableDirectory: Sendable {
@@ -64,8 +70,16 @@ public struct DurableDirectory: Sendable {
 
     /// The keys of a kind that have state, messages or timers, sorted by their bytes.
     ///
+    /// ```swift
+    /// let directory = cluster.durableActors
+    /// let keys = try await directory.keys(of: "account", prefix: "a")
+    /// let ann = try await directory.actor("ann", of: "account")
+    /// ```
+    ///
     /// Only keys that start with `prefix` are returned. The call reads all keys of the kind. For many keys, use
     /// ``scanKeys(of:prefix:timeout:)``.
+    ///
+    /// - Throws: `ClusterError`, for example if no majority answers within `timeout`; `CancellationError`.
     public func keys(of kind: String, prefix: String = "", timeout: Duration = .seconds(10)) async throws -> [String] {
         try await keys(of: kind, prefix: prefix, after: nil, limit: .max, timeout: timeout)
     }
@@ -100,6 +114,12 @@ public struct DurableDirectory: Sendable {
     }
 
     /// The oldest `limit` messages that were set aside, of all kinds.
+    ///
+    /// ```swift
+    /// for message in try await directory.setAsideMessages() { try await directory.retry(message) }
+    /// ```
+    ///
+    /// - Throws: `ClusterError`, for example if no majority answers within `timeout`; `CancellationError`.
     public func setAsideMessages(limit: Int = 1000, timeout: Duration = .seconds(10)) async throws -> [SetAsideMessage]
     {
         try await setAsideMessages(after: 0, limit: limit, timeout: timeout)
@@ -133,17 +153,37 @@ public struct DurableDirectory: Sendable {
 
     /// Puts a message back at the end of its inbox, or starts its timer again. Repeating the call changes nothing.
     ///
+    /// ```swift
+    /// for message in try await directory.setAsideMessages() { try await directory.retry(message) }
+    /// ```
+    ///
     /// Does nothing if the actor has cancelled or replaced that timer meanwhile, or has deleted itself.
+    ///
+    /// - Throws: `ClusterError`, for example if no majority answers within `timeout`; `CancellationError`.
     public func retry(_ message: SetAsideMessage, timeout: Duration = .seconds(10)) async throws {
         try await submit(.retry(ActorKey(kind: message.kind, key: message.key), item: message.id), timeout)
     }
 
     /// Removes a message for good. Does nothing if it is no longer set aside.
+    ///
+    /// ```swift
+    /// let directory = cluster.durableActors
+    /// for message in try await directory.setAsideMessages() where message.kind == "session" {
+    ///     try await directory.discard(message)
+    /// }
+    /// ```
+    ///
+    /// - Throws: `ClusterError`, for example if no majority answers within `timeout`; `CancellationError`.
     public func discard(_ message: SetAsideMessage, timeout: Duration = .seconds(10)) async throws {
         try await submit(.discard(ActorKey(kind: message.kind, key: message.key), item: message.id), timeout)
     }
 
     /// Lets a job run now if it is paused, or waits after a failed attempt. A paused job gets all its attempts again.
+    ///
+    /// ```swift
+    /// let exists = try await cluster.durableActors.retryJob(job.key, of: Charge.kind)
+    /// if !exists { print("the job has ended already") }
+    /// ```
     ///
     /// - Parameters:
     ///   - key: the job's ``JobID/key``.

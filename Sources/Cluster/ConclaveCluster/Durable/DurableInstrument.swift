@@ -2,6 +2,16 @@ import ConclaveClusterState
 
 /// Observes the turns of durable actors and the attempts of jobs, for metrics and traces.
 ///
+/// ```swift
+/// struct TurnTimes: DurableInstrument {
+///     let record: @Sendable (_ kind: String, Duration) -> Void
+///
+///     func turn(_ work: DurableWork, _ body: () throws -> Void) throws {
+///         record(work.kind, try ContinuousClock().measure(body))
+///     }
+/// }
+/// ```
+///
 /// Set it as ``ActorClusterOptions/durableInstrument``. Many threads may call it at the same time. The two methods must
 /// call `body` once, and cannot change its result. Each requirement has a default that adds nothing. See
 /// <doc:OutsideWorld>.
@@ -14,10 +24,28 @@ public protocol DurableInstrument: Sendable {
 
     /// Runs one turn on the actor's owner. That is before the commit, so a turn that runs again is seen again.
     ///
+    /// ```swift
+    /// struct TurnTimes: DurableInstrument {
+    ///     let record: @Sendable (_ kind: String, Duration) -> Void
+    ///
+    ///     func turn(_ work: DurableWork, _ body: () throws -> Void) throws {
+    ///         record(work.kind, try ContinuousClock().measure(body))
+    ///     }
+    /// }
+    /// ```
+    ///
     /// `body` throws the handler's error, or a `ClusterError` if the state or the message is refused.
     func turn(_ work: DurableWork, _ body: () throws -> Void) throws
 
     /// Runs one attempt of a job. `body` throws the work's error.
+    ///
+    /// ```swift
+    /// func attempt(_ work: DurableWork, _ body: () async throws -> Void) async throws {
+    ///     let start = ContinuousClock.now
+    ///     defer { record(work.kind, start.duration(to: .now)) }
+    ///     try await body()
+    /// }
+    /// ```
     func attempt(_ work: DurableWork, _ body: () async throws -> Void) async throws
 }
 
@@ -33,6 +61,16 @@ extension DurableInstrument {
 }
 
 /// A turn or an attempt, as a ``DurableInstrument`` sees it.
+///
+/// ```swift
+/// struct TurnTimes: DurableInstrument {
+///     let record: @Sendable (_ kind: String, Duration) -> Void
+///
+///     func turn(_ work: DurableWork, _ body: () throws -> Void) throws {
+///         record(work.kind, try ContinuousClock().measure(body))
+///     }
+/// }
+/// ```
 public struct DurableWork: Sendable {
     /// The kind of the actor or the job. It has few values, as the label of a metric must.
     public let kind: String

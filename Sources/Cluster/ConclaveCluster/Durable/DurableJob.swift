@@ -1,10 +1,12 @@
 /// Asynchronous work for the outside world that a durable actor starts, such as charging a card.
 ///
-///     struct Charge: DurableJob {
-///         static let kind = "charge"
-///         let cents: Int
-///         func message(for outcome: JobOutcome<String>) -> Order.Message { .charged(outcome) }
-///     }
+/// ```swift
+/// struct Charge: DurableJob {
+///     static let kind = "charge"
+///     let order: String, cents: Int
+///     func message(for outcome: JobOutcome<Done>) -> Order.Message { .charged(outcome) }
+/// }
+/// ```
 ///
 /// The value holds only the job's arguments. ``Turn/start(_:)`` stores it, and
 /// ``ActorCluster/run(_:limit:timeout:attempts:backoff:_:)`` supplies the work. ``JobKind`` is a shorter form.
@@ -25,6 +27,10 @@ public protocol DurableJob: Codable, Sendable {
     static var preparesCancellation: Bool { get }
 
     /// Makes the message that the job's starter gets. It may be called more than once, and must have no effects.
+    ///
+    /// ```swift
+    /// func message(for outcome: JobOutcome<Done>) -> Order.Message { .charged(outcome) }
+    /// ```
     func message(for outcome: JobOutcome<Value>) -> Message
 }
 
@@ -35,10 +41,22 @@ extension DurableJob {
 
 /// A kind of job that needs no type of its own.
 ///
-///     let charge = JobKind("charge", input: Int.self, outcome: Order.Message.charged)
+/// ```swift
+/// nonisolated let charge = JobKind("charge", input: Int.self, outcome: Invoice.Message.charged)
+/// ```
 ///
-///     try turn.start(charge, with: cents)
-///     try cluster.run(charge) { cents, attempt in try await payments.charge(cents, idempotencyKey: attempt.key) }
+/// ```swift
+/// mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+///     switch message {
+///     case .pay(let cents): try turn.start(charge, with: cents)
+///     case .charged(let outcome): self.outcome = outcome
+///     }
+/// }
+/// ```
+///
+/// ```swift
+/// try cluster.run(charge) { cents, attempt in try await bank.charge(cents, idempotencyKey: attempt.key) }
+/// ```
 ///
 /// Only the input is stored. If it may need more fields later, make it a struct. A ``DurableJob`` is stored like an
 /// input of its own type, so a kind can change from one form to the other.
@@ -49,6 +67,10 @@ public struct JobKind<Input: Codable & Sendable, Value: Sendable, Message: Codab
     let message: @Sendable (Input, JobOutcome<Value>) -> Message
 
     /// Describes a kind of job.
+    ///
+    /// ```swift
+    /// nonisolated let charge = JobKind("charge", input: Int.self, outcome: Invoice.Message.charged)
+    /// ```
     ///
     /// - Parameters:
     ///   - name: 1 to 242 bytes. Never change it.
@@ -69,6 +91,13 @@ public struct JobKind<Input: Codable & Sendable, Value: Sendable, Message: Codab
 
 /// How a job has ended. Only `done` proves what has happened outside: in the other cases, an attempt may have had its
 /// effect.
+///
+/// ```swift
+/// switch outcome {
+/// case .done(let value): receipt = value
+/// default: try turn.log("the card may or may not be charged: \(outcome)", level: .error)
+/// }
+/// ```
 public enum JobOutcome<Value: Sendable>: Sendable {
     /// An attempt has returned this value.
     case done(Value)
@@ -92,15 +121,36 @@ public struct JobID: Codable, Hashable, Sendable {
 }
 
 /// An error that ends a job without another attempt.
+///
+/// ```swift
+/// func ship(order: String, key: String) throws -> Done {
+///     if order == "3" { throw JobFailure("no such address") }
+///     return Done()
+/// }
+/// ```
 public struct JobFailure: Error, Codable, Hashable, Sendable, CustomStringConvertible {
     /// What has failed. In an outcome, it is shortened to 1,000 bytes.
     public let description: String
 
     /// Makes an error with this text.
+    ///
+    /// ```swift
+    /// func ship(order: String, key: String) throws -> Done {
+    ///     if order == "3" { throw JobFailure("no such address") }
+    ///     return Done()
+    /// }
+    /// ```
     public init(_ description: String) { self.description = description }
 }
 
 /// An error that names the delay before the job's next attempt, as HTTP's `Retry-After` does.
+///
+/// ```swift
+/// try cluster.run(renewal, options: JobOptions(attempts: 3)) { month, attempt in
+///     if month == 7 || month == 4 && attempt.number < 3 { throw JobRetry("declined", after: day * 3) }
+///     return Done()
+/// }
+/// ```
 ///
 /// The attempt counts as failed, so this error does not extend ``JobOptions/attempts``. It does not lengthen later
 /// backoffs, and the next attempt may run on the same server.
@@ -111,6 +161,13 @@ public struct JobRetry: Error, Hashable, Sendable, CustomStringConvertible {
     public let delay: Duration
 
     /// Makes an error with this text. A delay below 10 ms counts as 10 ms, and one above 30 days as 30 days.
+    ///
+    /// ```swift
+    /// try cluster.run(renewal, options: JobOptions(attempts: 3)) { month, attempt in
+    ///     if month == 7 || month == 4 && attempt.number < 3 { throw JobRetry("declined", after: day * 3) }
+    ///     return Done()
+    /// }
+    /// ```
     public init(_ description: String, after delay: Duration) {
         self.description = description
         self.delay = min(max(delay, .milliseconds(10)), .seconds(30 * 86_400))

@@ -11,15 +11,22 @@ import Synchronization
 
 /// Runs a durable actor's handler once, as a function, and keeps what it did. It needs no cluster and no `await`.
 ///
-///     let turn = try TestTurn(Account(balance: 20), key: "ann", at: now) { .pay(5, to: "bob", $0) }
-///     #expect(turn.state.balance == 15)
-///     #expect(try turn.reply == true)
+/// ```swift
+/// let held = try TestTurn(Seat(), key: "a1", at: now) { .hold(guest: "ann", $0) }
+/// #expect(held.state.guest == "ann")
+/// #expect(try held.reply == Done())
+/// ```
 ///
 /// Nothing is sent, scheduled or started. `Value` is the type of the reply, or `Never` for a message without one.
 /// The incoming message is not encoded, so this tests neither its `Codable` conformance nor its size.
 /// See <doc:ModelsAndTests>.
 public struct TestTurn<Actor: DurableBehavior, Value: Codable> {
     /// A timer that the turn has started.
+    ///
+    /// ```swift
+    /// let timer = try #require(held.timers["hold"])
+    /// let expired = try TestTurn(held.state, key: "a1", at: timer.due, message: timer.message)
+    /// ```
     public struct Timer {
         /// When it fires first, if the commit takes no time.
         public let due: Date
@@ -48,12 +55,23 @@ public struct TestTurn<Actor: DurableBehavior, Value: Codable> {
 
     /// Gives an actor with this state a message that has no reply. `key` and `now` are those of the ``Turn``.
     ///
+    /// ```swift
+    /// let timer = try #require(held.timers["hold"])
+    /// let expired = try TestTurn(held.state, key: "a1", at: timer.due, message: timer.message)
+    /// ```
+    ///
     /// - Throws: the handler's own error, or `ClusterError` if the turn's results cannot be stored.
     public init(_ state: Actor, key: String, at now: Date, message: Actor.Message) throws where Value == Never {
         try self.init(running: message, on: state, key: key, at: now)
     }
 
     /// Asks an actor with this state. `key` and `now` are those of the ``Turn``, and `request` makes the message.
+    ///
+    /// ```swift
+    /// let held = try TestTurn(Seat(), key: "a1", at: now) { .hold(guest: "ann", $0) }
+    /// #expect(held.state.guest == "ann")
+    /// #expect(try held.reply == Done())
+    /// ```
     ///
     /// - Throws: the handler's own error, or `ClusterError` if the turn's results cannot be stored.
     public init(_ state: Actor, key: String, at now: Date, asking request: (Reply<Value>) -> Actor.Message) throws {
@@ -71,6 +89,11 @@ public struct TestTurn<Actor: DurableBehavior, Value: Codable> {
     }
 
     /// The messages for the durable actors of one kind, in order.
+    ///
+    /// ```swift
+    /// let sends = try placed.sends(to: Stock.self)
+    /// #expect(sends.map(\.key) == ["lamp"])
+    /// ```
     public func sends<Other: DurableBehavior>(to type: Other.Type) throws -> [(key: String, message: Other.Message)] {
         let kind = try ClusterName(Other.kind, as: "a kind")
         return try steps.compactMap {
@@ -91,6 +114,11 @@ public struct TestTurn<Actor: DurableBehavior, Value: Codable> {
     }
 
     /// The jobs of one type that the turn has started, in order.
+    ///
+    /// ```swift
+    /// let charges = try reserved.jobs(of: Charge.self)
+    /// #expect(charges.map(\.input.cents) == [500])
+    /// ```
     public func jobs<Job: DurableJob>(of type: Job.Type) throws -> [(id: JobID, input: Job)] {
         try jobs(of: JobKind(type))
     }

@@ -2,12 +2,22 @@ import ConclaveClusterState
 
 /// The W3C headers `traceparent` and `tracestate`, and their form as the trace of a ``DurableInstrument``.
 ///
+/// ```swift
+/// let headers = TraceHeaders(work.trace)
+/// print(headers["traceparent"] ?? "not traced")
+/// ```
+///
 /// A tracer injects its headers into this value, and extracts them from it. See <doc:WebFrontEnds>.
 public struct TraceHeaders: Hashable, Sendable {
     private var parent: String?
     private var state: String?
 
     /// Reads ``text`` or a bare `traceparent`. With nil, there are no headers.
+    ///
+    /// ```swift
+    /// let headers = TraceHeaders(work.trace)
+    /// print(headers["traceparent"] ?? "not traced")
+    /// ```
     public init(_ text: String? = nil) {
         let parts = (text ?? "").utf8.split(separator: UInt8(ascii: " "), maxSplits: 1)
         parent = parts.first.map { String(decoding: $0, as: UTF8.self) }
@@ -15,6 +25,11 @@ public struct TraceHeaders: Hashable, Sendable {
     }
 
     /// The header `traceparent` or `tracestate`, named in any case. Other headers are not kept.
+    ///
+    /// ```swift
+    /// let headers = TraceHeaders(work.trace)
+    /// print(headers["traceparent"] ?? "not traced")
+    /// ```
     public subscript(name: String) -> String? {
         get { ["traceparent": parent, "tracestate": state][name.lowercased()] ?? nil }
         set {

@@ -10,6 +10,20 @@ import ConclaveRemote
 
 /// What a durable actor does besides changing its value. Nothing takes effect until the turn is committed.
 ///
+/// ```swift
+/// mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+///     switch message {
+///     case .credit(let amount): balance += amount
+///     case .pay(let amount, let other, let reply):
+///         guard amount > 0, amount <= balance else { return reply(false) }
+///         balance -= amount
+///         try turn.send(.credit(amount), to: Account.self, key: other)
+///         reply(true)
+///     case .balance(let reply): reply(balance)
+///     }
+/// }
+/// ```
+///
 /// The methods throw `ClusterError` for an invalid name or message. One turn sends and schedules at most 4 MiB.
 public struct Turn<Actor: DurableBehavior>: ~Copyable {
     /// This actor's key.
@@ -43,6 +57,11 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
 
     /// Sends a message to a durable actor. It takes effect exactly once, after this actor's earlier sends to that one.
     ///
+    /// ```swift
+    /// balance -= amount
+    /// try turn.send(.credit(amount), to: Account.self, key: other)
+    /// ```
+    ///
     /// If the receiver's inbox is full, the whole turn waits and runs again. The message waits until a server hosts the
     /// receiver.
     ///
@@ -52,12 +71,24 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     /// - Actors with full inboxes wait for each other in a cycle.
     /// - An actor sends to itself while it handles a send or a timer.
     /// - The inbox holds only timers and set-aside messages.
+    ///
+    /// - Parameters:
+    ///   - message: is stored until its turn, so it can hold no `Reply` and no `ActorRef`.
+    ///   - type: the receiver's type.
+    ///   - key: the receiver's key, 1 to 255 bytes.
+    /// - Throws: `ClusterError` for an invalid key, or if the message cannot be stored or exceeds a limit.
     public mutating func send<Other: DurableBehavior>(_ message: Other.Message, to type: Other.Type, key: String) throws
     {
         try addTraced(.send(ActorKey(kind: Other.kind, key: key), encodeStored(message)))
     }
 
     /// Sends a message to the actor that is registered under this name, at most once.
+    ///
+    /// ```swift
+    /// try turn.send("order \(turn.key) is paid", toName: "dashboard")
+    /// ```
+    ///
+    /// - Throws: `ClusterError` for an invalid name, or if the message cannot be encoded or exceeds a limit.
     public mutating func send<Message: Codable & Sendable>(_ message: Message, toName name: String) throws {
         try notify(.name, name, message) { cluster, releasedAt, lookups in
             try await lookups.find(name, of: Message.self, since: releasedAt, in: cluster).send(message)
@@ -65,6 +96,12 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     }
 
     /// Sends a message to each member of a group, at most once. Open the group on each host before you use it.
+    ///
+    /// ```swift
+    /// try turn.send("order \(turn.key) is paid", toGroup: "dashboards")
+    /// ```
+    ///
+    /// - Throws: `ClusterError` for an invalid name, or if the message cannot be encoded or exceeds a limit.
     public mutating func send<Message: Codable & Sendable>(_ message: Message, toGroup name: String) throws {
         try notify(.group, name, message) { cluster, _, _ in
             try cluster.group(name, of: Message.self).broadcast(message)
@@ -72,6 +109,12 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     }
 
     /// Sends a message to a singleton, at most once.
+    ///
+    /// ```swift
+    /// try turn.send(cents, toSingleton: "billing")
+    /// ```
+    ///
+    /// - Throws: `ClusterError` for an invalid name, or if the message cannot be encoded or exceeds a limit.
     public mutating func send<Message: Codable & Sendable>(_ message: Message, toSingleton name: String) throws {
         try notify(.singleton, name, message) { cluster, _, _ in
             try cluster.singleton(name, of: Message.self).send(message)
@@ -80,14 +123,27 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
 
     /// Sends this actor a message once, `delay` after the commit. Replaces the timer with this name.
     ///
+    /// ```swift
+    /// try turn.startTimer("idle", after: .seconds(1800), send: .expire)
+    /// ```
+    ///
     /// A step of the time of day does not change the delay.
+    ///
+    /// - Throws: `ClusterError` for an invalid name, or if the message cannot be stored or exceeds a limit.
     public mutating func startTimer(_ name: String, after delay: Duration, send message: Actor.Message) throws {
         try addTraced(.startTimer(timerName(name), delay: delay.microseconds, interval: 0, encodeStored(message)))
     }
 
     /// Sends this actor a message once, at a time of day. Replaces the timer with this name.
     ///
+    /// ```swift
+    /// let day = (turn.now.timeIntervalSince1970 / 86_400).rounded(.down)
+    /// try turn.startTimer("daily", at: Date(timeIntervalSince1970: (day + 1) * 86_400), send: .midnight)
+    /// ```
+    ///
     /// If that time has passed, the timer is due at the commit. The timer follows a step of the time of day.
+    ///
+    /// - Throws: `ClusterError` for an invalid name or date, or if the message cannot be stored or exceeds a limit.
     public mutating func startTimer(_ name: String, at date: Date, send message: Actor.Message) throws {
         guard let due = date.microseconds else {
             throw ClusterError(.invalid, "a timer's date is a finite time before the year 38,000")
@@ -102,8 +158,14 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
 
     /// Sends this actor a message after each `interval`, of at least 1 ms. Replaces the timer with this name.
     ///
+    /// ```swift
+    /// try turn.startTimer("reminder", every: .seconds(86_400), send: .remind)
+    /// ```
+    ///
     /// If several intervals pass while the actor cannot run, it gets one message for all of them. A step of the time of
     /// day does not change the rhythm.
+    ///
+    /// - Throws: `ClusterError` for an invalid name or interval, or if the message cannot be stored or exceeds a limit.
     public mutating func startTimer(_ name: String, every interval: Duration, send message: Actor.Message) throws {
         guard interval >= .milliseconds(1) else {
             throw ClusterError(.invalid, "a timer's interval is at least 1 ms, not \(interval)")
@@ -113,14 +175,35 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
     }
 
     /// Cancels the timer with this name, if there is one. No later turn gets its message.
+    ///
+    /// ```swift
+    /// try turn.cancelTimer("reminder")
+    /// ```
+    ///
+    /// - Throws: `ClusterError` for an invalid name, or if the turn exceeds its 4 MiB.
     public mutating func cancelTimer(_ name: String) throws { try add(.cancelTimer(timerName(name))) }
 
     /// Removes this actor's state and timers at the end of the turn. The next message finds the value of `init()`.
+    ///
+    /// ```swift
+    /// mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+    ///     switch message {
+    ///     case .visit:
+    ///         visits += 1
+    ///         try turn.startTimer("idle", after: .seconds(1800), send: .expire)
+    ///     case .expire: turn.delete()
+    ///     }
+    /// }
+    /// ```
     ///
     /// It also cancels the jobs that earlier turns have started. Their outcomes still arrive.
     public mutating func delete() { delete(keepingJobs: false) }
 
     /// Like ``delete()``, but can let this actor's jobs continue. No later deletion cancels them.
+    ///
+    /// ```swift
+    /// turn.delete(keepingJobs: true)
+    /// ```
     public mutating func delete(keepingJobs: Bool) {
         isDeleted = true
         cancelsJobs = !keepingJobs
@@ -128,8 +211,14 @@ public struct Turn<Actor: DurableBehavior>: ~Copyable {
 
     /// Writes a line to the owner's log once the turn is committed, with this actor's kind and key.
     ///
+    /// ```swift
+    /// try turn.log("the refund needs an operator: \(outcome)", level: .error)
+    /// ```
+    ///
     /// A run of the handler that does not count writes nothing. If the owner fails during the commit, the line may be
     /// lost. The text is escaped, and shortened to 1,000 bytes. `ActorSystem.onLog` receives the line.
+    ///
+    /// - Throws: `ClusterError` with `limit` if the turn exceeds its 4 MiB.
     public mutating func log(_ text: String, level: LogLine.Level = .info) throws {
         let line = TurnLine(level: level, text: text.shortened)
         try reserve(line.sizeBytes)

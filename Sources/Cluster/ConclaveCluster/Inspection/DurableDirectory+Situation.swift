@@ -42,7 +42,14 @@ extension DurableDirectory {
 
     /// The whole situation of one key: its owner, state, last turn, last error, inbox and jobs.
     ///
+    /// ```swift
+    /// let stored = try await cluster.durableActors.actor(job.key, of: Order.kind)
+    /// if let json = stored.stateJSON { try archive.save(job.key, json: json) }
+    /// ```
+    ///
     /// Without the actor's type, the JSON has each `Date` as its seconds since 2001.
+    ///
+    /// - Throws: `ClusterError`, for example if no majority answers within `timeout`; `CancellationError`.
     public func actor(_ key: String, of kind: String, timeout: Duration = .seconds(10)) async throws -> Actor {
         let actor = try ActorKey(kind: kind, key: key)
         return Actor(try await KeySituation(actor, jobLimit: Actor.listLimit, in: self, timeout: timeout), as: nil)

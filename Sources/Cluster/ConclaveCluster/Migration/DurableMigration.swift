@@ -3,7 +3,9 @@ import ConclaveText
 extension ActorCluster {
     /// Brings all stored states of a kind to the type's ``DurableBehavior/version``, while turns continue.
     ///
-    ///     try await cluster.migrate(Order.self) { print($0) }
+    /// ```swift
+    /// try await cluster.migrate(Order.self)
+    /// ```
     ///
     /// **This ends rollbacks:** a build with a lower version refuses each migrated state.
     ///

@@ -8,10 +8,16 @@ extension DurableRepairs {
 
     /// Deletes a key: its state, its timers, its jobs and their outcomes. An attempt that runs is cancelled.
     ///
+    /// ```swift
+    /// try await cluster.durableRepairs.delete("17", of: "order", requestID: "ticket-83")
+    /// ```
+    ///
     /// Other messages that wait or were set aside stay, and may store the key again. The plan lists them. With a
     /// revision, the state must still have it. It needs no type.
     ///
     /// While a server of release 0.4.0 is a member, the key gets the outcomes of its jobs, as after ``Turn/delete()``.
+    ///
+    /// - Throws: see ``DurableRepairs``.
     @discardableResult
     public func delete(
         _ key: String,

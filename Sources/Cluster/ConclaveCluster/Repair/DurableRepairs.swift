@@ -9,10 +9,12 @@ extension ActorCluster {
 
 /// Corrects durable actors and jobs, and exports and imports states, with values as JSON.
 ///
-///     let repairs = cluster.durableRepairs
-///     let order = try await repairs.state("17", of: "order")
-///     let json = order.json.replacing("lmap", with: "lamp")
-///     try await repairs.replaceState("17", of: "order", with: json, revision: order.revision, requestID: "ticket-81")
+/// ```swift
+/// let repairs = cluster.durableRepairs
+/// let order = try await repairs.state("17", of: "order")
+/// let json = order.json.replacing("lmap", with: "lamp")
+/// try await repairs.replaceState("17", of: "order", with: json, revision: order.revision, requestID: "ticket-81")
+/// ```
 ///
 /// JSON is decoded by the type that this server has passed to `host`, `reference(to:)` or `run`, with trap isolation on
 /// Linux. It has at most 4 MiB. JSON with a field that the type would not keep is refused.
@@ -84,7 +86,16 @@ public struct DurableRepairs: Sendable {
 
     /// Reads a state. Fields that the stored state lacks have their defaults.
     ///
+    /// ```swift
+    /// let repairs = cluster.durableRepairs
+    /// let order = try await repairs.state("17", of: "order")
+    /// let json = order.json.replacing("lmap", with: "lamp")
+    /// try await repairs.replaceState("17", of: "order", with: json, revision: order.revision, requestID: "ticket-81")
+    /// ```
+    ///
     /// If this server's type would refuse the state or lose one of its fields, the result is the stored form.
+    ///
+    /// - Throws: see ``DurableRepairs``.
     public func state(_ key: String, of kind: String, timeout: Duration = .seconds(10)) async throws -> Value {
         let actor = try ActorKey(kind: ClusterName(ofActors: kind), key: ClusterName(key, as: "a key"))
         guard let stored = try await read(timeout, { $0.state(of: actor) }) else { throw Self.noState(actor) }
@@ -93,6 +104,10 @@ public struct DurableRepairs: Sendable {
     }
 
     /// Sends a message, and waits until its turn is committed.
+    ///
+    /// ```swift
+    /// try await repairs.send(#"{"pay":{"_0":5,"to":"bob"}}"#, to: "ann", of: "account", requestID: "ticket-82")
+    /// ```
     ///
     /// A message has the form `{"pay":{"_0":5,"to":"bob"}}`, where `_0` is a first payload without a label. Leave out
     /// its replies. It also works while a server of release 0.3.0 is a member.
@@ -151,6 +166,13 @@ public struct DurableRepairs: Sendable {
     }
 
     /// Replaces a state, if it still has this revision. Its timers and messages stay.
+    ///
+    /// ```swift
+    /// let repairs = cluster.durableRepairs
+    /// let order = try await repairs.state("17", of: "order")
+    /// let json = order.json.replacing("lmap", with: "lamp")
+    /// try await repairs.replaceState("17", of: "order", with: json, revision: order.revision, requestID: "ticket-81")
+    /// ```
     ///
     /// As in a turn, stored fields that this server's type does not know are kept. If the type cannot read the old
     /// state, nothing of it is kept, and ``Receipt/droppedFields`` names what is lost. With

@@ -7,6 +7,10 @@ public import ConclaveRaft
 public import RaftCore
 
 /// What one server knows about its cluster. Without a majority, that may be out of date.
+///
+/// ```swift
+/// for member in cluster.status.members { print(member.id, member.isConnected) }
+/// ```
 public struct ClusterStatus: Hashable, Sendable {
     /// A server of the cluster, and this server's traffic with it since the start.
     public struct Member: Hashable, Sendable {

@@ -1,6 +1,16 @@
 import Conclave
 
 /// Why a call to an `ActorCluster` failed.
+///
+/// ```swift
+/// do {
+///     print(try await orders.ask("17") { .total($0) })
+/// } catch let error as RemoteError {
+///     print("the handler threw \(error.typeName): \(error.text)")
+/// } catch let error as ClusterError where error.reason == .outcomeUnknown {
+///     print("the message may have taken effect")
+/// }
+/// ```
 public struct ClusterError: Error, Hashable, Sendable, CustomStringConvertible {
     /// The kind of failure. Later versions may add kinds.
     public struct Reason: Hashable, Sendable, CustomStringConvertible {

@@ -2,6 +2,10 @@ public import Conclave
 import ConclaveClusterState
 
 /// How one server runs the jobs of a kind. The options are not stored, so they also apply to earlier jobs.
+///
+/// ```swift
+/// let options = JobOptions(limit: 2, timeout: .seconds(60), checkpointRestartsTimeout: true)
+/// ```
 public struct JobOptions: Sendable {
     /// How many of these jobs this server runs at once, 1 to 10,000. A job counts until its result is committed.
     public var limit: Int
@@ -46,6 +50,10 @@ public struct JobOptions: Sendable {
     public var countsEachHungAttempt = false
 
     /// Makes options. `ActorCluster.run` checks them.
+    ///
+    /// ```swift
+    /// let options = JobOptions(limit: 2, timeout: .seconds(60), checkpointRestartsTimeout: true)
+    /// ```
     public init(
         limit: Int = 16,
         timeout: Duration = .seconds(30),
@@ -67,6 +75,11 @@ public struct JobOptions: Sendable {
     }
 
     /// Makes options with a rate.
+    ///
+    /// ```swift
+    /// let options = JobOptions(rate: JobRate(10, per: .seconds(1)))
+    /// try cluster.run(Charge.self, options: options) { job, attempt in try await charge(job.cents, attempt.key) }
+    /// ```
     public init(rate: JobRate, limit: Int = 16, timeout: Duration = .seconds(30), attempts: Int? = nil) {
         self.init(limit: limit, timeout: timeout, attempts: attempts)
         self.rate = rate

@@ -2,7 +2,10 @@ import ConclaveClusterState
 
 /// How many attempts of one kind of job may begin in a period, on all servers together.
 ///
-///     JobOptions(rate: JobRate(10, per: .seconds(1)))
+/// ```swift
+/// let options = JobOptions(rate: JobRate(10, per: .seconds(1)))
+/// try cluster.run(Charge.self, options: options) { job, attempt in try await charge(job.cents, attempt.key) }
+/// ```
 ///
 /// The attempts are spread evenly over the period. They reach about 95% of the rate if a commit takes less than a
 /// twentieth of the period, and less than 200 ms. A granted attempt counts even if its server does not begin it.
@@ -13,6 +16,11 @@ public struct JobRate: Hashable, Sendable {
     public let period: Duration
 
     /// Makes a rate. `ActorCluster.run` checks it.
+    ///
+    /// ```swift
+    /// let options = JobOptions(rate: JobRate(10, per: .seconds(1)))
+    /// try cluster.run(Charge.self, options: options) { job, attempt in try await charge(job.cents, attempt.key) }
+    /// ```
     public init(_ starts: Int, per period: Duration) {
         self.starts = starts
         self.period = period

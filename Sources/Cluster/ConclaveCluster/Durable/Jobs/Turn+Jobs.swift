@@ -4,6 +4,10 @@ import Synchronization
 extension Turn {
     /// Starts a job once this turn is committed. Exactly one outcome comes back to this actor as a message.
     ///
+    /// ```swift
+    /// chargeKey = try turn.start(Charge(order: turn.key, cents: cents)).key
+    /// ```
+    ///
     /// The job waits until a server that has called `ActorCluster.run` for its type has a free slot. Jobs have no
     /// order. If a later turn deletes this actor, that cancels the job.
     ///
@@ -14,6 +18,17 @@ extension Turn {
     }
 
     /// Starts a job of this kind, as ``start(_:)`` does.
+    ///
+    /// ```swift
+    /// mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
+    ///     switch message {
+    ///     case .pay(let cents): try turn.start(charge, with: cents)
+    ///     case .charged(let outcome): self.outcome = outcome
+    ///     }
+    /// }
+    /// ```
+    ///
+    /// - Throws: the errors of ``start(_:)``.
     @discardableResult
     public mutating func start<Input, Value>(_ kind: JobKind<Input, Value, Actor.Message>, with input: Input) throws
         -> JobID
@@ -31,6 +46,10 @@ extension Turn {
     }
 
     /// Asks a job to end, once this turn is committed. Does nothing if the job already has its outcome.
+    ///
+    /// ```swift
+    /// if let runningCharge { try turn.cancel(runningCharge) }
+    /// ```
     ///
     /// A running attempt is cancelled. If it still returns a value, the outcome is `done`, and otherwise `cancelled`.
     public mutating func cancel(_ job: JobID) throws { try add(.cancelJob(job.stored)) }

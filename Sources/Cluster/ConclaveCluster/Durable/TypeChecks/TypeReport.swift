@@ -2,8 +2,10 @@ import ConclaveText
 
 /// What this build's types make of stored data.
 ///
-///     let report = try TypeReport(checking: [Order.self, Stock.self], jobs: [Charge.self], against: "shop.backup")
-///     #expect(report.problems.isEmpty)
+/// ```swift
+/// let report = try TypeReport(checking: [Order.self, Stock.self], jobs: [Charge.self], against: backup)
+/// #expect(report.problems.isEmpty)
+/// ```
 ///
 /// A running server makes one with ``ActorCluster/checkTypes(_:)``. See <doc:ChangingYourTypes> and <doc:TypeChecks>.
 public struct TypeReport: Hashable, Sendable, CustomStringConvertible {

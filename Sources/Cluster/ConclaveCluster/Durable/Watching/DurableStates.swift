@@ -5,7 +5,12 @@ import ConclaveRaft
 extension ActorCluster {
     /// The committed states of a durable actor, beginning with the current one. Works on every server.
     ///
-    ///     for try await order in cluster.states(of: Order.self, key: "17") { try await socket.send(order.summary) }
+    /// ```swift
+    /// for try await order in cluster.states(of: Order.self, key: "17") {
+    ///     steps.append(order.step)
+    ///     if order.isFinished { break }
+    /// }
+    /// ```
     ///
     /// ``DurableStates`` has the guarantees. Watching writes nothing, and does not run the actor.
     public func states<Actor: DurableBehavior & Sendable>(of type: Actor.Type, key: String) -> DurableStates<Actor> {
@@ -13,6 +18,10 @@ extension ActorCluster {
     }
 
     /// Waits for a committed state of a durable actor that meets a condition. Works on every server.
+    ///
+    /// ```swift
+    /// let order = try await cluster.wait(for: Order.self, key: "17", timeout: .seconds(30)) { $0.isFinished }
+    /// ```
     ///
     /// The current state counts too. States may be skipped, so wait for a condition that stays true. The call continues
     /// through moves, elections and times without a majority.
@@ -56,6 +65,13 @@ extension ActorCluster {
 }
 
 /// The committed states of one durable actor: see ``ActorCluster/states(of:key:)``.
+///
+/// ```swift
+/// for try await order in cluster.states(of: Order.self, key: "17") {
+///     steps.append(order.step)
+///     if order.isFinished { break }
+/// }
+/// ```
 ///
 /// - The first state includes every turn that was committed before the iteration began. A key without state gives the
 ///   value of `init()`, also after a deletion.

@@ -26,9 +26,11 @@ extension DurableDirectory {
 
     /// All stored states of a kind whose keys start with `prefix`. Works on every server, and runs no actor.
     ///
-    ///     for try await order in cluster.durableActors.scan(Order.self) where order.state.step == .charging {
-    ///         print(order.key, order.lastTurn ?? "long ago")
-    ///     }
+    /// ```swift
+    /// for try await account in directory.scan(Account.self) where account.state.balance > 10 {
+    ///     rich.append(account.key)
+    /// }
+    /// ```
     ///
     /// The iterating task decodes each state, so a trap in your `init(from:)` is a trap of that task. If this build
     /// cannot use a state, `next` throws `ClusterError` with `incompatible`, and names the key. A further call of
@@ -61,6 +63,12 @@ extension DurableDirectory {
 extension DurableDirectory.Entry: Sendable where State: Sendable {}
 
 /// One pass over the keys of a kind: see ``DurableDirectory/scan(_:prefix:timeout:)``.
+///
+/// ```swift
+/// for try await account in directory.scan(Account.self) where account.state.balance > 10 {
+///     rich.append(account.key)
+/// }
+/// ```
 ///
 /// - A key that exists during the whole scan arrives once. A key that is created or deleted meanwhile arrives at most
 ///   once. The order is not that of the keys.

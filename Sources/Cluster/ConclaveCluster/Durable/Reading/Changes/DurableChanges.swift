@@ -1,5 +1,16 @@
 /// The changes of one kind of durable actor, in pages: see ``ActorCluster/changes(of:after:timeout:)``.
 ///
+/// ```swift
+/// var unpaid: [String: Order] = [:]
+/// for try await page in cluster.changes(of: Order.self, after: nil) {
+///     for change in page.changes {
+///         let order = try change.state
+///         unpaid[change.key] = order?.step == .charging ? order : nil
+///     }
+///     if page.isCurrent { show(unpaid) }
+/// }
+/// ```
+///
 /// - A reader that has applied all pages up to a current one has exactly the states of one moment. That moment is after
 ///   the iteration began.
 /// - Keys arrive in the order of their last changes. A key that has changed ten times may arrive once.
@@ -45,6 +56,17 @@ public struct DurableChanges<Actor: DurableBehavior>: AsyncSequence, Sendable {
     }
 
     /// Up to 1,000 changes of distinct keys. It ends early with the state that reaches 1 MiB.
+    ///
+    /// ```swift
+    /// var unpaid: [String: Order] = [:]
+    /// for try await page in cluster.changes(of: Order.self, after: nil) {
+    ///     for change in page.changes {
+    ///         let order = try change.state
+    ///         unpaid[change.key] = order?.step == .charging ? order : nil
+    ///     }
+    ///     if page.isCurrent { show(unpaid) }
+    /// }
+    /// ```
     public struct Page: Sendable {
         /// The oldest first.
         public let changes: [Change]

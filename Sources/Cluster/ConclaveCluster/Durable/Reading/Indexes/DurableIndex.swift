@@ -8,7 +8,11 @@ import ConclaveClusterState
 
 /// Finds durable actors by their stored fields: see ``ActorCluster/index(_:by:)`` and <doc:ReadsAndIndexes>.
 ///
-///     let page = try await byCustomer.find("ann", descending: true, limit: 20)
+/// ```swift
+/// let byAddress = try cluster.index(Member.self, by: "addresses")
+/// let isHers = try await addresses.ask("ann@example.com") { .claim(member: "ann", $0) }
+/// let members = try await byAddress.find("ann@example.com", awaitingSends: true)
+/// ```
 ///
 /// An answer shows the committed states of one moment within its call. So it includes each turn and repair that was
 /// acknowledged before. Only keys with stored state are found.
@@ -23,6 +27,15 @@ import ConclaveClusterState
 /// | `CancellationError` | the task is cancelled |
 public struct DurableIndex<Actor: DurableBehavior>: Sendable {
     /// A part of an answer, from one moment.
+    ///
+    /// ```swift
+    /// var end: String?
+    /// repeat {
+    ///     let page = try await lists.latest(of: "ann", after: end)
+    ///     for entry in page.entries { items[entry.key] = entry.state.item }
+    ///     end = page.end
+    /// } while end != nil
+    /// ```
     public struct Page {
         /// The actors, in the order of the indexed fields, and then of their keys.
         public let entries: [DurableDirectory.Entry<Actor>]
@@ -41,6 +54,12 @@ public struct DurableIndex<Actor: DurableBehavior>: Sendable {
     let definition: IndexDefinition
 
     /// One page of the actors whose first fields equal `values`, and whose next field is within the bounds.
+    ///
+    /// ```swift
+    /// func latest(of customer: String, after end: String? = nil) async throws -> DurableIndex<Order>.Page {
+    ///     try await byCustomer.find(customer, descending: true, limit: 20, after: end)
+    /// }
+    /// ```
     ///
     /// Over all pages, a key whose indexed fields do not change appears exactly once. The calling task decodes.
     ///
@@ -77,6 +96,11 @@ public struct DurableIndex<Actor: DurableBehavior>: Sendable {
 
     /// Like the other `find`, but for a prefix of text, or past states that this build cannot use.
     ///
+    /// ```swift
+    /// let page = try await byCustomer.find(prefix: "an", skippingUnreadable: true)
+    /// print(page.entries.map(\.key), page.unreadable)
+    /// ```
+    ///
     /// With `prefix`, the text of the field after `values` must begin with its bytes.
     ///
     /// With `skippingUnreadable`, such a state goes to ``Page/unreadable`` and does not fail the call. A page may then
@@ -103,7 +127,11 @@ public struct DurableIndex<Actor: DurableBehavior>: Sendable {
 
     /// The entries of all pages of the same `find`. The iterating task reads one page at a time, and decodes.
     ///
-    ///     for try await order in byCustomer.matches("ann") { total += order.state.cents }
+    /// ```swift
+    /// for try await booking in byShow.matches(show, awaitingSends: true) where !booking.state.isRefunded {
+    ///     _ = try await bookings.ask(booking.key) { .refund($0) }
+    /// }
+    /// ```
     ///
     /// A key whose indexed fields do not change arrives exactly once. Two entries may be from different moments.
     /// `timeout` limits the wait for each page. After a timeout, a further call of `next` continues at the same place.
@@ -125,6 +153,12 @@ public struct DurableIndex<Actor: DurableBehavior>: Sendable {
     }
 
     /// How many keys all pages of the same `find` would have, at one moment.
+    ///
+    /// ```swift
+    /// print("ann has \(try await byCustomer.count("ann")) orders")
+    /// ```
+    ///
+    /// - Throws: see ``DurableIndex``.
     public func count(
         _ values: (any Encodable & Sendable)?...,
         from: (any Encodable & Sendable)? = nil,
@@ -149,7 +183,10 @@ public struct DurableIndex<Actor: DurableBehavior>: Sendable {
 
     /// The sum of one of the index's fields over the matches of the same `find`, at one moment.
     ///
-    ///     let takings = try await byDate.sum(of: "total", from: morning, below: evening)
+    /// ```swift
+    /// let byShow = try cluster.index(Booking.self, by: "show", "total")
+    /// let takings = try await byShow.sum(of: "total", for: "hamlet")
+    /// ```
     ///
     /// Each stored number counts once if it is in a matching entry. So a key with several entries adds its `total`
     /// once, and the `lines.price` of each matching line. Nil adds nothing.
