@@ -2,6 +2,13 @@ public import Conclave
 internal import Synchronization
 
 /// A machine with one actor system. It can crash, restart and pause.
+///
+/// ```swift
+/// let bank = try simulation.machine("bank") { machine in
+///     try machine.system.registry.register("alice", machine.system.spawn("alice") { Account() })
+/// }
+/// bank.injectFaults(for: .seconds(30))
+/// ```
 public final class SimulatedMachine: Sendable {
     /// The name in traces.
     public let name: String
@@ -61,6 +68,12 @@ public final class SimulatedMachine: Sendable {
     }
 
     /// Crashes the machine. Its actors and their messages are lost, and no `stopping` hook runs.
+    ///
+    /// ```swift
+    /// bank.crash()
+    /// try simulation.advance(by: .seconds(5))
+    /// try bank.restart()
+    /// ```
     public func crash() {
         world.finishInterruptedSteps()
         guard let (system, time) = running.withLock({ $0.take() }) else { return }
@@ -77,6 +90,12 @@ public final class SimulatedMachine: Sendable {
 
     /// Reruns the boot closure, first crashing the machine if it is up.
     ///
+    /// ```swift
+    /// bank.crash()
+    /// try simulation.advance(by: .seconds(5))
+    /// try bank.restart()
+    /// ```
+    ///
     /// - Throws: any error from the boot closure. The machine is up regardless.
     public func restart() throws {
         crash()
@@ -84,6 +103,10 @@ public final class SimulatedMachine: Sendable {
     }
 
     /// Runs nothing on the machine for this much virtual time. Messages and timers wait.
+    ///
+    /// ```swift
+    /// bank.pause(for: .seconds(2))
+    /// ```
     public func pause(for duration: Duration) {
         world.finishInterruptedSteps()
         world.record(.pause, machine: number, "\(duration)")

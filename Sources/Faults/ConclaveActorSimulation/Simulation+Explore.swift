@@ -3,6 +3,19 @@ internal import ConclaveSystem
 extension Simulation {
     /// Runs `body` in many simulations, each with another seed and another way to order the steps, until one fails.
     ///
+    /// ```swift
+    /// try Simulation.explore(seeds: 20) { simulation in
+    ///     let bank = try simulation.machine("bank") { machine in
+    ///         try machine.system.registry.register("alice", machine.system.spawn("alice") { Account() })
+    ///     }
+    ///     bank.injectFaults(for: .seconds(30))
+    ///     try simulation.eventually("the account answers", within: .seconds(1)) {
+    ///         let alice = bank.system.registry.lookup("alice", of: Account.Message.self)
+    ///         return try await alice?.ask { .balance($0) } != nil
+    ///     }
+    /// }
+    /// ```
+    ///
     /// The runs vary the order of actors and tasks, the size of batches, and how late actors are for their timers. They
     /// also let other steps run between the sends of one handler or task. A run fails if `body` throws, if a property
     /// does not hold, if an actor fails, if a durable message is set aside, or if a handler or a job waits for real
@@ -29,6 +42,10 @@ extension Simulation {
     }
 
     /// Like ``explore(seeds:for:_:)``, but begins with the seed `first`, so that a nightly job covers new seeds.
+    ///
+    /// ```swift
+    /// try Simulation.explore(for: .seconds(600), startingAt: 50_000, twoTellers)
+    /// ```
     ///
     /// It first runs `body` with seed 0, because the length of that run determines the others.
     @discardableResult
@@ -79,6 +96,10 @@ extension Simulation {
 
     /// Runs `body` exactly once, as in the run that a report tells. A breakpoint or a `print` sees only that run.
     ///
+    /// ```swift
+    /// try Simulation.explore(replaying: code, twoTellers)
+    /// ```
+    ///
     /// The code holds for the same program and the same release of this library. After a change of either, it may
     /// stand for another run, so check a correction with ``explore(seeds:for:_:)``.
     ///
@@ -92,6 +113,10 @@ extension Simulation {
     }
 
     /// Repeats the search with one seed of an exploration, and shrinks its failure again.
+    ///
+    /// ```swift
+    /// try Simulation.explore(repeating: 17, twoTellers)
+    /// ```
     ///
     /// It runs `body` many times, first with seed 0. For a single run, call ``explore(replaying:_:)``.
     ///

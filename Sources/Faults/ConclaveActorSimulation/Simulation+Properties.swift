@@ -4,6 +4,12 @@ internal import Synchronization
 extension Simulation {
     /// Checks `condition` after every further step, and fails the run as soon as it is false or throws.
     ///
+    /// ```swift
+    /// simulation.always("alice is not overdrawn") {
+    ///     simulation.state(of: alice, as: Account.self)?.total ?? 0 >= 0
+    /// }
+    /// ```
+    ///
     /// The condition must only read, as ``state(of:as:)`` does. It is not checked while a step is interrupted. The
     /// simulation keeps it, so outside of `explore` it should hold the simulation weakly.
     ///
@@ -16,6 +22,12 @@ extension Simulation {
 
     /// Fails an exploration if `condition` holds in none of its runs, which shows that they miss a case.
     ///
+    /// ```swift
+    /// simulation.sometimes("a bill stays unpaid") {
+    ///     try servers.state(of: Subscription.self, key: "ann")?.unpaid == 1
+    /// }
+    /// ```
+    ///
     /// The condition is checked after every further step until it holds, and must only read. It has no effect outside
     /// of `explore`, or when a run is repeated.
     ///
@@ -27,6 +39,12 @@ extension Simulation {
     }
 
     /// Runs until all injected faults have healed, and then until `condition` is true. Call this outside of `run`.
+    ///
+    /// ```swift
+    /// try simulation.eventually("alice has paid once", within: .seconds(1)) {
+    ///     try await alice.ask { .balance($0) } == 30
+    /// }
+    /// ```
     ///
     /// From the end of the faults on, every ready actor gets its turn, and no actor is late for a timer.
     ///
@@ -66,6 +84,12 @@ extension Simulation {
 
     /// A copy of an actor's behaviour, for the conditions of ``always(_:_:)`` and ``eventually(_:within:_:)``.
     ///
+    /// ```swift
+    /// simulation.always("alice is not overdrawn") {
+    ///     simulation.state(of: alice, as: Account.self)?.total ?? 0 >= 0
+    /// }
+    /// ```
+    ///
     /// - Returns: nil if the actor has ended, restarts, is in the middle of a handler, or is a remote reference.
     /// - Precondition: the actor belongs to this simulation, and its behaviour has this type.
     public func state<Held: ActorBehavior>(of actor: ActorRef<Held.Message>, as type: Held.Type) -> Held? {
@@ -75,6 +99,10 @@ extension Simulation {
     }
 
     /// Lets actors fail without failing a run of `explore`, for a test of supervision.
+    ///
+    /// ```swift
+    /// simulation.allowFailures { path, error in path == "/parser" && error is DecodingError }
+    /// ```
     ///
     /// This also covers a durable actor's message that is set aside. Its path is the kind and the key, as in
     /// `order/17`, and the error's description is the reason. It also covers a handler or an attempt that may wait for

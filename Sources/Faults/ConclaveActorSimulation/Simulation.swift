@@ -4,15 +4,17 @@ internal import Synchronization
 
 /// Runs unmodified actors on one thread, under virtual time, in an order drawn from a seed.
 ///
-///     let simulation = Simulation(seed: 7)
-///     let bank = try simulation.machine("bank") { machine in
-///         let alice = try machine.system.spawn("alice") { Account() }
-///         try machine.system.registry.register("alice", alice)
-///     }
-///     let balance = try simulation.run {
-///         let alice = bank.system.registry.lookup("alice", of: Account.Message.self)
-///         return try await alice?.ask { .balance($0) }
-///     }
+/// ```swift
+/// let simulation = Simulation(seed: 7)
+/// let bank = try simulation.machine("bank") { machine in
+///     let alice = try machine.system.spawn("alice") { Account() }
+///     try machine.system.registry.register("alice", alice)
+/// }
+/// let balance = try simulation.run {
+///     let alice = bank.system.registry.lookup("alice", of: Account.Message.self)
+///     return try await alice?.ask { .balance($0) }
+/// }
+/// ```
 ///
 /// The same seed gives the same steps and the same `signature`, if actors depend on nothing but their messages. Using a
 /// `Task`, a dispatch queue, a socket or a thread fails the run when it is noticed. Real clocks and random numbers are
@@ -54,6 +56,11 @@ public final class Simulation: Sendable {
     }
 
     /// Creates a simulation without machines.
+    ///
+    /// ```swift
+    /// let simulation = Simulation(seed: 1)
+    /// let cluster = try SimulatedCluster(simulation, nodes: 3) { _ in Locks() }
+    /// ```
     public init(seed: UInt64, _ configuration: Configuration = Configuration()) {
         self.seed = seed
         world = SimulatedWorld(seed: seed, configuration, nil)
@@ -84,6 +91,13 @@ public final class Simulation: Sendable {
 
     /// Adds a machine and starts it.
     ///
+    /// ```swift
+    /// let bank = try simulation.machine("bank") { machine in
+    ///     try machine.system.registry.register("alice", machine.system.spawn("alice") { Account() })
+    /// }
+    /// bank.injectFaults(for: .seconds(30))
+    /// ```
+    ///
     /// - Parameters:
     ///   - name: the name in traces.
     ///   - clockPartsPerMillion: how much faster its clock runs than true time. Negative is slower.
@@ -101,6 +115,10 @@ public final class Simulation: Sendable {
     }
 
     /// Runs `body` in two simulations and compares their steps, which exposes real clocks and random numbers.
+    ///
+    /// ```swift
+    /// try Simulation.twice(seed: 7) { simulation in try twoTellers(simulation) }
+    /// ```
     ///
     /// - Returns: the result of the first run.
     /// - Throws: any error from `body` in the first run, or its ``fail(_:)``; `SimulationError.notRepeatable` if the
@@ -124,6 +142,12 @@ public final class Simulation: Sendable {
     // MARK: Running
 
     /// Runs `body` as a task in the simulation, until it returns.
+    ///
+    /// ```swift
+    /// try simulation.run {
+    ///     for teller in tellers { teller.send(.pay(70)) }
+    /// }
+    /// ```
     ///
     /// - Parameters:
     ///   - deadline: the limit in virtual time; one hour by default. Waiting takes no real time.
@@ -158,6 +182,10 @@ public final class Simulation: Sendable {
 
     /// Runs the simulation for this much virtual time.
     ///
+    /// ```swift
+    /// try simulation.advance(by: .seconds(3))
+    /// ```
+    ///
     /// - Throws: `SimulationError`.
     public func advance(by duration: Duration) throws {
         let end = world.now + duration.nanoseconds
@@ -182,6 +210,11 @@ public final class Simulation: Sendable {
     public func settle() throws { try advance(by: .zero) }
 
     /// Waits for this much virtual time. Use it in place of `Task.sleep`, which waits for real time.
+    ///
+    /// ```swift
+    /// cluster.isolate(leader)
+    /// await simulation.sleep(for: .seconds(3))
+    /// ```
     ///
     /// It returns as soon as the task is cancelled, and throws nothing, so follow it with `Task.checkCancellation()`.
     /// In a task that is already cancelled, it waits for at most 1 ms, so that a loop around it still lets time pass.
@@ -213,9 +246,21 @@ public final class Simulation: Sendable {
     public var trace: SimulationTrace { world.currentTrace }
 
     /// Adds a line to the trace. It also changes the signature.
+    ///
+    /// ```swift
+    /// var random = simulation.makeRandom()
+    /// let cents = Int.random(in: 1...100, using: &random)
+    /// simulation.note("pays \(cents)")
+    /// ```
     public func note(_ text: String) { world.record(.note, machine: 0, text) }
 
     /// Fails the run: the function that runs the simulation throws `SimulationError.violation` with this message.
+    ///
+    /// ```swift
+    /// if let number, !seen.insert(number).inserted {
+    ///     simulation.fail("ticket \(number) was issued twice")
+    /// }
+    /// ```
     ///
     /// If no such function runs, the next one throws, or the enclosing `explore` or `twice`. None may follow, so
     /// outside of `explore` the message is then also printed to standard error. End such a test with ``settle()``.
@@ -233,6 +278,12 @@ public final class Simulation: Sendable {
     package var lateFailure: SimulationError? { runs.withLock { $0.lateFailure } }
 
     /// Creates an independent generator, for example for a client. Other draws do not change its numbers.
+    ///
+    /// ```swift
+    /// var random = simulation.makeRandom()
+    /// let cents = Int.random(in: 1...100, using: &random)
+    /// simulation.note("pays \(cents)")
+    /// ```
     public func makeRandom() -> SimulationRandom { SimulationRandom(seed: world.draw()) }
 }
 

@@ -1,4 +1,12 @@
 /// Why a simulation failed.
+///
+/// ```swift
+/// do {
+///     try simulation.advance(by: .seconds(60))
+/// } catch SimulationError.violation(let complaint) {
+///     print(complaint)
+/// }
+/// ```
 public enum SimulationError: Error, Sendable, CustomStringConvertible {
     /// The body waits, but nothing is ready or pending. It may wait for real time or another thread.
     case stalled

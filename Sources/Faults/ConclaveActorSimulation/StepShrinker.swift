@@ -1,7 +1,9 @@
 /// Reduces a list of steps to those that a failure needs (delta debugging: Zeller and Hildebrandt, 2002).
 ///
-///     var shrinker = StepShrinker<Order>(budget: 200) { orders in fails(orders, seed: 7) }
-///     let few = shrinker.shrink(orders)
+/// ```swift
+/// var shrinker = StepShrinker<Order>(budget: 200) { orders in fails(orders, seed: 7) }
+/// let few = shrinker.shrink(orders)
+/// ```
 public struct StepShrinker<Step> {
     private let fails: ([Step]) -> Bool
     private var budget: Int

@@ -5,6 +5,10 @@ import Synchronization
 extension ProcessCluster {
     /// Injects random faults from now on, and returns at once. A repair ends each one.
     ///
+    /// ```swift
+    /// cluster.injectFaults(for: .seconds(4))
+    /// ```
+    ///
     /// Servers are killed, stopped and paused. Links are cut, slowed and closed. Most faults hit the leader, and the
     /// first one cuts it off. With ``Options/overlapsFaults``, some overlap or kill all servers. A fault lasts up
     /// to a third of `duration`, and at most 4.5 s. A repair also ends your own pauses and repairs your links, but

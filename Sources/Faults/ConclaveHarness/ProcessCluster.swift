@@ -16,6 +16,15 @@ import Synchronization
 
 /// Runs your program as the servers of a cluster, in real processes on this machine, and breaks them on request.
 ///
+/// ```swift
+/// try await ProcessCluster.run(program, servers: 3) { cluster in
+///     let first = try await cluster.ask(cluster.servers[0], "ada", timeout: .seconds(60))
+///     try await cluster.isolate(cluster.leader())
+///     let second = try await cluster.ask(cluster.leader(), "bob", timeout: .seconds(60))
+///     try #require(first == "ada" && second == "ada")
+/// }
+/// ```
+///
 /// Each server gets an id, a directory, free ports, and routes to the others through a proxy: see
 /// `HarnessEnvironment`. Each call for a fault returns when the fault is in effect. No server outlives the run, even if
 /// the test's process is killed. Several clusters can run at the same time, and none needs root.
@@ -83,6 +92,15 @@ public final class ProcessCluster: Sendable {
 
     /// Starts a cluster, runs `body`, and kills all servers. A run that passes prints one line with its faults,
     /// and with the servers that had no role at the end.
+    ///
+    /// ```swift
+    /// try await ProcessCluster.run(program, servers: 3) { cluster in
+    ///     let first = try await cluster.ask(cluster.servers[0], "ada", timeout: .seconds(60))
+    ///     try await cluster.isolate(cluster.leader())
+    ///     let second = try await cluster.ask(cluster.leader(), "bob", timeout: .seconds(60))
+    ///     try #require(first == "ada" && second == "ada")
+    /// }
+    /// ```
     ///
     /// `body` begins when all servers have started, and all their links run through the harness. Conclave's nodes have
     /// then had their first election. The links are checked again before the first fault, and after `body`.
@@ -220,6 +238,11 @@ public final class ProcessCluster: Sendable {
 
     /// Waits for a leader that a majority of the servers follows in its term, over links that are not cut.
     ///
+    /// ```swift
+    /// try await cluster.isolate(cluster.leader())
+    /// let second = try await cluster.ask(cluster.leader(), "bob", timeout: .seconds(60))
+    /// ```
+    ///
     /// So after a fault that takes the leader away, it returns the next one. It rests on the servers' own reports.
     ///
     /// - Throws: ``ProcessClusterError``; `CancellationError`.
@@ -231,6 +254,10 @@ public final class ProcessCluster: Sendable {
 
     /// Sends one line to the server's client port, and returns the line that it answers, without the line end.
     ///
+    /// ```swift
+    /// let first = try await cluster.ask(cluster.servers[0], "ada", timeout: .seconds(60))
+    /// ```
+    ///
     /// Faults of links do not affect it. Calls may overlap, and later calls use the same connections.
     /// `HarnessEnvironment.serve` is the server's side. Its errors arrive as text, unlike with
     /// ``request(_:_:timeout:)``.
@@ -241,6 +268,12 @@ public final class ProcessCluster: Sendable {
     }
 
     /// Like ``ask(_:_:timeout:)``, but throws if the answer begins with `error: `, as it does if the server has thrown.
+    ///
+    /// ```swift
+    /// _ = try? await history.record(client: client, key: "printer", name, clock: clock) {
+    ///     try await cluster.request(cluster.servers[client], name, timeout: .seconds(60))
+    /// }
+    /// ```
     ///
     /// The error has the `mayHaveTakenEffect` of the server's error, so `HistoryRecorder.record` can use it.
     ///

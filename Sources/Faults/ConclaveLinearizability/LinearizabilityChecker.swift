@@ -1,6 +1,11 @@
 /// Decides whether a history is linearizable (Herlihy and Wing, 1990): whether running the calls one at a time could
 /// have given the same answers.
 ///
+/// ```swift
+/// let verdict = LinearizabilityChecker(PrinterModel()).check(history.history)
+/// try #require(verdict.isPass, "\(verdict)")
+/// ```
+///
 /// Linearizability is local, so each key is checked on its own. The search is by Wing and Gong (1993), with Lowe's
 /// memoisation (2017). Keys take turns, so that a hard one does not hide a violation in another. Turns and limits count
 /// steps, not seconds, so that the result is the same on every machine and in every run.
@@ -27,12 +32,22 @@ public struct LinearizabilityChecker<Model: SequentialModel>: Sendable {
     public let limits: Limits
 
     /// Creates a checker.
+    ///
+    /// ```swift
+    /// let verdict = LinearizabilityChecker(PrinterModel()).check(history.history)
+    /// try #require(verdict.isPass, "\(verdict)")
+    /// ```
     public init(_ model: Model, limits: Limits = Limits()) {
         self.model = model
         self.limits = limits
     }
 
     /// Checks a history. A long check uses all processor cores.
+    ///
+    /// ```swift
+    /// let verdict = LinearizabilityChecker(PrinterModel()).check(history.history)
+    /// try #require(verdict.isPass, "\(verdict)")
+    /// ```
     ///
     /// A history without any answer tests nothing, so it is `undecided`. ``report(on:)`` also says what was tested.
     public func check(_ history: History<Model>) -> LinearizabilityVerdict<Model> {

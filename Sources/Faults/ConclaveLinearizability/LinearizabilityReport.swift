@@ -49,6 +49,11 @@ public struct LinearizabilityReport<Model: SequentialModel>: Sendable, CustomStr
 
 extension LinearizabilityChecker {
     /// Like ``check(_:)``, and counts what the history has tested.
+    ///
+    /// ```swift
+    /// let history = recorder.history
+    /// print(LinearizabilityChecker(model).report(on: history))
+    /// ```
     public func report(on history: History<Model>) -> LinearizabilityReport<Model> {
         LinearizabilityReport(check(history), history)
     }

@@ -1,6 +1,14 @@
 import ConclaveText
 
 /// A failure that `Simulation.explore` has found, with the story of the run.
+///
+/// ```swift
+/// do {
+///     try Simulation.explore(seeds: 200, twoTellers)
+/// } catch {
+///     print(error)  // the story of the run, and its replay code
+/// }
+/// ```
 public struct ExplorationFailure: Error, CustomStringConvertible {
     /// The seed to pass to ``Simulation/explore(repeating:_:)``.
     public let seed: UInt64

@@ -3,6 +3,11 @@ internal import Conclave
 extension Simulation {
     /// Like ``advance(by:)``, but fast for days or years, because servers send no heartbeats while they have no work.
     ///
+    /// ```swift
+    /// try simulation.skip(by: day * 365)
+    /// let ann = try servers.state(of: Subscription.self, key: "ann")
+    /// ```
+    ///
     /// Durable timers, retries of jobs, the timers of your actors and sleeps end in order and at their times. `time`,
     /// `Turn.now` and your actors' clocks follow. The servers notice no gap, so they keep their leader, leases and
     /// connections. Call this outside of `run`.

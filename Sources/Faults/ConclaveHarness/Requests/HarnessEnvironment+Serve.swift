@@ -5,6 +5,12 @@ public import ConclaveRaft
 extension HarnessEnvironment {
     /// Answers the lines of ``ProcessCluster/ask(_:_:timeout:)`` on the client port, until the system shuts down.
     ///
+    /// ```swift
+    /// try server.serve(in: system) { owner in
+    ///     try await client.submit(.acquire(lock: "printer", owner: owner), timeout: .seconds(50))?.owner ?? "free"
+    /// }
+    /// ```
+    ///
     /// Call it last, because the harness takes a server for started when this port listens.
     ///
     /// - Parameters:

@@ -4,10 +4,12 @@ package import ConclaveText
 ///
 /// The first line names the format, its version and the model. Each further line is one operation:
 ///
-///     {"conclave-history":1,"model":"register"}
-///     {"client":3,"key":"x","invoked":120,"call":"write 5","returned":150,"answer":"done"}
-///     {"client":4,"key":"x","invoked":130,"call":"read","returned":null,"answer":null}
-///     {"client":5,"key":"x","invoked":131,"call":"delete","returned":140,"answer":null}
+/// ```json
+/// {"conclave-history":1,"model":"register"}
+/// {"client":3,"key":"x","invoked":120,"call":"write 5","returned":150,"answer":"done"}
+/// {"client":4,"key":"x","invoked":130,"call":"read","returned":null,"answer":null}
+/// {"client":5,"key":"x","invoked":131,"call":"delete","returned":140,"answer":null}
+/// ```
 ///
 /// If `returned` is null, the outcome is unknown. If only `answer` is null, the call had no effect and never will.
 /// Times have any unit. Empty lines are ignored.

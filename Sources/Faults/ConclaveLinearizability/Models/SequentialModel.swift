@@ -1,5 +1,16 @@
 /// An object's sequential behavior, against which `LinearizabilityChecker` checks histories.
 ///
+/// ```swift
+/// nonisolated struct PrinterModel: SequentialModel {
+///     let initialState: String? = nil
+///
+///     func apply(_ caller: String, to owner: inout String?) -> String {
+///         owner = owner ?? caller
+///         return owner ?? "free"
+///     }
+/// }
+/// ```
+///
 /// Each key is a separate object. If a call involves several keys, give all of them the same key.
 public protocol SequentialModel: Sendable {
     /// The object's state. Equal states must give equal answers forever.
@@ -15,6 +26,13 @@ public protocol SequentialModel: Sendable {
     var initialState: State { get }
 
     /// Applies a call and returns its answer. Must be deterministic.
+    ///
+    /// ```swift
+    /// func apply(_ caller: String, to owner: inout String?) -> String {
+    ///     owner = owner ?? caller
+    ///     return owner ?? "free"
+    /// }
+    /// ```
     func apply(_ call: Call, to state: inout State) -> Answer
 
     /// Whether the call never changes the state. This only makes the check faster; false by default.

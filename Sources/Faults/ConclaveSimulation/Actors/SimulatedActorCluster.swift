@@ -8,12 +8,14 @@ internal import Synchronization
 
 /// A real `ActorCluster` that runs your program, with each server on a simulated machine and disk.
 ///
-///     let simulation = Simulation(seed: 7)
-///     let shop = try SimulatedActorCluster(simulation, servers: 3) { cluster in
-///         try cluster.singleton("billing") { token in Billing(token: token) }
-///     }
-///     try simulation.advance(by: .seconds(3))
-///     shop.partition([NodeID(1)])
+/// ```swift
+/// let simulation = Simulation(seed: 7)
+/// let shop = try SimulatedActorCluster(simulation, servers: 3) { cluster in
+///     try cluster.singleton("billing") { token in Billing(token: token) }
+/// }
+/// try simulation.advance(by: .seconds(3))
+/// shop.partition([NodeID(1)])
+/// ```
 ///
 /// Faults affect both Raft's links and the actors' links. Raft's invariants are checked after every step.
 public final class SimulatedActorCluster<Program: Sendable>: Sendable {
@@ -25,6 +27,11 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     let selfRemovals = Mutex<Set<NodeID>>([])
 
     /// Creates a cluster and starts its servers.
+    ///
+    /// ```swift
+    /// let servers = try SimulatedActorCluster(simulation, servers: 3) { try Bank($0) }
+    /// servers.injectFaults(for: .seconds(20))
+    /// ```
     ///
     /// - Parameters:
     ///   - simulation: the simulation to run in.
@@ -55,12 +62,28 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     public var servers: [NodeID] { hosts.withLock { $0.map { $0.id } } }
 
     /// The server's cluster since its last start; nil while it is down.
+    ///
+    /// ```swift
+    /// guard let cluster = servers.cluster(on: NodeID(1)) else { return false }
+    /// ```
     public func cluster(on server: NodeID) -> ActorCluster? { actorHost(server).cluster }
 
     /// What `setUp` returned at the server's last start; nil while it is down or `setUp` runs.
+    ///
+    /// ```swift
+    /// try simulation.run {
+    ///     _ = try await servers.program(on: NodeID(1))?.ask("17") { .place(cents: 500, $0) }
+    /// }
+    /// ```
     public func program(on server: NodeID) -> Program? { actorHost(server).program }
 
     /// The committed state of a durable actor, for the conditions of `Simulation.always` and `sometimes`.
+    ///
+    /// ```swift
+    /// simulation.sometimes("a bill stays unpaid") {
+    ///     try servers.state(of: Subscription.self, key: "ann")?.unpaid == 1
+    /// }
+    /// ```
     ///
     /// It reads the replica that is furthest ahead, without a message. So the calls of one condition see the same
     /// moment, and a later call never sees an earlier one. A key without state gives the value of `init()`.
@@ -74,6 +97,12 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     }
 
     /// The committed state of a durable actor whose type is `Sendable`. An unchanged state costs only a lookup.
+    ///
+    /// ```swift
+    /// simulation.sometimes("a bill stays unpaid") {
+    ///     try servers.state(of: Subscription.self, key: "ann")?.unpaid == 1
+    /// }
+    /// ```
     ///
     /// Calls share the decoded value, as those of `ActorCluster.state` do, unless it has a stored instance of a class.
     ///
@@ -90,6 +119,10 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     }
 
     /// The machine of a server, to pause it, slow its disk or change its clock. To crash it, use `kill` or `cutPower`.
+    ///
+    /// ```swift
+    /// servers.machine(of: NodeID(2)).pause(for: .seconds(5))
+    /// ```
     public func machine(of server: NodeID) -> SimulatedMachine { actorHost(server).machine }
 
     /// Starts a new server with the next id and an empty disk. It waits until `ActorCluster.add` adds it.
@@ -129,6 +162,11 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
 
     /// Injects random faults from now on, and returns at once. All have healed after `duration`, at most a day.
     ///
+    /// ```swift
+    /// let servers = try SimulatedActorCluster(simulation, servers: 3) { try Bank($0) }
+    /// servers.injectFaults(for: .seconds(20))
+    /// ```
+    ///
     /// Servers crash, lose power, pause and stop gracefully. Disks are slow, hung or full, and a minority of the logs
     /// is damaged. Clocks drift. Links are cut, thin or lossy. Most faults hit the leader or a server with a singleton,
     /// and many outlast its lease. A repair of the network also repairs the links that you have cut.
@@ -151,18 +189,32 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     // MARK: Processes
 
     /// Kills a server's process if it is running, keeping all its disk writes.
+    ///
+    /// ```swift
+    /// servers.kill(NodeID(2))
+    /// try simulation.advance(by: .seconds(10))
+    /// try servers.restart(NodeID(2))
+    /// ```
     public func kill(_ server: NodeID) {
         keepDown(server)
         actorHost(server).server?.kill()
     }
 
     /// Cuts a server's power if it is running, which may lose any unsynced write.
+    ///
+    /// ```swift
+    /// for server in servers.servers { servers.cutPower(server) }
+    /// ```
     public func cutPower(_ server: NodeID) {
         keepDown(server)
         actorHost(server).server?.cutPower()
     }
 
     /// Stops a running server gracefully, and then ends its process. Call this in the body of `Simulation.run`.
+    ///
+    /// ```swift
+    /// try simulation.run { await servers.stop(NodeID(2)) }
+    /// ```
     public func stop(_ server: NodeID) async {
         guard let cluster = cluster(on: server) else { return }
         site.simulation.world.tellGracefulStop(of: machine(of: server), hasEnded: false)
@@ -174,10 +226,20 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
 
     /// Restarts a server from its disk, unless it is already running.
     ///
+    /// ```swift
+    /// servers.kill(NodeID(2))
+    /// try simulation.advance(by: .seconds(10))
+    /// try servers.restart(NodeID(2))
+    /// ```
+    ///
     /// - Throws: any error from starting the server.
     public func restart(_ server: NodeID) throws { try actorHost(server).server?.restart() }
 
     /// Runs nothing on a server for this much virtual time, if it is running.
+    ///
+    /// ```swift
+    /// servers.pause(NodeID(2), for: .seconds(5))
+    /// ```
     public func pause(_ server: NodeID, for duration: Duration) {
         if machine(of: server).isUp { machine(of: server).pause(for: duration) }
     }
@@ -190,12 +252,22 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     }
 
     /// Discards all traffic from one server to another until ``heal()``.
+    ///
+    /// ```swift
+    /// servers.cut(from: NodeID(1), to: NodeID(2))  // the other direction still works
+    /// ```
     public func cut(from: NodeID, to: NodeID) {
         site.simulation.world.recordFault("nothing from server-\(from.rawValue) reaches server-\(to.rawValue)")
         for network in world.networks { network.cut(from: from, to: to) }
     }
 
     /// Discards all traffic between these servers and all others until ``heal()``.
+    ///
+    /// ```swift
+    /// servers.partition([NodeID(1)])
+    /// try simulation.advance(by: .seconds(10))
+    /// servers.heal()
+    /// ```
     public func partition(_ side: Set<NodeID>) {
         let names = side.sorted().map { "server-\($0.rawValue)" }.joined(separator: ", ")
         site.simulation.world.recordFault("a partition cuts off \(names)")
@@ -221,6 +293,12 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
     }
 
     /// Repairs all links.
+    ///
+    /// ```swift
+    /// servers.partition([NodeID(1)])
+    /// try simulation.advance(by: .seconds(10))
+    /// servers.heal()
+    /// ```
     public func heal() {
         site.simulation.world.recordFault("the network heals")
         for network in world.networks { network.healLinks() }

@@ -7,9 +7,11 @@ public import RaftCore
 
 /// A cluster of real nodes that run your state machine, each on a simulated machine and disk.
 ///
-///     let simulation = Simulation(seed: 7)
-///     let cluster = try SimulatedCluster(simulation, nodes: 3) { _ in Tally() }
-///     let sum = try simulation.run { try await cluster.submit([5], to: cluster.nodes[0]) }
+/// ```swift
+/// let simulation = Simulation(seed: 7)
+/// let cluster = try SimulatedCluster(simulation, nodes: 3) { _ in Tally() }
+/// let sum = try simulation.run { try await cluster.submit([5], to: cluster.nodes[0]) }
+/// ```
 ///
 /// Each machine runs a `RaftNode` and a `RaftClient`. As in production, the client repeats requests that get no answer,
 /// and a node applies further commands for up to 0.3 s before it writes a snapshot.
@@ -33,6 +35,15 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
 
     /// Creates a cluster and starts its nodes.
     ///
+    /// ```swift
+    /// let cluster = try SimulatedCluster(simulation, nodes: 3) { options in
+    ///     options.snapshotAfterEntries = 5
+    ///     options.logTailEntries = 0
+    /// } machine: { _ in
+    ///     machine
+    /// }
+    /// ```
+    ///
     /// - Parameters:
     ///   - simulation: the simulation to run in.
     ///   - count: the number of nodes, 1 to 9.
@@ -51,6 +62,17 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
     }
 
     /// Creates a cluster whose machines also run your own actors, such as the work of the leader.
+    ///
+    /// ```swift
+    /// let cluster = try SimulatedCluster(simulation, nodes: 3) { _ in
+    ///     Letters()
+    /// } setUp: { node, system in
+    ///     let client = try RaftClient([node], in: system)
+    ///     try system.spawn("mailer") {
+    ///         Mailer(node: node, client: client) { letter in recipient.texts.withLock { _ = $0.insert(letter.text) } }
+    ///     }
+    /// }
+    /// ```
     ///
     /// - Parameters:
     ///   - simulation: the simulation to run in.
@@ -171,12 +193,26 @@ public final class SimulatedCluster<Machine: StateMachine>: Sendable {
 
 extension SimulatedCluster {
     /// The node's status; nil if it is down.
+    ///
+    /// ```swift
+    /// let leader = try #require(cluster.status(of: cluster.nodes[0])?.leader)
+    /// cluster.isolate(leader)
+    /// ```
     public func status(of node: NodeID) -> RaftStatus? { member(node).running?.status.current }
 
     /// The node since its last start, to read it locally or to watch a query; nil if it is down.
+    ///
+    /// ```swift
+    /// let answer = try simulation.run { try await cluster.node(NodeID(2))?.readLocally("printer") }
+    /// ```
     public func node(_ id: NodeID) -> RaftNode<Machine>? { member(id).isUp ? programs?[id]?.node : nil }
 
     /// Runs your program beside each node, now and after each restart, and lets the test reach it.
+    ///
+    /// ```swift
+    /// let clients = try cluster.startProgram { node, system in try RaftClient([node], in: system) }
+    /// let grant = try simulation.run { try await clients.program(on: NodeID(1))?.query("printer") }
+    /// ```
     ///
     /// - Parameter setUp: spawns your actors in the node's system, and returns what the test needs, such as a
     ///   reference. A crash ends the actors.
@@ -207,6 +243,10 @@ extension SimulatedCluster {
 
     /// Sends a node a linearizable query: its answer includes every command that was answered before.
     ///
+    /// ```swift
+    /// let owner = try simulation.run { try await cluster.query("printer", at: NodeID(2)) }
+    /// ```
+    ///
     /// The client tries as long as for `submit`.
     ///
     /// - Throws: `NotDone`, at once if the node is down.
@@ -222,6 +262,10 @@ extension SimulatedCluster {
 
 extension SimulatedCluster where Machine: CodableStateMachine {
     /// Encodes a command and applies it through one of the nodes.
+    ///
+    /// ```swift
+    /// let first = try await cluster.submit(.acquire(lock: "printer", owner: "ada"), to: cluster.nodes[0])
+    /// ```
     ///
     /// - Throws: the errors of the overload that takes bytes; any error from encoding or decoding the command.
     public func submit(_ command: Machine.Command, to node: NodeID) async throws -> Machine.Response {
@@ -242,6 +286,10 @@ extension SimulatedCluster: FaultTarget {
 extension SimulatedCluster {
     /// Injects random faults from now on, and returns at once. All have healed after `duration`, at most a day.
     ///
+    /// ```swift
+    /// cluster.injectFaults(for: .seconds(5))
+    /// ```
+    ///
     /// Nodes crash, lose power and pause. Disks are slow, hung or full, and a minority of the logs is damaged. Clocks
     /// drift. Links are cut, thin or lossy. Most faults hit the leader. A repair of the network also repairs the links
     /// that you have cut.
@@ -260,6 +308,10 @@ extension SimulatedCluster {
     }
 
     /// The machine of a node, to pause it, slow its disk or change its clock. To crash it, use `kill` or `cutPower`.
+    ///
+    /// ```swift
+    /// cluster.machine(of: NodeID(2)).pause(for: .seconds(5))
+    /// ```
     public func machine(of node: NodeID) -> SimulatedMachine {
         guard let machine = member(node).machine else { preconditionFailure("\(node) is still starting") }
         return machine
@@ -269,12 +321,23 @@ extension SimulatedCluster {
     public func setNetworkFaults(_ faults: NetworkFaults) { site.network.setFaults(faults) }
 
     /// Discards all traffic from one node to another.
+    ///
+    /// ```swift
+    /// cluster.cut(from: NodeID(1), to: NodeID(2))
+    /// try simulation.advance(by: .seconds(10))
+    /// cluster.heal()
+    /// ```
     public func cut(from: NodeID, to: NodeID) {
         site.simulation.world.recordFault("nothing from node-\(from.rawValue) reaches node-\(to.rawValue)")
         site.network.cut(from: from, to: to)
     }
 
     /// Discards all traffic to and from a node.
+    ///
+    /// ```swift
+    /// let leader = try #require(cluster.status(of: cluster.nodes[0])?.leader)
+    /// cluster.isolate(leader)
+    /// ```
     public func isolate(_ node: NodeID) {
         site.simulation.world.recordFault("a partition cuts off node-\(node.rawValue)")
         for other in nodes where other != node {
@@ -293,24 +356,45 @@ extension SimulatedCluster {
     }
 
     /// Repairs all links.
+    ///
+    /// ```swift
+    /// cluster.cut(from: NodeID(1), to: NodeID(2))
+    /// try simulation.advance(by: .seconds(10))
+    /// cluster.heal()
+    /// ```
     public func heal() {
         site.simulation.world.recordFault("the network heals")
         site.network.healLinks()
     }
 
     /// Kills a node's process if it is running, keeping all its disk writes.
+    ///
+    /// ```swift
+    /// cluster.kill(NodeID(2))
+    /// try cluster.restart(NodeID(2))
+    /// ```
     public func kill(_ node: NodeID) {
         keepDown(node)
         member(node).kill()
     }
 
     /// Cuts a node's power if it is running, which may lose any unsynced write.
+    ///
+    /// ```swift
+    /// cluster.cutPower(node)
+    /// try cluster.restart(node)
+    /// ```
     public func cutPower(_ node: NodeID) {
         keepDown(node)
         member(node).cutPower()
     }
 
     /// Restarts a node from its disk, unless it is already running.
+    ///
+    /// ```swift
+    /// cluster.cutPower(node)
+    /// try cluster.restart(node)
+    /// ```
     ///
     /// - Throws: any error from starting the node.
     public func restart(_ node: NodeID) throws { try member(node).restart() }
