@@ -6,8 +6,9 @@ import ConclaveText
 
 /// Shows a running program to its operator: as a live page, as JSON, and as metrics.
 ///
-///     let inspector = try Inspector.start(on: .loopback(port: 7080), in: system, cluster: cluster)
-///     print("The inspector is at \(inspector.url)")
+/// ```swift
+/// let inspector = try Inspector.start(on: .loopback(port: 7080), in: system, cluster: cluster)
+/// ```
 ///
 /// It does no work between requests.
 public struct Inspector: Sendable {
@@ -32,6 +33,10 @@ public struct Inspector: Sendable {
     }
 
     /// Starts the inspector's actors, below a supervisor named `inspector`. They run until `stop` or the shutdown.
+    ///
+    /// ```swift
+    /// let inspector = try Inspector.start(on: .loopback(port: 7080), in: system, cluster: cluster)
+    /// ```
     ///
     /// - Parameters:
     ///   - address: where to listen.

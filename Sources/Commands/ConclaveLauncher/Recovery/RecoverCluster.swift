@@ -40,10 +40,10 @@ package struct RecoverOptions: Equatable {
 /// The new data replaces the old data, which is kept. If an earlier attempt was interrupted, this one completes it or
 /// starts again.
 /// - Parameters:
-/// - command: how the operator has started this program, for the commands in the advice.
-/// - ask: shows a question and returns whether the answer was yes.
-/// - write: receives the text for standard output.
-/// - onStep: see `RecoveredData`.
+///   - command: how the operator has started this program, for the commands in the advice.
+///   - ask: shows a question and returns whether the answer was yes.
+///   - write: receives the text for standard output.
+///   - onStep: see `RecoveredData`.
 /// - Throws: `CommandFailure`. The old data is then still in its directory or where `RecoveredData` keeps it.
 package func recoverCluster(
     _ options: RecoverOptions,
