@@ -9,7 +9,7 @@ from pathlib import Path
 SCRIPT = Path(__file__).resolve().parents[2] / "Scripts" / "rules" / "examples"
 PAGE = "Sources/Manual/Actors/Page.md"
 COPY = "Tests/Actors/Snippets.swift"
-SOURCE = "Sources/Faults/One/Type.swift"
+SOURCE = "Sources/Actors/One/Type.swift"
 MARKER = f"// Examples of {PAGE}\n"
 EXAMPLE = "# Page\n```swift\nlet a = 1\n\nrun(seeds: 5)  // twice\n```\n"
 FILES = {PAGE: EXAMPLE, COPY: MARKER + "let a = 1\nrun(seeds: 5)  // twice\n"}
@@ -33,7 +33,7 @@ class ExampleTests(unittest.TestCase):
         self.assertEqual(result.returncode, 0, result.stdout + result.stderr)
         in_pages, in_comments = map(int, re.findall(r"\d+", result.stdout))
         self.assertGreater(in_pages, 90)
-        self.assertGreaterEqual(in_comments, 4)
+        self.assertGreaterEqual(in_comments, 400)
 
     def test_a_copy_may_add_lines_indentation_private_and_example_seeds(self) -> None:
         self.expect({COPY: MARKER + "    private let a = 1\n    other()\n    run(seeds: exampleSeeds(5))  // twice\n"})
@@ -76,9 +76,38 @@ class ExampleTests(unittest.TestCase):
         self.expect({"Tests/Old.swift": "// Examples of Gone.md\n"}, "Tests/Old.swift: Gone.md names no page")
 
     def test_the_lines_of_an_example_in_a_comment_must_be_adjacent(self) -> None:
-        comment = {SOURCE: "/// Runs.\n///\n///     let b = 2\n///     use(b)\nfunc run() {}\n"}
+        comment = {SOURCE: "/// Runs.\n///\n/// ```swift\n/// let b = 2\n///\n/// use(b)\n/// ```\nfunc run() {}\n"}
         self.expect({**comment, "Tests/Other.swift": "let b = 2\n\nuse(b)\n"})
-        self.expect({**comment, "Tests/Other.swift": "let b = 2\nother()\nuse(b)\n"}, f"{SOURCE}:3: no test has")
+        self.expect({**comment, "Tests/Other.swift": "let b = 2\nother()\nuse(b)\n"}, f"{SOURCE}:4: no test has")
+
+    def test_code_that_must_not_compile_does_not_count(self) -> None:
+        self.expect({SOURCE: "/// ```swift\n/// use(b)\n/// ```\n", "Tests/Mistakes/One.swift": "use(b)\n"},
+                    f"{SOURCE}:2: no test has")
+
+    def test_a_block_in_a_public_comment_must_name_its_language(self) -> None:
+        for block in ["    ///     use(b)\n", "    /// ```\n    /// use(b)\n    /// ```\n"]:
+            for outer, inner, finding in [
+                ("extension A", "@discardableResult\n    public func run()", f"{SOURCE}:4: put this block"),
+                ("public protocol A", "func run()", f"{SOURCE}:4: put this block"),
+                ("public struct A", "func run()", ""),
+            ]:
+                with self.subTest(block=block, outer=outer):
+                    self.expect({SOURCE: f"{outer} {{\n    /// Runs.\n    ///\n{block}    {inner}\n}}\n"}, finding)
+        self.expect({SOURCE: "/// ```text\n/// a\n///\n///     b\n/// ```\npublic func run() {}\n"})
+
+    def test_a_parameter_that_docc_ignores_is_reported(self) -> None:
+        for items, number in [
+            ("/// - Parameters:\n/// - a: one.\n", 2),
+            ("/// - Parameters:\n///  - a: one.\n", 2),
+            ("/// - Parameters:\n///   - a: one,\n///     or two.\n/// - b: three.\n", 4),
+            ("/// - Parameters:\n///   - a is one.\n", 2),
+            ("/// - Parameters:\n///   - a: one.\n///     - b: two.\n", 3),
+            ("/// - Parameters a: one.\n", 1),
+            ("/// - Parameter: a is one.\n", 1),
+        ]:
+            with self.subTest(items):
+                self.expect({SOURCE: items}, f"{SOURCE}:{number}: DocC ignores this parameter")
+        self.expect({SOURCE: "/// - Parameters:\n///   - a: one.\n/// - Throws: an error.\n///\n/// - b: prose.\n"})
 
     def test_a_folder_without_examples_is_an_error(self) -> None:
         self.assertEqual(self.run_on({PAGE: "# Page\n"}).returncode, 2)
