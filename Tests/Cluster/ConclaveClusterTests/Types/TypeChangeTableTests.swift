@@ -6,9 +6,6 @@ import Testing
 @testable import ConclaveCluster
 @testable import ConclaveClusterState
 
-/// Each has its own key.
-private enum Path: String, CaseIterable { case start, turn, read, index, feed, importing, repair, migration }
-
 private enum Outcome {
     /// Each path gives the amount, and these values stay stored.
     case keeps([String] = ["open", "fragile"])
@@ -19,7 +16,7 @@ private enum Outcome {
     /// The same, but an index answers from the stored amounts.
     case refusesToDecode(String)
 
-    func refusal(on path: Path) -> String? {
+    func refusal(on path: OrderPath) -> String? {
         switch self {
         case .keeps: nil
         case .keepsUnknown(let field): path == .importing ? field : nil
@@ -74,74 +71,6 @@ private struct Row: CustomTestStringConvertible {
     ]
 }
 
-/// Simulated servers on which one build has stored orders of 1999, and which now run another.
-private struct Deployment<Form: OrderForm>: Sendable {
-    typealias Order = ListingOrder<Form>
-
-    let simulation = Simulation(seed: 1)
-    let servers: SimulatedActorCluster<Void>
-    let cluster: ActorCluster
-    /// By key, from the first build.
-    let export: [String: String]
-
-    init<Writer: OrderForm>(after writer: Writer.Type, servers count: Int = 1) throws {
-        servers = try SimulatedActorCluster(simulation, servers: count) { _ in }
-        let first = try #require(servers.cluster(on: NodeID(1)))
-        export = try simulation.run {
-            var lines: [String: String] = [:]
-            for key in Path.allCases.map(\.rawValue) {
-                let agent = try first.agent(ListingOrder<Writer>.self, key: key)
-                _ = try await agent.call(ListingOrder<Writer>.Visit(amount: 1999), timeout: .seconds(30))
-                let actor = try ActorKey(kind: "order", key: key)
-                let state = try await first.durableActors.read(.seconds(30)) { $0.state(of: actor) }
-                lines[key] = state.map { StateLine.text(of: $0, actor, type: ListingOrder<Writer>.self) }
-            }
-            return lines
-        }
-        for server in servers.servers { servers.kill(server) }
-        for server in servers.servers { try servers.restart(server) }
-        for server in servers.servers { try servers.cluster(on: server)?.host(Order.self) }
-        try simulation.advance(by: .seconds(3))
-        cluster = try #require(servers.cluster(on: NodeID(1)))
-    }
-
-    func stored(_ path: Path) throws -> String {
-        let actor = try ActorKey(kind: "order", key: path.rawValue)
-        let state = try simulation.run { try await cluster.durableActors.read(.seconds(30)) { $0.state(of: actor) } }
-        return untypedJSON(try #require(state).bytes)
-    }
-
-    /// Nil for a path that has succeeded, and gives no amount.
-    func amount(on path: Path) async throws -> Int? {
-        let key = path.rawValue
-        let repairs = cluster.durableRepairs
-        switch path {
-        case .start: try await cluster.requireCompatibleTypes([Order.self])
-        case .turn: return try await cluster.agent(Order.self, key: key).call(Order.Visit(), timeout: .seconds(30))
-        case .read: return try await cluster.state(of: Order.self, key: key).form.amount
-        case .index:
-            let sum = try await cluster.index(Order.self, by: Form.path).sum(of: Form.path)
-            return (Int("\(sum)") ?? 0) / Path.allCases.count
-        case .feed:
-            for try await page in cluster.changes(of: Order.self) {
-                if let change = page.changes.first { return try change.state?.form.amount ?? 0 }
-            }
-        case .importing:
-            try await repairs.importStates([export[key] ?? ""], of: "order", replacing: true, requestID: key)
-        case .repair:
-            let old = try await repairs.state(key, of: "order")
-            // The operator must take a removed field out of the elements of a list.
-            let json = old.json.replacing(#""visits":1"#, with: #""visits":2"#).replacing(
-                #","note":"fragile""#,
-                with: Form.removedFields.isEmpty ? #","note":"fragile""# : ""
-            )
-            try await repairs.replaceState(key, of: "order", with: json, revision: old.revision, requestID: key)
-        case .migration: try await cluster.migrate(Order.self)
-        }
-        return nil
-    }
-}
-
 @Suite(.admitted(.computing)) struct TypeChangeTableTests {
     private func check<Writer: OrderForm, Form: OrderForm>(
         from writer: Writer.Type,
@@ -149,8 +78,8 @@ private struct Deployment<Form: OrderForm>: Sendable {
         _ outcome: Outcome,
         servers: Int = 1
     ) throws {
-        let world = try Deployment<Form>(after: writer, servers: servers)
-        for path in Path.allCases {
+        let world = try OrderDeployment<Form>(after: writer, servers: servers)
+        for path in OrderPath.allCases {
             let before = try world.stored(path)
             let isIdle = path == .migration && Writer.version >= Form.version
             let refusal = isIdle ? nil : outcome.refusal(on: path)
@@ -199,13 +128,13 @@ private struct Deployment<Form: OrderForm>: Sendable {
 
     @Test("host alone reports an unlisted field in a list", .proves("types-5"))
     func host() throws {
-        let world = try Deployment<OrderForms.UnlistedInLines>(after: OrderForms.First.self)
+        let world = try OrderDeployment<OrderForms.UnlistedInLines>(after: OrderForms.First.self)
         #expect(world.cluster.typeChecks.entries.map(\.finding.fields) == [["lines.note"]])
     }
 
     @Test("an import names each field that it drops, once", .proves("types-7"))
     func importReport() throws {
-        let world = try Deployment<OrderForms.Removed>(after: OrderForms.First.self)
+        let world = try OrderDeployment<OrderForms.Removed>(after: OrderForms.First.self)
         let lines = world.export.values.sorted()
         let receipt = try world.simulation.run {
             try await world.cluster.durableRepairs.importStates(lines, of: "order", replacing: true, requestID: "i")
@@ -217,7 +146,7 @@ private struct Deployment<Form: OrderForm>: Sendable {
 
     @Test("a state in this build's form replaces none that has an unlisted field", .proves("types-5"))
     func replacements() throws {
-        let world = try Deployment<OrderForms.UnlistedInLines>(after: OrderForms.First.self)
+        let world = try OrderDeployment<OrderForms.UnlistedInLines>(after: OrderForms.First.self)
         let repairs = world.cluster.durableRepairs
         let json = #"{"visits":1,"amount":1,"step":"","lines":[{"count":1}]}"#
         for isImport in [true, false] {
