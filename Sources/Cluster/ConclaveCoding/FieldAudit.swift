@@ -29,7 +29,11 @@ package final class FieldAudit {
     /// The fields in `dropped` that the ``FieldRule`` does not list.
     package internal(set) var unlisted: [String] = []
     /// The fields whose loss the rule refuses.
-    package var refused: [String] = []
+    package internal(set) var refused: [String] = []
+    /// The stored fields that `init(from:)` always asks for, and that `encode(to:)` leaves out.
+    package internal(set) var unwritten: [String] = []
+    /// The fields that an earlier change has retained, and that now go.
+    private var erased: [String] = []
     /// The fields that an earlier change has retained, and that stay.
     package internal(set) var retained: [String] = []
     /// The fields that the type writes without reading them, each with a digest of its stored values.
@@ -49,6 +53,9 @@ package final class FieldAudit {
 
     /// - Parameter readScalar: For bytes that come from JSON, where a date or a `Decimal` has another form.
     package init(readScalar: ScalarReader? = nil) { self.readScalar = readScalar }
+
+    /// The stored fields that an import or a migration loses. Sorted.
+    package var lost: [String] { Set(dropped + unwritten + erased).sorted() }
 
     /// The added fields that differ between two decodings of the value. Sorted.
     package func varyingDefaults<Value: Encodable>(of value: Value, decodeAgain: () throws -> Value) throws -> [String]
@@ -110,6 +117,7 @@ package final class FieldAudit {
         unlisted = dropped.filter { !unread.rule.lists($0) }
         refused = unread.all(to: .refuse).names
         retained = unread.all(to: .retain).filter(\.field.wasRetained).names
+        erased = unread.all(to: .drop).filter { $0.field.wasRetained && !$0.field.isNil }.names
         scan.bytes.withUnsafeBytes { bytes in
             for (value, field) in unread.entries where field.isOverwritten && !field.isNil {
                 overwritten[field.name, default: 0] &+= WireBytes(checked: bytes).contentDigest(at: value.offset)

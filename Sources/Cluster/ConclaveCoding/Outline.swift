@@ -1,6 +1,7 @@
 /// The form of one value of a type. It finds signs of another type in stored bytes, without running the type's code.
 ///
-/// It does not look into lists or dictionaries, or into what is nil or another enum case in its own value.
+/// It only selects the values that a check decodes. ``StoredForm`` decides whether a field is lost, and names it.
+/// An outline does not look into lists or dictionaries, or into what is nil or another enum case in its own value.
 package struct Outline: Sendable {
     private struct Node: Sendable {
         let tag: UInt8

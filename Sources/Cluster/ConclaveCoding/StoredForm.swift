@@ -15,6 +15,9 @@ package struct StoredForm<Value: Codable> {
         case unlisted([String])
     }
 
+    /// What an unchanged value would store.
+    package typealias Written = (value: Value, bytes: [UInt8])
+
     private struct Kept {
         let scan: ValueScan
         let unknown: [ValueScan.Unread]
@@ -45,7 +48,7 @@ package struct StoredForm<Value: Codable> {
     /// The form of a value that is not stored yet.
     package init() {}
 
-    /// Decodes stored bytes. Throws a ``Problem``, or what `defaults` throws.
+    /// Decodes stored bytes, and applies the rule to each field that the type does not read, or does not write.
     ///
     /// - Parameters:
     ///   - willRewrite: If false, `rewrite` must not follow.
@@ -53,13 +56,16 @@ package struct StoredForm<Value: Codable> {
     ///   - defaults: Returns the encoded value that supplies missing fields. It is called only if one is missing.
     ///   - mayDrop: Whether the build may remove an unread field. It gets nil for a value that has no name, or
     ///     that the type failed to read.
+    ///   - written: Encodes the decoded value. If it returns nil, the fields that `encode(to:)` leaves out go unnoticed.
+    /// - Throws: a ``Problem``, or what a closure throws.
     package mutating func open(
         _ stored: [UInt8],
         rule: @autoclosure () -> FieldRule = FieldRule(),
         willRewrite: Bool = true,
         audit: FieldAudit? = nil,
         defaults: () throws -> [UInt8],
-        mayDrop: (FieldPath?) -> Bool
+        mayDrop: (FieldPath?) -> Bool,
+        written: (Value) throws -> Written? = { _ in nil }
     ) throws -> Value {
         let decoded: Decoded
         do { decoded = try Self.decode(stored, readScalar: audit?.readScalar, defaults: defaults) } catch {
@@ -69,14 +75,34 @@ package struct StoredForm<Value: Codable> {
         Self.recordAdded(decoded.added, in: decoded.bytes, decoded.log)
         audit?.recordDecoding(of: decoded.bytes, decoded.log, added: decoded.added, stored: stored)
         mayHoldObjects = decoded.log.hasObjects
-        if decoded.log.isPlainlyComplete(for: decoded.bytes) { return decoded.value }
+        if !decoded.log.isPlainlyComplete(for: decoded.bytes) {
+            try settleUnread(of: decoded, stored, rule: rule, willRewrite: willRewrite, audit, mayDrop: mayDrop)
+        }
+        guard let own = try written(decoded.value) else { return decoded.value }
+        let unwritten = try Self.fields(of: stored, unwrittenBy: own.value, encodedAs: own.bytes)
+        let refused = unwritten.filter { rule().refusesLoss(of: $0) }
+        audit?.unwritten = unwritten
+        audit?.refused = refused
+        guard refused.isEmpty else { throw Problem.unlisted(refused) }
+        return decoded.value
+    }
+
+    /// Keeps, retains, drops or refuses each value that the type has not read.
+    private mutating func settleUnread(
+        of decoded: Decoded,
+        _ stored: [UInt8],
+        rule: () -> FieldRule,
+        willRewrite: Bool,
+        _ audit: FieldAudit?,
+        mayDrop: (FieldPath?) -> Bool
+    ) throws {
         let scan = ValueScan(decoded.bytes, decoded.log)
-        if scan.unread.isEmpty { return decoded.value }
+        if scan.unread.isEmpty { return }
         hasUnread = true
         let note = stored.withUnsafeBytes { WriterNote(in: WireBytes(checked: $0)) }
         var unread = UnreadFields(scan, note, rule: rule(), mayDrop: mayDrop)
         let ignored = unread.all(to: .drop).count + (willRewrite ? 0 : unread.all(to: .retain).count)
-        if audit == nil, ignored == unread.entries.count { return decoded.value }
+        if audit == nil, ignored == unread.entries.count { return }
         unread.markOverwritten(try scan.paths(writtenBy: decoded.value, context: nil))
         audit?.record(unread, in: scan)
         if case let refused = unread.all(to: .refuse), !refused.isEmpty { throw Problem.unlisted(refused.names) }
@@ -89,7 +115,6 @@ package struct StoredForm<Value: Codable> {
             }
         }
         try keep(unread, scan, note, of: decoded.value, hasDefaults: !decoded.added.isEmpty, audit)
-        return decoded.value
     }
 
     /// The paths that the type asks for in stored bytes, at every depth. Throws like `open`.
@@ -118,6 +143,7 @@ package struct StoredForm<Value: Codable> {
 
     /// The fields of `old` that `new` lacks, and that the type does not ask for. Sorted. It decodes only `new`.
     ///
+    /// `open` cannot answer this, because a repair may replace bytes that the type cannot decode.
     /// As in a turn, a field may go with the record or the enum case that holds it.
     package static func fields(of old: [UInt8], unknownIn new: [UInt8], defaults: () throws -> [UInt8]) throws
         -> [String]
@@ -146,7 +172,7 @@ package struct StoredForm<Value: Codable> {
     /// - Parameters:
     ///   - value: What `open` has made of `stored`.
     ///   - bytes: The encoding of that value.
-    package static func fields(of stored: [UInt8], unwrittenBy value: Value, encodedAs bytes: [UInt8]) throws
+    private static func fields(of stored: [UInt8], unwrittenBy value: Value, encodedAs bytes: [UInt8]) throws
         -> [String]
     {
         func names(_ bytes: [UInt8]) -> UInt64 { bytes.withUnsafeBytes { WireBytes(checked: $0).digestOfNames() } }

@@ -42,6 +42,7 @@ final class OpenedState<Actor: DurableBehavior> {
         }
         var form = StoredForm<Actor>()
         var defaults: [UInt8]?
+        var baseline: [UInt8] = []
         let value: Actor
         do {
             value = try form.open(stored.bytes, rule: Actor.fieldRule, willRewrite: willSave, audit: audit) {
@@ -50,6 +51,11 @@ final class OpenedState<Actor: DurableBehavior> {
                 return bytes
             } mayDrop: { field in
                 stored.version < Self.version && field?.isRemoved(from: fieldsOfVersion) != false
+            } written: { value in
+                // A read has the value of a field that `encode(to:)` forgets, so it need not pay for an encoding.
+                guard willSave else { return audit == nil ? nil : try value.writtenForRule() }
+                baseline = try Self.encode(value, limit: .max)
+                return Actor.listsAllRemovedFields ? (value, baseline) : nil
             }
         } catch let error as ClusterError {
             throw error
@@ -58,13 +64,7 @@ final class OpenedState<Actor: DurableBehavior> {
         }
         self.form = form
         self.defaults = defaults
-        baseline = willSave ? try Self.encode(value, limit: .max) : []
-        // A read has the value of a field that `encode(to:)` forgets, so it need not pay for this.
-        if willSave || audit != nil {
-            let refused = try value.refusedFields(unwrittenOf: stored, encoded: willSave ? baseline : nil)
-            audit?.refused = refused
-            guard refused.isEmpty else { throw Self.refusal(actor, StoredForm<Actor>.Problem.unlisted(refused)) }
-        }
+        self.baseline = baseline
         self.value = consume value
     }
 
@@ -153,12 +153,10 @@ final class OpenedState<Actor: DurableBehavior> {
 extension DurableBehavior {
     static var fieldRule: FieldRule { FieldRule(removed: removedFields, isComplete: listsAllRemovedFields) }
 
-    /// The fields of this value's stored state that `encode(to:)` leaves out, and that the rule protects.
-    func refusedFields(unwrittenOf stored: StoredState, encoded: [UInt8]? = nil) throws -> [String] {
-        guard Self.listsAllRemovedFields else { return [] }
-        let bytes = try encoded ?? encodeDurable(self, as: "a durable actor's state", limit: .max)
-        return try StoredForm.fields(of: stored.bytes, unwrittenBy: self, encodedAs: bytes)
-            .filter { Self.fieldRule.refusesLoss(of: $0) }
+    /// For `StoredForm.open`. Nil if the rule protects no field that `encode(to:)` leaves out.
+    func writtenForRule() throws -> StoredForm<Self>.Written? {
+        guard Self.listsAllRemovedFields else { return nil }
+        return (self, try encodeDurable(self, as: "a durable actor's state", limit: .max))
     }
 
     static func state(withBytes bytes: [UInt8]) throws(ClusterError) -> StoredState {

@@ -8,15 +8,18 @@ extension DurableBehavior {
         var form = StoredForm<Self>()
         var hasOtherFields = false
         var lacksFields = false
-        let value = try? form.open(stored.bytes, willRewrite: false) {
+        let audit = listsAllRemovedFields ? FieldAudit() : nil
+        let value = try? form.open(stored.bytes, willRewrite: false, audit: audit) {
             // A default such as `UUID()` would look as if it were stored.
             lacksFields = true
             return try encodeDurable(Self(), limit: .max)
         } mayDrop: { _ in
             hasOtherFields = true
             return true
+        } written: {
+            try $0.writtenForRule()
         }
-        if (try? value?.refusedFields(unwrittenOf: stored)) != [] { hasOtherFields = true }
+        if audit?.unwritten.contains(where: fieldRule.refusesLoss) == true { hasOtherFields = true }
         return value.flatMap { ShownValue($0, stored: hasOtherFields || lacksFields ? stored.bytes : nil) }
     }
 

@@ -17,10 +17,10 @@ extension DurableBehavior {
         } mayDrop: { _ in
             hasOtherFields = true
             return stored.version < UInt64(clamping: version)
+        } written: {
+            try $0.writtenForRule()
         }
-        guard let value, (try? value.refusedFields(unwrittenOf: stored)) == [],
-            let json = try? TypedJSON.text(of: value)
-        else { return nil }
+        guard let value, let json = try? TypedJSON.text(of: value) else { return nil }
         guard mustBeExact else { return json }
         guard !hasOtherFields, let copy = try? TypedJSON.read(Self.self, from: json, dates: .refused),
             let digest = try? WireFormat.contentDigest(of: value)

@@ -13,16 +13,15 @@ extension DurableBehavior {
     /// The fields of the JSON that the type does not read, or forgets to write. `value` comes from that JSON.
     static func fields(of tree: JSONTree, lostIn value: Self) throws -> [String] {
         func ownJSON() throws -> JSONTree { try JSONTree(parsing: Array(TypedJSON.text(of: value).utf8)) }
-        guard let bytes = try? encoded(tree), let found = audit(ofJSON: bytes) else {
+        let own = try encodeDurable(value, as: "a durable actor's state", limit: .max)
+        guard let bytes = try? encoded(tree), let found = audit(ofJSON: bytes, written: (value, own)) else {
             // The type reads this JSON in a way of its own, so only the result shows what it keeps.
             return try tree.paths(lostIn: ownJSON()).map { $0.replacing("[]", with: "") }
         }
-        let own = try encodeDurable(value, as: "a durable actor's state", limit: .max)
-        let lost = Set(try found.dropped + StoredForm.fields(of: bytes, unwrittenBy: value, encodedAs: own))
-        guard !found.overwritten.isEmpty else { return lost.sorted() }
+        guard !found.overwritten.isEmpty else { return found.lost }
         // JSON does not say which fields its writer has derived. Such a field gets the same value again.
         let written = try audit(ofJSON: encoded(ownJSON()))?.overwritten ?? [:]
-        return lost.union(found.overwritten.filter { written[$0.key] != $0.value }.keys).sorted()
+        return Set(found.lost).union(found.overwritten.filter { written[$0.key] != $0.value }.keys).sorted()
     }
 
     /// The fields of `old` that the type does not know, and that `new` lacks.
@@ -41,16 +40,27 @@ extension DurableBehavior {
     }
 
     /// Reads encoded JSON as a turn reads a stored state.
-    private static func audit(ofJSON bytes: [UInt8]) -> FieldAudit? {
-        audit(ofBytes: bytes) { type, scalar in try? TypedJSON.read(type, from: untypedJSON(scalar)) }
+    private static func audit(ofJSON bytes: [UInt8], written: StoredForm<Self>.Written? = nil) -> FieldAudit? {
+        audit(ofBytes: bytes, written: written) { type, scalar in try? TypedJSON.read(type, from: untypedJSON(scalar)) }
     }
 
     /// Each unread field counts as dropped. Nil if the type cannot decode the bytes.
-    private static func audit(ofBytes bytes: [UInt8], readScalar: FieldAudit.ScalarReader? = nil) -> FieldAudit? {
+    private static func audit(
+        ofBytes bytes: [UInt8],
+        written: StoredForm<Self>.Written? = nil,
+        readScalar: FieldAudit.ScalarReader? = nil
+    ) -> FieldAudit? {
         let audit = FieldAudit(readScalar: readScalar)
         var form = StoredForm<Self>()
         let defaults = { try encodeDurable(Self(), limit: .max) }
-        let value = try? form.open(bytes, willRewrite: false, audit: audit, defaults: defaults) { _ in true }
+        let value = try? form.open(
+            bytes,
+            willRewrite: false,
+            audit: audit,
+            defaults: defaults,
+            mayDrop: { _ in true },
+            written: { _ in written }
+        )
         return value == nil ? nil : audit
     }
 }
