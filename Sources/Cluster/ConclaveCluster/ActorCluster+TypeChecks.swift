@@ -47,9 +47,8 @@ extension ActorCluster {
         guard !typeChecks.isComplete(type, kind: kind), let outline = Outline(of: Actor()) else { return }
         replica.view.hostWaits.add(kind, local.own) { [weak self] table in
             // A small kind without a conflict needs no task and no read.
-            var batch = SampleCheck.Batch(of: kind, from: 0, keys: 256, in: table)
-            batch.keepConflicts(with: outline, of: Actor.self)
-            if batch.shards.isEmpty && batch.end == ShardID.count { return }
+            let shards = ShardReader.batch(of: kind, from: 0, keys: 256) { KeyedParts($0, in: table) }
+            if shards.count == ShardID.count, outline.conflicts(in: shards, of: Actor.self).isEmpty { return }
             self?.beginCheck(of: Actor.self, kind: kind, outline: outline)
         }
     }
@@ -93,33 +92,33 @@ extension ActorCluster {
         outline: Outline? = nil
     ) async throws -> [TypeReport.Finding] {
         let sample = SampleCheck(type, sortsKeys: !registry.options.hasThreads)
-        var next = 0
+        var reader = ShardReader(kind, onlyStates: false, in: durableActors, timeout: .nanoseconds(local.times.lease))
+        // A simulation has few keys, and should still put turns and faults between batches.
+        reader.batchKeys = registry.options.hasThreads ? 4096 : 256
         while true {
             let began: ActorClock.Instant
+            let isComplete: Bool
             do {
                 // While a batch is kept, turns must copy its shards. So it ends before the rest.
-                var batch = try await self.batch(of: kind, from: next)
+                var shards = try await nextBatch(of: &reader)
                 began = system.clock.now
-                if let outline { batch.keepConflicts(with: outline, of: type) }
-                next = try await examine(batch, with: sample) ? batch.end : ShardID.count
+                if let outline { shards = outline.conflicts(in: shards, of: type) }
+                let mayContinue = try await examine(shards, reader.facts, with: sample)
+                isComplete = reader.isAtEnd || !mayContinue
             }
             try Task.checkCancellation()
-            publish(sample.entries, of: type, kind: kind, isComplete: next == ShardID.count, isAwaited: isAwaited)
-            guard next < ShardID.count else { return sample.entries.map(\.finding) }
+            publish(sample.entries, of: type, kind: kind, isComplete: isComplete, isAwaited: isAwaited)
+            if isComplete { return sample.entries.map(\.finding) }
             let rest = min(began.duration(to: system.clock.now) * Self.pauseFactor, .seconds(5))
             if !isAwaited { try await system.clock.sleep(for: max(rest, .seconds(1))) }
         }
     }
 
     /// Waits for a majority.
-    private func batch(of kind: ClusterName, from start: Int) async throws -> SampleCheck.Batch {
-        // A simulation has few keys, and should still put turns and faults between batches.
-        let keys = registry.options.hasThreads ? 4096 : 256
+    private func nextBatch(of reader: inout ShardReader) async throws -> [KeyedParts] {
         while !localStatus.isStopped {
             do {
-                return try await durableActors.read(.nanoseconds(local.times.lease)) {
-                    SampleCheck.Batch(of: kind, from: start, keys: keys, in: $0)
-                }
+                return try await reader.nextBatch().filter { $0.count > 0 }
             } catch is ClusterError {
                 try await system.clock.sleep(for: .nanoseconds(local.times.tick))
             }
@@ -128,10 +127,14 @@ extension ActorCluster {
     }
 
     /// Returns false after a trap.
-    private func examine(_ batch: SampleCheck.Batch, with sample: SampleCheck) async throws -> Bool {
-        guard !batch.shards.isEmpty else { return true }
+    private func examine(_ shards: [KeyedParts], _ facts: ShardReader.Facts, with sample: SampleCheck) async throws
+        -> Bool
+    {
+        guard !shards.isEmpty else { return true }
         do {
-            try await coders.run(for: .typeChecks, timeout: .seconds(300)) { sample.examine(batch) }
+            try await coders.run(for: .typeChecks, timeout: .seconds(300)) {
+                sample.examine(shards, recordedFields: facts.fields)
+            }
             return true
         } catch is CoderTrap {
             guard sample.recordTrap() else { throw ClusterError(.invalid, "the type traps for the value of init()") }

@@ -20,9 +20,6 @@ struct ShardReader: Sendable {
     typealias Narrowing = @Sendable (DurableTable, [StateIndex], _ kind: ClusterName, _ limit: Int) -> Candidates?
     typealias Candidates = [Int: [ClusterName: StoredState]]
 
-    /// A reading ends with the shard that reaches this many keys.
-    private static let batchKeys = 16_384
-
     private let directory: DurableDirectory
     private let kind: ClusterName
     private let onlyStates: Bool
@@ -30,6 +27,8 @@ struct ShardReader: Sendable {
     private var nextIndex: Int
     /// The next one last.
     private var held: [KeyedParts] = []
+    /// A reading ends with the shard that reaches this many keys.
+    var batchKeys = 16_384
     /// If it finds candidates, the shards have only those states.
     var narrowing: Narrowing?
     private(set) var facts = Facts()
@@ -45,29 +44,44 @@ struct ShardReader: Sendable {
         nextIndex = index
     }
 
+    var isAtEnd: Bool { held.isEmpty && nextIndex >= ShardID.count }
+
+    /// The shards of one reading, including empty ones. Runs on the applier.
+    static func batch(of kind: ClusterName, from start: Int, keys: Int, _ parts: (ShardID) -> KeyedParts)
+        -> [KeyedParts]
+    {
+        var shards: [KeyedParts] = []
+        var count = 0
+        for index in start..<ShardID.count where count < keys {
+            let shard = parts(ShardID(kind: kind, index: index))
+            count += shard.count
+            shards.append(shard)
+        }
+        return shards
+    }
+
     /// Nil after the last shard. After an error, a further call repeats the reading.
     mutating func next() async throws -> KeyedParts? {
         try Task.checkCancellation()
-        guard held.isEmpty, nextIndex < ShardID.count else { return held.popLast() }
+        if held.isEmpty, !isAtEnd { held = try await nextBatch().reversed() }
+        return held.popLast()
+    }
+
+    /// Makes one reading, and holds none of its shards. A caller uses either this or `next`.
+    mutating func nextBatch() async throws -> [KeyedParts] {
         let view = directory.access.replica.view
         let narrowing = narrowing.take()
-        let (shards, latest) = try await directory.read(timeout) { [kind, onlyStates, nextIndex] table in
-            var shards = [KeyedParts]()
-            var count = 0
-            let candidates = view.reads.attempt { narrowing?($0, $1, kind, Self.batchKeys / 2) }
-            for index in nextIndex..<ShardID.count where count < Self.batchKeys {
-                let id = ShardID(kind: kind, index: index)
-                let shard =
-                    candidates.map { KeyedParts(id, states: $0[index] ?? [:]) }
+        let (shards, latest) = try await directory.read(timeout) { [kind, onlyStates, nextIndex, batchKeys] table in
+            let candidates = view.reads.attempt { narrowing?($0, $1, kind, batchKeys / 2) }
+            let shards = Self.batch(of: kind, from: nextIndex, keys: batchKeys) { id in
+                candidates.map { KeyedParts(id, states: $0[id.index] ?? [:]) }
                     ?? KeyedParts(id, in: table, onlyStates: onlyStates)
-                count += shard.count
-                shards.append(shard)
             }
             let facts = Facts(
                 time: table.time,
                 now: max(view.logTime, table.time.now),
                 historyBeganAt: table.history.beganAt,
-                isKnown: count > 0 || candidates != nil || table.map.kinds[kind] != nil
+                isKnown: shards.contains { $0.count > 0 } || candidates != nil || table.map.kinds[kind] != nil
                     || table.jobs.kinds[kind] != nil,
                 fields: table.map.kinds[kind]?.fields ?? [:]
             )
@@ -77,7 +91,6 @@ struct ShardReader: Sendable {
         isClusterBusy = latest.time.now != facts.time.now || latest.time.now == 0
         facts = latest
         nextIndex += shards.count
-        held = shards.reversed()
-        return held.popLast()
+        return shards
     }
 }

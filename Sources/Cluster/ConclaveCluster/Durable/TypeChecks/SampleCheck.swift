@@ -6,39 +6,6 @@ import ConclaveCoding
 final class SampleCheck: @unchecked Sendable {
     // SAFETY: only `examine` uses the variables, and its calls follow each other. None follows a trap or a timeout.
 
-    /// Some consecutive shards.
-    struct Batch: Sendable {
-        private(set) var shards: [KeyedParts] = []
-        /// The index of the next shard.
-        private(set) var end: Int
-        let recordedFields: [UInt64: Set<UInt64>]
-
-        /// Runs on the applier. The batch ends with the shard that reaches `keys`.
-        init(of kind: ClusterName, from start: Int, keys: Int, in table: DurableTable) {
-            recordedFields = table.map.kinds[kind]?.fields ?? [:]
-            end = start
-            var count = 0
-            while end < ShardID.count, count < keys {
-                let shard = KeyedParts(ShardID(kind: kind, index: end), in: table)
-                if shard.count > 0 { shards.append(shard) }
-                count += shard.count
-                end += 1
-            }
-        }
-
-        /// Removes all but the states that conflict with the outline, or have a higher version. It decodes nothing.
-        ///
-        /// A type that lists all removed fields may refuse any state of a lower version, so those stay too.
-        mutating func keepConflicts(with outline: Outline, of type: any DurableBehavior.Type) {
-            let own = UInt64(clamping: type.version)
-            let versions = (type.listsAllRemovedFields ? own : 0)...own
-            shards = shards.compactMap { shard in
-                let states = shard.states.filter { !versions.contains($1.version) || outline.conflicts(with: $1.bytes) }
-                return states.isEmpty ? nil : KeyedParts(shard.id, states: states)
-            }
-        }
-    }
-
     /// The maximum number of decodings of states. Messages have the same limit.
     static let mostDecodings = 10_000
 
@@ -60,9 +27,9 @@ final class SampleCheck: @unchecked Sendable {
     var entries: [FindingList.Entry] { list.withLock { $0.entries } }
 
     /// Runs the program's code.
-    func examine(_ batch: Batch) {
-        let fields = type.fieldsOnceHosted(batch.recordedFields)
-        for shard in batch.shards {
+    func examine(_ shards: [KeyedParts], recordedFields: [UInt64: Set<UInt64>]) {
+        let fields = type.fieldsOnceHosted(recordedFields)
+        for shard in shards {
             forEach(in: shard.states) { key, state in
                 guard shapes.insert(state.bytes, group: state.version) else { return }
                 decodedStates += 1
@@ -101,6 +68,20 @@ final class SampleCheck: @unchecked Sendable {
             for (key, value) in values.sorted(by: { $0.key < $1.key }) { body(key, value) }
         } else {
             for (key, value) in values { body(key, value) }
+        }
+    }
+}
+
+extension Outline {
+    /// The states that conflict with this outline of `type`, or have a higher version. It decodes nothing.
+    ///
+    /// A type that lists all removed fields may refuse any state of a lower version, so those count too.
+    func conflicts(in shards: [KeyedParts], of type: any DurableBehavior.Type) -> [KeyedParts] {
+        let own = UInt64(clamping: type.version)
+        let versions = (type.listsAllRemovedFields ? own : 0)...own
+        return shards.compactMap { shard in
+            let states = shard.states.filter { !versions.contains($1.version) || conflicts(with: $1.bytes) }
+            return states.isEmpty ? nil : KeyedParts(shard.id, states: states)
         }
     }
 }
