@@ -126,7 +126,7 @@ extension ActorCluster {
         throw ClusterError.stopped
     }
 
-    /// Returns false after a trap.
+    /// Returns false after a trap in decoding.
     private func examine(_ shards: [KeyedParts], _ facts: ShardReader.Facts, with sample: SampleCheck) async throws
         -> Bool
     {
@@ -137,8 +137,12 @@ extension ActorCluster {
             }
             return true
         } catch is CoderTrap {
-            guard sample.recordTrap() else { throw ClusterError(.invalid, "the type traps for the value of init()") }
-            return false
+            guard let step = sample.recordTrap() else {
+                throw ClusterError(.invalid, "the type traps for the value of init()")
+            }
+            guard step == .encoding else { return false }
+            // The search for changed values only warns, so it must not hide a problem. It traps at most once.
+            return try await examine(shards, facts, with: sample)
         }
     }
 

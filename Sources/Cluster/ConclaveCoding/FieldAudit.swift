@@ -49,6 +49,9 @@ package final class FieldAudit {
     var dictionaryPaths: Set<UInt64> = []
     /// The paths of the fields that the type asks for, and that the writer did not know.
     private var addedPaths: Set<UInt64> = []
+    /// The value, and the stored bytes with the defaults that it needed.
+    private var decoded: (value: any Encodable, bytes: [UInt8], log: ReadLog)?
+    private var overwrittenOffsets: [Int] = []
     let readScalar: ScalarReader?
 
     /// - Parameter readScalar: For bytes that come from JSON, where a date or a `Decimal` has another form.
@@ -56,6 +59,30 @@ package final class FieldAudit {
 
     /// The stored fields that an import or a migration loses. Sorted.
     package var lost: [String] { Set(dropped + unwritten + erased).sorted() }
+
+    var hasSets: Bool { decoded?.log.hasSets == true }
+
+    /// The fields that the type reads or writes, and whose stored values its own encoding lacks. Encodes the value.
+    ///
+    /// - Parameter includesConverted: Whether a value counts that becomes another sort of value.
+    package func changedByEncoding(includesConverted: Bool) throws -> [String] {
+        guard let decoded else { return [] }
+        var own: [UInt8] = []
+        try WireFormat.encode(decoded.value, into: &own, context: nil, for: .transport)
+        if own == decoded.bytes { return [] }
+        let scan = ValueScan(decoded.bytes, decoded.log)
+        let unread = Set(scan.unread.map(\.offset)).subtracting(overwrittenOffsets)
+        let changes = ValueChanges(from: decoded.bytes, to: own, ignoring: unread)
+        return outermostFields(at: changes.altered + (includesConverted ? changes.converted : []), in: scan)
+    }
+
+    /// The fields whose stored values `rewritten` lacks, apart from those in `lost`.
+    package func changed(in rewritten: [UInt8]) -> [String] {
+        guard let decoded else { return [] }
+        let changes = ValueChanges(from: decoded.bytes, to: rewritten, ignoring: [])
+        let fields = outermostFields(at: changes.altered + changes.converted, in: ValueScan(decoded.bytes, decoded.log))
+        return Set(fields).subtracting(lost).sorted()
+    }
 
     /// The added fields that differ between two decodings of the value. Sorted.
     package func varyingDefaults<Value: Encodable>(of value: Value, decodeAgain: () throws -> Value) throws -> [String]
@@ -100,7 +127,14 @@ package final class FieldAudit {
         mismatch = Mismatch(field: field.isEmpty ? nil : field, cause: "\(error)", neighbours: neighbours, found: found)
     }
 
-    func recordDecoding(of bytes: [UInt8], _ log: ReadLog, added: [[[UInt8]]], stored: [UInt8]) {
+    func recordDecoding(
+        of value: some Encodable,
+        from bytes: [UInt8],
+        _ log: ReadLog,
+        added: [[[UInt8]]],
+        stored: [UInt8]
+    ) {
+        decoded = (value, bytes, log)
         defaulted = added.map { $0.map { String(decoding: $0, as: UTF8.self) }.joined(separator: ".") }
         if log.dictionaries.isEmpty && log.absences.isEmpty && log.numbersAsDates.isEmpty { return }
         let scan = ValueScan(bytes, log)
@@ -121,6 +155,7 @@ package final class FieldAudit {
         scan.bytes.withUnsafeBytes { bytes in
             for (value, field) in unread.entries where field.isOverwritten && !field.isNil {
                 overwritten[field.name, default: 0] &+= WireBytes(checked: bytes).contentDigest(at: value.offset)
+                overwrittenOffsets.append(value.offset)
             }
         }
     }
@@ -136,6 +171,15 @@ package final class FieldAudit {
         let values = values.filter { scan.bytes[$0.offset] != Tag.null }
         dropped = Set(scan.fields(of: values).map(\.name)).sorted()
         hasCaughtErrors = values.contains { $0.kind == .failed }
+    }
+
+    /// Sorted. It leaves out the defaults, which are not stored.
+    private func outermostFields(at offsets: [Int], in scan: ValueScan) -> [String] {
+        let names = Set(scan.fields(at: offsets.sorted()).map(\.name)).union(defaulted)
+        let outermost = names.filter { name in
+            !name.indices.contains { name[$0] == "." && names.contains(String(name[..<$0])) }
+        }
+        return outermost.subtracting(defaulted).sorted()
     }
 
     /// The names in a record.

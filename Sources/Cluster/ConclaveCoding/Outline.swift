@@ -47,7 +47,7 @@ package struct Outline: Sendable {
 
     private func compare(_ node: Node, at offset: Int, _ path: UInt64, _ input: WireBytes) -> Bool {
         if node.tag == Tag.null || input[offset] == Tag.null { return false }
-        if Self.family(of: node.tag) != Self.family(of: input[offset]) { return true }
+        if Tag.family(of: node.tag) != Tag.family(of: input[offset]) { return true }
         guard let fields = node.fields else { return false }
         let children = input.children(at: offset, isDictionary: false)
         var unknown: [UInt64] = []
@@ -77,15 +77,5 @@ package struct Outline: Sendable {
 
     private static func isEnumCase(_ children: [ValueScan.Child], _ input: WireBytes) -> Bool {
         children.count == 1 && input[children[0].offset] == Tag.record
-    }
-
-    /// The values of one type may have any tag of a family.
-    private static func family(of tag: UInt8) -> UInt8 {
-        switch tag {
-        case ..<Tag.null, Tag.float, Tag.double: Tag.positive
-        case Tag.no: Tag.yes
-        case Tag.bytes: Tag.list
-        default: tag
-        }
     }
 }

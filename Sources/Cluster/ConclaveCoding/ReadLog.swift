@@ -6,7 +6,7 @@ final class ReadLog {
         let name: UInt64
     }
 
-    /// Whether `pairLists` is filled. That takes a search at run time for each list.
+    /// Whether `pairLists` and `hasSets` are filled. That takes a search at run time for each list.
     let findsPairs: Bool
     let readScalar: FieldAudit.ScalarReader?
     // SAFETY: no access to these properties spans a call of a user's code, so accesses cannot overlap.
@@ -22,6 +22,8 @@ final class ReadLog {
     @exclusivity(unchecked) var pairLists: [Int32] = []
     /// The integers and `Float`s that the type has read as a `Date`. No `Date` has written those.
     @exclusivity(unchecked) var numbersAsDates: [Int32] = []
+    /// Whether the type has read a list as a `Set`.
+    @exclusivity(unchecked) var hasSets = false
     /// Whether an instance of a class was decoded.
     @exclusivity(unchecked) var hasObjects = false
     @exclusivity(unchecked) private var lastRead = -1

@@ -151,8 +151,9 @@ final class Reading {
         // A type without fields need not open its record.
         if tag(at: place) == Tag.record { recordRead(at: place.offset) }
         if T.self is AnyClass { log?.hasObjects = true }
-        if let log, log.findsPairs, tag(at: place) == Tag.list, OrderMark(of: type) == .dictionary {
-            log.pairLists.append(Int32(place.offset))
+        if let log, log.findsPairs, tag(at: place) == Tag.list, let mark = OrderMark(of: type) {
+            if mark == .dictionary { log.pairLists.append(Int32(place.offset)) }
+            if mark == .set { log.hasSets = true }
         }
         do {
             return try T(from: WireDecoder(reading: self, place: place))

@@ -6,6 +6,7 @@
 /// - a place, or a tag at a place. For an integer, the tag includes the narrowest type that holds it.
 /// - one of the first `mostVariants` integers, strings, bytes, lengths or sets of fields of a place.
 /// - one of the first `mostVariants` sets of all its places.
+/// - two equal elements in the list at a place, once the type has read a `Set`.
 ///
 /// So the new values show each case of an enum with at most `mostVariants` cases, also if it is stored as a raw value.
 package struct ShapeSet {
@@ -21,6 +22,7 @@ package struct ShapeSet {
         /// A count for each `Variant`.
         var variantCounts = SIMD4<Int32>.zero
         var fieldCount = 0
+        var hasDuplicates = false
         /// The number of the last value that has this place.
         var lastValue = 0
     }
@@ -33,6 +35,7 @@ package struct ShapeSet {
     private var indexes: [UInt64: Int] = [:]
     private var variants: Set<UInt64> = []
     private var dictionaryPaths: Set<UInt64> = []
+    private var findsDuplicates = false
     // Direct-mapped caches of `indexes` and `variants`, whose hashing would take most of the time.
     private var recentIndexes = [Int](repeating: 0, count: cacheSize)
     private var recentVariants = [UInt64](repeating: 0, count: cacheSize)
@@ -62,7 +65,9 @@ package struct ShapeSet {
     }
 
     /// From now on, the keys of the dictionaries that a type has read count as strings, and not as fields.
-    package mutating func recordDictionaries(of audit: FieldAudit) {
+    /// If it has read a set, duplicates count too.
+    package mutating func recordCollections(of audit: FieldAudit) {
+        if audit.hasSets { findsDuplicates = true }
         guard !audit.dictionaryPaths.isSubset(of: dictionaryPaths) else { return }
         dictionaryPaths.formUnion(audit.dictionaryPaths)
         for index in places.indices where dictionaryPaths.contains(places[index].path) {
@@ -102,6 +107,12 @@ package struct ShapeSet {
             visit(element, inner, input)
         }
         record(.layout, count, at: place)
+        guard findsDuplicates, count > 1, !places[place].hasDuplicates else { return }
+        var elements = Set<UInt64>(minimumCapacity: Int(count))
+        input.forEachElement(at: offset) { elements.insert(Self.hash(input[$0..<input.end(at: $0)])) }
+        guard elements.count < count else { return }
+        places[place].hasDuplicates = true
+        isNew = true
     }
 
     private mutating func visitRecord(_ offset: Int, _ place: Int, _ input: WireBytes) {

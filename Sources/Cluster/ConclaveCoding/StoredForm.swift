@@ -73,7 +73,7 @@ package struct StoredForm<Value: Codable> {
             throw error
         }
         Self.recordAdded(decoded.added, in: decoded.bytes, decoded.log)
-        audit?.recordDecoding(of: decoded.bytes, decoded.log, added: decoded.added, stored: stored)
+        audit?.recordDecoding(of: decoded.value, from: decoded.bytes, decoded.log, added: decoded.added, stored: stored)
         mayHoldObjects = decoded.log.hasObjects
         if !decoded.log.isPlainlyComplete(for: decoded.bytes) {
             try settleUnread(of: decoded, stored, rule: rule, willRewrite: willRewrite, audit, mayDrop: mayDrop)

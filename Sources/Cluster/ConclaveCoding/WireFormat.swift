@@ -129,6 +129,16 @@ enum Tag {
         return tag == float ? 4 : tag == double ? 8 : 0
     }
 
+    /// The values of one type may have any tag of a family.
+    static func family(of tag: UInt8) -> UInt8 {
+        switch tag {
+        case ..<null, float, double: positive
+        case no: yes
+        case bytes: list
+        default: tag
+        }
+    }
+
     static func describe(_ tag: UInt8) -> String {
         switch tag {
         case ..<null: "an integer"

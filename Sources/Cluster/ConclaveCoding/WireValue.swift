@@ -166,6 +166,17 @@ package struct WireValue {
         return isValid && count == 8 ? ExactNumber(isNegative: isNegative, digits: digits, exponent: exponent) : nil
     }
 
+    /// Nil unless this is a number that a `Double` holds exactly.
+    var exactDouble: Double? {
+        switch input[offset] {
+        case ..<Tag.negative: Double(exactly: bits)
+        case ..<Tag.null: Int128(exactly: bits).flatMap { Double(exactly: ~$0) }
+        case Tag.float: Double(Float(bitPattern: UInt32(bits)))
+        case Tag.double: Double(bitPattern: UInt64(bits))
+        default: nil
+        }
+    }
+
     private var recordContent: Content {
         if let decimal { return .exact(decimal) }
         guard case let fields = input.content(at: offset), !fields.isEmpty else { return .record }

@@ -4,7 +4,11 @@ import ConclaveCoding
 
 /// Compares a type with the states, sends and timers of its kind. It decodes only those that `ShapeSet` finds new.
 final class SampleCheck: @unchecked Sendable {
-    // SAFETY: only `examine` uses the variables, and its calls follow each other. None follows a trap or a timeout.
+    // SAFETY: only `examine` uses the variables, and its calls follow each other. None follows a timeout. A trap
+    // ends a call for good, and no access to a variable spans the program's code.
+
+    /// Which code of the program runs.
+    enum Step { case decoding, encoding }
 
     /// The maximum number of decodings of states. Messages have the same limit.
     static let mostDecodings = 10_000
@@ -15,8 +19,9 @@ final class SampleCheck: @unchecked Sendable {
     private var decodedStates = 0
     private var decodedMessages = 0
     private let list = Guarded(FindingList(isForTest: false))
-    /// The value that is being decoded.
-    private let current = Guarded<StoredValue?>(nil)
+    private let current = Guarded<(value: StoredValue, step: Step)?>(nil)
+    /// False after a trap in `encode(to:)`.
+    private let comparesValues = Guarded(true)
 
     /// - Parameter sortsKeys: whether each run must name the same keys, as in a simulation.
     init(_ type: any DurableBehavior.Type, sortsKeys: Bool) {
@@ -26,7 +31,7 @@ final class SampleCheck: @unchecked Sendable {
 
     var entries: [FindingList.Entry] { list.withLock { $0.entries } }
 
-    /// Runs the program's code.
+    /// Runs the program's code. A second call with the same shards skips the values that the first has decoded.
     func examine(_ shards: [KeyedParts], recordedFields: [UInt64: Set<UInt64>]) {
         let fields = type.fieldsOnceHosted(recordedFields)
         for shard in shards {
@@ -46,21 +51,27 @@ final class SampleCheck: @unchecked Sendable {
         }
     }
 
-    /// Call this after `examine` has trapped. Returns false if that was not in the decoding of a value.
-    func recordTrap() -> Bool {
-        guard let value = current.withLock({ $0 }) else { return false }
-        list.withLock { $0.add(.trap, in: value) }
-        return true
+    /// Call this after `examine` has trapped. Returns nil if the trap was not in the coding of a stored value.
+    func recordTrap() -> Step? {
+        guard let (value, step) = current.withLock({ $0.take() }) else { return nil }
+        comparesValues.withLock { $0 = false }
+        let reason = "encoding traps. Neither are the later states of its kind"
+        list.withLock { $0.add(step == .decoding ? .trap : .uncompared(reason), in: value) }
+        return step
     }
 
     private func decode(_ value: StoredValue, number: Int, _ fields: Set<UInt64>) {
         guard number <= Self.mostDecodings else { return list.withLock { $0.add(.beyondLimit, in: value) } }
         let audit = FieldAudit()
-        current.withLock { $0 = value }
+        current.withLock { $0 = (value, .decoding) }
+        defer { current.withLock { $0 = nil } }
         let differences = type.differences(in: value, fieldsOfVersion: fields, audit: audit)
-        current.withLock { $0 = nil }
-        shapes.recordDictionaries(of: audit)
+        shapes.recordCollections(of: audit)
         list.withLock { for difference in differences { $0.add(difference, in: value) } }
+        guard comparesValues.withLock({ $0 }) else { return }
+        current.withLock { $0 = (value, .encoding) }
+        guard let change = type.changedValues(in: value, after: differences, audit) else { return }
+        list.withLock { $0.add(change, in: value) }
     }
 
     private func forEach<Value>(in values: [ClusterName: Value], _ body: (ClusterName, Value) -> Void) {

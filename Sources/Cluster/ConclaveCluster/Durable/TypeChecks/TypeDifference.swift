@@ -97,6 +97,22 @@ extension DurableBehavior {
         return TypeDifference.all(in: state, of: value.actor, as: self, fieldsOfVersion: fieldsOfVersion, audit: audit)
     }
 
+    /// What a turn would change in a state without its handler. It encodes the state.
+    ///
+    /// - Parameter found: the result of `differences`, which has filled `audit`.
+    static func changedValues(in value: StoredValue, after found: [TypeDifference], _ audit: FieldAudit)
+        -> TypeDifference?
+    {
+        guard let state = value.state, !found.contains(where: { $0.effect == .refused }) else { return nil }
+        do {
+            let changed = try audit.changedByEncoding(includesConverted: state.version == UInt64(clamping: version))
+            let fields = changed.filter { !removedFields.contains($0) }
+            return fields.isEmpty ? nil : .changed(fields)
+        } catch {
+            return .uncompared("encoding fails: \(error)")
+        }
+    }
+
     /// The fields that a turn of this build must not drop, given those that the cluster has recorded for its version.
     ///
     /// A first scan adds only fields that this build reads, so it need not have run.
@@ -128,6 +144,21 @@ extension TypeDifference {
         cause: "is not checked, because its kind has too many different forms",
         remedy: "Check a backup with TypeReport(checking:jobs:jobInputs:against:)"
     )
+
+    static func uncompared(_ reason: String) -> Self {
+        let cause = "is not checked for changed values, because \(reason)"
+        return Self(effect: .unchecked, severity: .note, cause: cause, remedy: "Correct encode(to:)")
+    }
+
+    /// Never a problem: the change may be intended, and release 0.7.0 starts with it.
+    fileprivate static func changed(_ fields: [String]) -> Self {
+        let cause = "has values that decoding and encoding change, so its next change overwrites them: \(list(fields))"
+        let remedy = """
+            Keep the stored type, and decode an enum without a fallback. If the conversion is intended, raise \
+            `version` and migrate
+            """
+        return Self(effect: .altered, severity: .note, fields: fields, cause: cause, remedy: remedy)
+    }
 
     private static func higher(_ stored: UInt64, than own: Int) -> Self {
         let cause = "is refused, because it has version \(stored), and this build has \(own)"

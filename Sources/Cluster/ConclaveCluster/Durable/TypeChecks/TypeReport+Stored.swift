@@ -1,4 +1,5 @@
 import ConclaveClusterState
+import ConclaveCoding
 import ConclaveRaft
 
 extension TypeReport {
@@ -91,12 +92,14 @@ private struct FullCheck {
 
     private mutating func check(_ value: StoredValue) {
         let kind = value.actor.kind
-        let differences =
+        let audit = FieldAudit()
+        var differences =
             if let input = inputs[kind] {
                 TypeDifference.all(in: value.bytes, as: input)
             } else {
-                types[kind]?.differences(in: value, fieldsOfVersion: fields[kind] ?? []) ?? [.unnamed]
+                types[kind]?.differences(in: value, fieldsOfVersion: fields[kind] ?? [], audit: audit) ?? [.unnamed]
             }
+        if let change = types[kind]?.changedValues(in: value, after: differences, audit) { differences.append(change) }
         for difference in differences { lists[kind, default: FindingList(isForTest: true)].add(difference, in: value) }
     }
 

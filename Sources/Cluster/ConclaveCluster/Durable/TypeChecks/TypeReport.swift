@@ -20,7 +20,8 @@ public struct TypeReport: Hashable, Sendable, CustomStringConvertible {
         public static let dropped = Self(description: "dropped")
         /// The build keeps fields that it does not know, as it does after a rollback.
         public static let kept = Self(description: "kept")
-        /// The build sees a value that was not stored: a default that varies, or a number that it takes for a date.
+        /// The build sees a value that was not stored: a default that varies, a number that it takes for a date, or
+        /// a value that decoding and encoding change, such as an enum's fallback.
         public static let altered = Self(description: "altered")
         /// The check has no type for the value, or has reached its limit.
         public static let unchecked = Self(description: "unchecked")

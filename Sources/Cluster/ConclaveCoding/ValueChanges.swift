@@ -1,0 +1,72 @@
+/// The values of a stored encoding that a later encoding lacks.
+///
+/// It counts the equal values at each path. So it ignores added fields, and the order of lists: a set has the bytes of
+/// a list, in any order. Nil is no value. Numbers are equal if their values are, whatever their types.
+struct ValueChanges {
+    /// The offsets of the outermost stored values that are gone or differ, apart from those in `converted`.
+    private(set) var altered: [Int] = []
+    /// The same for those in whose place is only another sort of value, such as a record for a number.
+    private(set) var converted: [Int] = []
+
+    /// The number of new values that no stored value has matched yet, by the digest of their path and content.
+    private var unmatched: [UInt64: Int] = [:]
+    /// The `Tag.family` of each new value, by its path.
+    private var families: [UInt64: Set<UInt8>] = [:]
+    private let ignored: Set<Int>
+
+    /// Both encodings must be well formed.
+    ///
+    /// - Parameter ignored: The offsets of stored values that do not count.
+    init(from stored: [UInt8], to new: [UInt8], ignoring ignored: Set<Int>) {
+        self.ignored = ignored
+        new.withUnsafeBytes { add(0, Digest.root, WireBytes(checked: $0)) }
+        stored.withUnsafeBytes { match(0, Digest.root, WireBytes(checked: $0)) }
+    }
+
+    private mutating func add(_ offset: Int, _ path: UInt64, _ input: WireBytes) {
+        guard input[offset] != Tag.null else { return }
+        families[path, default: []].insert(Tag.family(of: input[offset]))
+        Self.forEachDigest(at: offset, path, input) { unmatched[$0, default: 0] += $1 }
+        for child in input.children(at: offset, isDictionary: false) {
+            add(child.offset, Self.path(of: child, in: path), input)
+        }
+    }
+
+    private mutating func match(_ offset: Int, _ path: UInt64, _ input: WireBytes) {
+        guard input[offset] != Tag.null, !ignored.contains(offset) else { return }
+        if families[path]?.contains(Tag.family(of: input[offset])) == false { return converted.append(offset) }
+        var isMatched = true
+        Self.forEachDigest(at: offset, path, input) { digest, count in
+            let rest = unmatched[digest, default: 0] - count
+            unmatched[digest] = rest
+            if rest < 0 { isMatched = false }
+        }
+        guard isMatched else { return altered.append(offset) }
+        for child in input.children(at: offset, isDictionary: false) {
+            match(child.offset, Self.path(of: child, in: path), input)
+        }
+    }
+
+    /// Unlike the paths of ``ValueScan``, these include the keys of dictionaries.
+    private static func path(of child: ValueScan.Child, in parent: UInt64) -> UInt64 {
+        Digest.join(parent, child.field == nil ? Digest.element : child.name)
+    }
+
+    /// Passes the digest of a value without its children, and a count. Bytes count as a list and its integers.
+    private static func forEachDigest(at offset: Int, _ path: UInt64, _ input: WireBytes, _ body: (UInt64, Int) -> Void)
+    {
+        let tag = input[offset]
+        if tag < Tag.bytes {
+            let content = WireValue(at: offset, in: input).exactDouble?.bitPattern ?? input.contentDigest(at: offset)
+            return body(Digest.join(path, content), 1)
+        }
+        body(Digest.join(path, UInt64(Tag.family(of: tag))), 1)
+        guard tag == Tag.bytes else { return }
+        var counts = [Int](repeating: 0, count: 256)
+        for byte in input[input.content(at: offset)] { counts[Int(byte)] += 1 }
+        let inner = Digest.join(path, Digest.element)
+        for (byte, count) in counts.enumerated() where count > 0 {
+            body(Digest.join(inner, Double(byte).bitPattern), count)
+        }
+    }
+}
