@@ -69,10 +69,16 @@ final class OpenedState<Actor: DurableBehavior> {
     }
 
     /// Like `init`, but refuses an older state whose dropped fields seem renamed. A turn retains them.
-    static func withoutRenames(_ stored: StoredState, of actor: ActorKey, recorded: Set<UInt64>, willSave: Bool) throws
+    static func withoutRenames(
+        _ stored: StoredState,
+        of actor: ActorKey,
+        recorded: Set<UInt64>,
+        willSave: Bool,
+        audit: @autoclosure () -> FieldAudit = FieldAudit()
+    ) throws
         -> OpenedState
     {
-        let audit = stored.version < version ? FieldAudit() : nil
+        let audit = stored.version < version ? audit() : nil
         let opened = try OpenedState(stored, of: actor, fieldsOfVersion: recorded, willSave: willSave, audit: audit)
         guard let audit, audit.mayReplaceDropped, !audit.unlisted.isEmpty else { return opened }
         let lost = audit.unlisted.joined(separator: ", ")

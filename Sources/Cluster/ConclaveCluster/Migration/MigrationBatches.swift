@@ -1,9 +1,17 @@
 import Conclave
 import ConclaveClusterState
+import ConclaveCoding
 
 /// Converts older states, and stores them as an import with a `Repair.Guard`, which fails if one of them has changed.
 struct MigrationBatches: Sendable {
-    typealias Outcome = Result<StoredState, ClusterError>
+    typealias Outcome = Result<Converted, ClusterError>
+
+    struct Converted {
+        let state: StoredState
+        // Only a plan asks for these fields.
+        var lost: [String] = []
+        var changed: [String] = []
+    }
 
     struct Batch {
         var storedCount = 0
@@ -63,8 +71,8 @@ struct MigrationBatches: Sendable {
             for (old, outcome) in zip(slice, try await convert(slice, recorded: conditions.record.digests)) {
                 switch outcome {
                 case .success(let new):
-                    changes.append((old.actor, old.state, new))
-                    bytes += old.actor.key.count + max(old.state.bytes.count, new.bytes.count)
+                    changes.append((old.actor, old.state, new.state))
+                    bytes += old.actor.key.count + max(old.state.bytes.count, new.state.bytes.count)
                 case .failure(let error): batch.skipped.append((old.actor.key, error))
                 }
                 count += 1
@@ -88,7 +96,9 @@ struct MigrationBatches: Sendable {
     // MARK: Converting
 
     /// Runs the program's code in isolation. A trap fails its own state, which is not decoded again.
-    func convert(_ states: [OlderStates.Found], recorded: Set<UInt64>) async throws -> [Outcome] {
+    func convert(_ states: [OlderStates.Found], recorded: Set<UInt64>, namesFields: Bool = false) async throws
+        -> [Outcome]
+    {
         let done = Outcomes()
         while case let rest = states.dropFirst(done.all.count), !rest.isEmpty {
             let trapped = access.coders.trappedStates.withLock { $0[kind] ?? [] }
@@ -102,7 +112,7 @@ struct MigrationBatches: Sendable {
                         let outcome: Outcome =
                             trapped.contains(state)
                             ? .failure(ClusterError(.incompatible, "converting the state of \(actor) has trapped"))
-                            : type.migrated(state, of: actor, recorded: recorded)
+                            : type.migrated(state, of: actor, recorded: recorded, namesFields: namesFields)
                         done.values.withLock { $0.append(outcome) }
                     }
                 }
@@ -170,12 +180,26 @@ struct MigrationBatches: Sendable {
 
 extension DurableBehavior {
     /// What a turn would store if it changed nothing. Runs the program's code.
-    fileprivate static func migrated(_ stored: StoredState, of actor: ActorKey, recorded: Set<UInt64>)
+    fileprivate static func migrated(
+        _ stored: StoredState,
+        of actor: ActorKey,
+        recorded: Set<UInt64>,
+        namesFields: Bool
+    )
         -> MigrationBatches.Outcome
     {
         do {
-            let opened = try OpenedState<Self>.withoutRenames(stored, of: actor, recorded: recorded, willSave: true)
-            return .success(try opened.rewritten())
+            let audit = FieldAudit()
+            let opened = try OpenedState<Self>.withoutRenames(
+                stored,
+                of: actor,
+                recorded: recorded,
+                willSave: true,
+                audit: audit
+            )
+            let new = try opened.rewritten()
+            guard namesFields else { return .success(.init(state: new)) }
+            return .success(.init(state: new, lost: audit.lost, changed: audit.changed(in: new.bytes)))
         } catch {
             return .failure(error as? ClusterError ?? ClusterError(.incompatible, "\(error)"))
         }

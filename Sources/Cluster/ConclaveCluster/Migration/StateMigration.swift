@@ -79,17 +79,21 @@ package struct StateMigration: Sendable {
         var states = OlderStates(of: kind, below: version, in: repairs.cluster.durableActors, timeout: timeout)
         let sample = try await states.peek(count: Self.sampleCount, bytes: DurableLimit.stateBytes)
         var lost: Set<String> = []
+        var changed: Set<String> = []
         var failures: [ClusterError] = []
-        for (old, outcome) in zip(sample, try await batches.convert(sample, recorded: conditions.record.digests)) {
+        for outcome in try await batches.convert(sample, recorded: conditions.record.digests, namesFields: true) {
             switch outcome {
-            case .success(let new): lost.formUnion(DurableRepairs.fields(of: old.state.bytes, lostIn: new.bytes))
+            case .success(let new):
+                lost.formUnion(new.lost)
+                changed.formUnion(new.changed)
             case .failure(let error): failures.append(error)
             }
         }
         let subject = "in a sample of \(sample.count.asStates)"
-        if !lost.isEmpty {
-            let fields = lost.sorted().prefix(20).joined(separator: ", ")
-            warnings.append("\(subject), these fields are removed: \(fields)".shortenedText)
+        for (fields, effect) in [(changed, "change or lose their stored values"), (lost, "are removed")]
+        where !fields.isEmpty {
+            let names = fields.sorted().prefix(20).joined(separator: ", ")
+            warnings.append("\(subject), these fields \(effect): \(names)".shortenedText)
         }
         if let first = failures.first {
             warnings.append("\(subject), \(failures.count) cannot be converted. The first: \(first)".shortenedText)

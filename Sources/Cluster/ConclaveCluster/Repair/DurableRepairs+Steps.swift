@@ -120,6 +120,7 @@ extension DurableRepairs {
         return (value.text, revision)
     }
 
+    /// Only for a value that the type cannot open. For any other, `FieldAudit` names the lost fields.
     static func fields(of old: [UInt8], lostIn new: [UInt8]) -> [String] {
         let trees = [old, new].map { (try? JSONTree(parsing: Array(untypedJSON($0).utf8))) ?? .null }
         return trees[0].paths(lostIn: trees[1])

@@ -36,7 +36,7 @@ extension BasketSuites {
             let plan = try world.migrate(to: Bare.self, isDryRun: true)
             #expect(plan.olderStates == [0: 24] && plan.migratedCount == 0)
             #expect(plan.warnings.first?.contains("ends rollbacks") == true)
-            #expect(plan.warnings.last?.hasSuffix("are removed: lines[].note") == true, "\(plan.warnings)")
+            #expect(plan.warnings.last?.hasSuffix("are removed: lines.note") == true, "\(plan.warnings)")
             #expect(try world.versions() == [0: 24, 1: 1] && !world.hasLogged("migrates"))
         }
 
