@@ -247,6 +247,31 @@ private final class Shop: Sendable {
         }
     }
 
+    @Test("the log warns of an enum's fallback, and the build still starts")
+    func fallback() throws {
+        struct Older: Build {
+            static let listsAllRemovedFields = true
+            var currency = OrderForms.Fallback.Step.unknown
+        }
+        let shop = try Shop([Stored()])
+        let cluster = try shop.cluster
+        try shop.simulation.run { try await cluster.requireCompatibleTypes([Older.self]) }
+        #expect(shop.texts(from: .warning).count { $0.contains("overwrites them: 'currency'") } == 1)
+    }
+
+    @Test("a check finds duplicates in a state that has no other new value")
+    func lateDuplicates() throws {
+        struct Distinct: Field {
+            struct Item: Codable, Hashable { var sku: String, colour: String? }
+            var items: Set<Item> = []
+        }
+        var states = Array(repeating: Stored(items: [Item(), Item(sku: "desk")]), count: 5)
+        let keys = try states.indices.map { (index: $0, actor: try ActorKey(kind: "order", key: "\($0)")) }
+        states[try #require(keys.max { $0.actor < $1.actor }).index].items = [Item(), Item()]
+        let findings = try Shop(states).check(Changed<Distinct>.self).findings
+        #expect(findings.filter { $0.effect == .altered }.map(\.fields) == [["items"]])
+    }
+
     @Test("a negative version is an error")
     func negativeVersion() throws {
         struct Negative: Build { static let version = -1 }
@@ -344,6 +369,38 @@ private final class Shop: Sendable {
                 _ = try await cluster.host(Writer.self).ask("a", timeout: .seconds(120)) { $0 }
                 let problems = try await cluster.checkTypes([Changed<Trapping>.self]).problems
                 precondition(problems.map(\.key) == ["a"] && problems[0].description.contains("traps"))
+                await cluster.system.shutdown()
+            }
+        }
+
+        @Test("a trap in the search for changed values is no problem, and hides none")
+        func trapInEncoder() async {
+            await #expect(processExitsWith: .success) {
+                struct Trapping: Build {
+                    var cents: Int8 = 0
+
+                    func encode(to encoder: any Encoder) throws {
+                        precondition(cents == 0, "the test's encoding traps")
+                        try Older().encode(to: encoder)
+                    }
+                }
+                var options = ActorClusterOptions(directory: "", isNewCluster: true)
+                options.storage = .memory()
+                let cluster = try await ActorCluster(options, in: ActorSystem("orders", workers: 2))
+                let actors = try ["a", "b", "c"].map { try ActorKey(kind: "order", key: $0) }.sorted()
+                let lines = try zip(actors, [1, 2, 1999]).map { actor, cents in
+                    let state = try StoredState(version: 0, bytes: encodeDurable(Older(cents: cents)))
+                    return StateLine.text(of: state, actor, type: nil)
+                }
+                try await cluster.durableRepairs.importStates(
+                    lines,
+                    of: "order",
+                    requestID: "i",
+                    timeout: .seconds(120)
+                )
+                let report = try await cluster.checkTypes([Trapping.self])
+                precondition(report.findings.map(\.effect) == [.refused, .unchecked], "\(report)")
+                precondition(report.problems.map(\.key) == [actors[2].key.text], "\(report)")
                 await cluster.system.shutdown()
             }
         }

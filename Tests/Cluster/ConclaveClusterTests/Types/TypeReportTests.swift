@@ -106,6 +106,22 @@ private struct Notebook: DurableBehavior {
         #expect(try contents() == before)
     }
 
+    @Test("a report notes each state whose value decoding changes")
+    func changedValues() async throws {
+        struct Clamping: DurableBehavior {
+            static let kind = "order"
+            var cents = 0
+
+            init() {}
+            init(from decoder: any Decoder) throws { cents = try min(1, Order(from: decoder).cents) }
+            func receive(_ message: consuming Order.Message, _ turn: inout Turn<Self>) {}
+        }
+        await (try openShop()).shutdown()
+        let report = try TypeReport(checking: [Clamping.self, Ledger.self], jobs: [Charge.self], against: path("data"))
+        #expect(report.problems.isEmpty)
+        #expect(report.findings.map { "\($0.effect) \($0.fields.joined()) \($0.count)" } == ["altered cents 2"])
+    }
+
     @Test("data that cannot be read whole is an error, and never an empty report", .proves("types-3"))
     func unreadable() async throws {
         await (try openShop()).shutdown()
