@@ -48,7 +48,7 @@ extension DurableBehavior {
     private static func audit(
         ofBytes bytes: [UInt8],
         written: StoredForm<Self>.Written? = nil,
-        readScalar: FieldAudit.ScalarReader? = nil
+        readScalar: ScalarReader? = nil
     ) -> FieldAudit? {
         let audit = FieldAudit(readScalar: readScalar)
         var form = StoredForm<Self>()

@@ -75,7 +75,7 @@ package struct Outline: Sendable {
         return Node(tag: Tag.record, fields: fields.isEmpty ? nil : fields, isEnumCase: isEnumCase(children, input))
     }
 
-    private static func isEnumCase(_ children: [ValueScan.Child], _ input: WireBytes) -> Bool {
+    private static func isEnumCase(_ children: [WireBytes.Child], _ input: WireBytes) -> Bool {
         children.count == 1 && input[children[0].offset] == Tag.record
     }
 }

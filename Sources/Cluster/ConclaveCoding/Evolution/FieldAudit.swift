@@ -14,9 +14,6 @@ package final class FieldAudit {
         package let found: UInt64?
     }
 
-    /// Reads an encoded number or string that a type has refused. Returns nil if it cannot.
-    package typealias ScalarReader = (any Decodable.Type, [UInt8]) -> (any Decodable)?
-
     package internal(set) var mismatch: Mismatch?
     /// The fields that the type neither reads nor writes, and may not drop.
     package internal(set) var unknown: [String] = []

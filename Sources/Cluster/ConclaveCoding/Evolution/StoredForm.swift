@@ -275,7 +275,7 @@ package struct StoredForm<Value: Codable> {
     /// Takes each field that `stored` lacks from `defaults`.
     private static func decode(
         _ stored: [UInt8],
-        readScalar: FieldAudit.ScalarReader? = nil,
+        readScalar: ScalarReader? = nil,
         defaults: () throws -> [UInt8]
     ) throws -> Decoded {
         var bytes = stored

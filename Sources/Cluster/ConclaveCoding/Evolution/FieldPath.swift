@@ -14,4 +14,9 @@ package struct FieldPath {
         if known.contains(path) { return false }
         return !known.contains(Self.scanMark) || known.contains(Digest.join(parent, Digest.record))
     }
+
+    /// The digest that `StoredForm.fields(of:)` has for these names of fields.
+    package static func digest(of names: [[UInt8]]) -> UInt64 {
+        names.reduce(Digest.root) { path, name in name.withUnsafeBytes { Digest.join(path, Digest.of($0)) } }
+    }
 }

@@ -24,7 +24,7 @@ package struct WireValue {
         Array($0.utf8)
     }
 
-    private let input: WireBytes
+    let input: WireBytes
     private let offset: Int
 
     init(at offset: Int, in input: WireBytes) {
@@ -86,14 +86,6 @@ package struct WireValue {
 
     /// The encoding of this part.
     package var bytes: UnsafeRawBufferPointer { input[offset..<input.end(at: offset)] }
-
-    /// Whether the writer of the whole value knew a field, and left it out. A nil in `path` stands for any element.
-    package func writerLeftOut(_ path: some Sequence<[UInt8]?>) -> Bool {
-        let digest = path.reduce(Digest.root) { path, name in
-            Digest.join(path, name?.withUnsafeBytes { Digest.of($0) } ?? Digest.element)
-        }
-        return WriterNote(in: input).isNil(digest)
-    }
 
     /// Nil unless this is a list with the form of a `Duration`: the two halves of its attoseconds.
     package var seconds: ExactNumber? {
@@ -206,12 +198,5 @@ package struct WireValue {
         var bits: UInt128 = 0
         for index in 0..<Tag.width(tag) { bits |= UInt128(input[offset + 1 + index]) &<< UInt128(8 * index) }
         return bits
-    }
-}
-
-extension FieldPath {
-    /// The digest that `StoredForm.fields(of:)` has for these names of fields.
-    package static func digest(of names: [[UInt8]]) -> UInt64 {
-        names.reduce(Digest.root) { path, name in name.withUnsafeBytes { Digest.join(path, Digest.of($0)) } }
     }
 }

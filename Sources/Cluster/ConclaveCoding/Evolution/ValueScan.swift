@@ -21,15 +21,6 @@ struct ValueScan {
         let kind: Kind
     }
 
-    /// A field that counts, or an element.
-    struct Child {
-        let offset: Int
-        /// Nil for an element.
-        let field: WireBytes.Field?
-        /// The digest of the name, or the position.
-        let name: UInt64
-    }
-
     /// What is known about the value at an offset.
     struct Marks: OptionSet {
         let rawValue: UInt8
@@ -159,28 +150,6 @@ struct ValueScan {
             let step = isDictionary ? Digest.element : child.name
             unread.append(Unread(offset: child.offset, path: Digest.join(path, step), parent: path, kind: kind))
         }
-    }
-}
-
-extension WireBytes {
-    /// The elements of a list, or the fields that count of a record. Other values have none.
-    func children(at offset: Int, isDictionary: Bool) -> [ValueScan.Child] {
-        var children: [ValueScan.Child] = []
-        if self[offset] == Tag.list {
-            forEachElement(at: offset) {
-                children.append(
-                    ValueScan.Child(offset: $0, field: nil, name: Digest.element + 1 + UInt64(children.count))
-                )
-            }
-        } else if self[offset] == Tag.record {
-            children.reserveCapacity(8)
-            let payloads = isDictionary ? 0 : Payloads.scan(offset, in: self).written
-            Record(at: offset, in: self).forEachField(in: self) { field in
-                let name = Digest.name(self[field.name], payloads: payloads)
-                children.append(ValueScan.Child(offset: Int(field.value), field: field, name: name))
-            }
-        }
-        return children
     }
 }
 

@@ -25,7 +25,7 @@ struct Graft {
         let scan: ValueScan
         let input: WireBytes
 
-        func children(at offset: Int) -> [ValueScan.Child] {
+        func children(at offset: Int) -> [WireBytes.Child] {
             input.children(at: offset, isDictionary: scan.marks[offset].contains(.dictionary))
         }
 
@@ -109,7 +109,7 @@ struct Graft {
         let sources = old.children(at: source).filter { firstUnknown(in: $0.offset) != nil }
         var pending = Dictionary(sources.map { ($0.name, $0.offset) }) { $1 }
         var content: [UInt8] = []
-        func add(_ child: ValueScan.Child, of side: Side, _ value: some Sequence<UInt8>) {
+        func add(_ child: WireBytes.Child, of side: Side, _ value: some Sequence<UInt8>) {
             guard let name = child.field?.name else { return }
             content += WireBytes.length(name.count) + side.input[name] + value
         }

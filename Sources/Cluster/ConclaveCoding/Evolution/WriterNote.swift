@@ -120,3 +120,13 @@ struct WriterNote {
         return found
     }
 }
+
+extension WireValue {
+    /// Whether the writer of the whole value knew a field, and left it out. A nil in `path` stands for any element.
+    package func writerLeftOut(_ path: some Sequence<[UInt8]?>) -> Bool {
+        let digest = path.reduce(Digest.root) { path, name in
+            Digest.join(path, name?.withUnsafeBytes { Digest.of($0) } ?? Digest.element)
+        }
+        return WriterNote(in: input).isNil(digest)
+    }
+}

@@ -48,7 +48,7 @@ struct ValueChanges {
     }
 
     /// Unlike the paths of ``ValueScan``, these include the keys of dictionaries.
-    private static func path(of child: ValueScan.Child, in parent: UInt64) -> UInt64 {
+    private static func path(of child: WireBytes.Child, in parent: UInt64) -> UInt64 {
         Digest.join(parent, child.field == nil ? Digest.element : child.name)
     }
 

@@ -8,7 +8,7 @@ final class ReadLog {
 
     /// Whether `pairLists` and `hasSets` are filled. That takes a search at run time for each list.
     let findsPairs: Bool
-    let readScalar: FieldAudit.ScalarReader?
+    let readScalar: ScalarReader?
     // SAFETY: no access to these properties spans a call of a user's code, so accesses cannot overlap.
     /// The values that were read, and the containers that were opened. If all the content of a container was read at
     /// once, the complement of its offset follows.
@@ -28,7 +28,7 @@ final class ReadLog {
     @exclusivity(unchecked) var hasObjects = false
     @exclusivity(unchecked) private var lastRead = -1
 
-    init(findsPairs: Bool, readScalar: FieldAudit.ScalarReader? = nil) {
+    init(findsPairs: Bool, readScalar: ScalarReader? = nil) {
         self.findsPairs = findsPairs
         self.readScalar = readScalar
     }
@@ -86,3 +86,6 @@ final class ReadLog {
         return true
     }
 }
+
+/// Reads an encoded number or string that a type has refused. Returns nil if it cannot.
+package typealias ScalarReader = (any Decodable.Type, [UInt8]) -> (any Decodable)?
