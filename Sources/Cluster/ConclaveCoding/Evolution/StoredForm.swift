@@ -56,7 +56,7 @@ package struct StoredForm<Value: Codable> {
     ///   - defaults: Returns the encoded value that supplies missing fields. It is called only if one is missing.
     ///   - mayDrop: Whether the build may remove an unread field. It gets nil for a value that has no name, or
     ///     that the type failed to read.
-    ///   - written: Encodes the decoded value. If it returns nil, the fields that `encode(to:)` leaves out go unnoticed.
+    ///   - written: Encodes the decoded value. If it returns nil, fields that `encode(to:)` leaves out go unnoticed.
     /// - Throws: a ``Problem``, or what a closure throws.
     package mutating func open(
         _ stored: [UInt8],
