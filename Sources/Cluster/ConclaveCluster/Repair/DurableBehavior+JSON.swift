@@ -70,15 +70,15 @@ extension DurableBehavior {
 
     /// The state that replaces `old`. As in a turn, it keeps the fields that this build does not know.
     ///
-    /// - Returns: `isFresh` if this build cannot open `old`, so that nothing of it is kept. `hints` describe
-    ///   the old and the new value.
+    /// - Returns: `isFresh` if this build cannot open `old`, so that nothing of it is kept. `isAltered` if decoding
+    ///   and encoding alone change a value of `old`. `hints` describe the old and the new value.
     static func state(
         from tree: JSONTree,
         replacing old: StoredState,
         mayOpen: Bool,
         of actor: ActorKey,
         fieldsOfVersion: Set<UInt64>
-    ) throws -> (state: StoredState, isFresh: Bool, hints: TypeHints) {
+    ) throws -> (state: StoredState, isFresh: Bool, isAltered: Bool, hints: TypeHints) {
         guard old.version <= UInt64(clamping: version) else { throw higherVersion(old.version) }
         let audit = FieldAudit()
         // An empty record would stand for a member of release 0.2.0, beside which there are no repairs.
@@ -95,8 +95,9 @@ extension DurableBehavior {
                 try requireListed(lost, lostBy: "the state of \(actor)")
             }
             try requireExactNumbers(of: tree, in: value)
-            return (new, true, TypeHints(of: value))
+            return (new, true, false, TypeHints(of: value))
         }
+        let isAltered = try !audit.changedByEncoding(includesConverted: true).isEmpty
         let dates = NumericDates(of: opened.value)
         var hints = TypeHints(of: opened.value)
         let edited: Self
@@ -113,7 +114,7 @@ extension DurableBehavior {
         try requireExactNumbers(of: tree, in: edited)
         opened.value = try TypedJSON.keepingUnedited(of: opened.value, in: edited)
         hints.add(opened.value)
-        return (try opened.save() ?? old, false, hints)
+        return (try opened.save() ?? old, false, isAltered, hints)
     }
 
     static func message(from tree: JSONTree, limit: Int, root: ActorHandle) throws -> PreparedMessage {

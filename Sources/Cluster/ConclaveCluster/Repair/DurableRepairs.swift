@@ -199,11 +199,12 @@ public struct DurableRepairs: Sendable {
         guard old.bytes.revisionText == revision else { throw Self.changed }
         let fields = try await fieldsAfterScan(recorded, toOpen: old, of: actor.kind, as: type, timeout)
         let mayOpen = try await typedJSON(of: old, kind: actor.kind, mustBeExact: false, timeout) != nil
-        let (new, isFresh, hints) = try await decode(request.digest, timeout) {
+        let (new, isFresh, isAltered, hints) = try await decode(request.digest, timeout) {
             try type.state(from: tree, replacing: old, mayOpen: mayOpen, of: actor, fieldsOfVersion: fields)
         }
         var receipt = Receipt(count: 1, droppedFields: isFresh ? Self.fields(of: old.bytes, lostIn: new.bytes) : [])
-        let typed = try await typedJSON(of: old, kind: actor.kind, mustBeExact: true, timeout)
+        // The type's JSON would hide an altered value from the plan and the log.
+        let typed = isAltered ? nil : try await typedJSON(of: old, kind: actor.kind, mustBeExact: true, timeout)
         let newTyped = try await typedJSON(of: new, kind: actor.kind, mustBeExact: true, timeout)
         receipt.plan.add(Self.differences(from: (old.bytes, typed), to: (new.bytes, newTyped), hints), of: actor.key)
         receipt.plan.identify(request)
