@@ -60,8 +60,7 @@ package struct FaultDriver: Sendable {
 
     /// Announces faults that have healed after `duration`.
     package init(in world: SimulatedWorld, for duration: Duration) {
-        precondition(duration >= .zero, "faults cannot last for \(duration)")
-        let end = world.now.addingWithoutOverflow(duration.nanoseconds)
+        let end = world.moment(after: duration)
         self.world = world
         lane = world.locked { state in
             state.faultsEnd = max(state.faultsEnd, end)

@@ -15,7 +15,7 @@ private struct MachineFaults: FaultList {
     /// All faults are repaired after `duration`.
     init(of machine: SimulatedMachine, for duration: Duration) {
         self.machine = machine
-        end = machine.world.now.addingWithoutOverflow(duration.nanoseconds)
+        end = machine.world.moment(after: duration)
         scale = max(1_000_000, min(.seconds(2), duration / 5).nanoseconds)
         random = SimulationRandom(seed: machine.world.draw())
     }

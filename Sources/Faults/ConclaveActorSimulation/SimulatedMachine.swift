@@ -110,7 +110,7 @@ public final class SimulatedMachine: Sendable {
     public func pause(for duration: Duration) {
         world.finishInterruptedSteps()
         world.record(.pause, machine: number, "\(duration)")
-        world.pause(number, until: world.now + duration.nanoseconds)
+        world.pause(number, until: world.moment(after: duration))
     }
 
     /// Changes the rate of the machine's clock and timers; the rate persists across crashes.
@@ -140,12 +140,12 @@ public final class SimulatedMachine: Sendable {
     /// Simulates a hung disk: actors on their own threads do not run for this long.
     public func hangDisk(for duration: Duration) {
         world.record(.disk, machine: number, "hangs for \(duration)")
-        world.hangDisk(of: number, until: world.now + duration.nanoseconds)
+        world.hangDisk(of: number, until: world.moment(after: duration))
     }
 
     /// Simulates handlers that occupy all workers for this long. Only actors with a standby or their own thread run.
     package func occupyWorkers(for duration: Duration) {
         world.record(.pause, machine: number, "busy workers for \(duration)")
-        world.occupyWorkers(of: number, until: world.now + duration.nanoseconds)
+        world.occupyWorkers(of: number, until: world.moment(after: duration))
     }
 }

@@ -36,6 +36,7 @@ package final class SimulatedWorld: @unchecked Sendable {
     let helpers = DispatchGroup()
 
     package static let start = WorldState.start
+    package static let lastMoment = WorldState.lastMoment
 
     init(seed: UInt64, _ configuration: Simulation.Configuration, _ explored: ExploredRun? = nil) {
         EscapeCheck.start()
@@ -64,6 +65,9 @@ package final class SimulatedWorld: @unchecked Sendable {
     // MARK: Called by schedulers, clocks and the network
 
     package var now: UInt64 { locked { $0.clock } }
+
+    /// When `duration` will have passed: now if it is negative, and `.max` if it is endless.
+    package func moment(after duration: Duration) -> UInt64 { now.addingWithoutOverflow(duration.nanoseconds) }
 
     func now(on machine: Int) -> UInt64 { locked { $0.now(on: machine) } }
 

@@ -52,20 +52,26 @@ extension Simulation {
     ///   - name: what must become true, for the report: "all jobs are done".
     ///   - time: the limit in virtual time, counted from the end of the faults.
     ///   - condition: runs repeatedly as a task in the simulation. An error counts as false.
-    /// - Throws: `SimulationError`; `violation` if the condition is still false at the limit.
+    /// - Throws: `SimulationError`; `violation` if the condition is still false at the limit, or if faults never end.
     public func eventually(
         _ name: String,
         within time: Duration,
         _ condition: @escaping @Sendable () async throws -> Bool
     ) throws {
         let faultsEnd = world.locked { $0.faultsEnd }
+        guard faultsEnd <= WorldState.lastMoment else {
+            throw SimulationError.violation("\"\(name)\" waits for endless faults. Give injectFaults a shorter time")
+        }
         if faultsEnd > world.now { try advance(by: .nanoseconds(faultsEnd - world.now)) }
         world.locked { $0.isFair = true }
         defer { world.locked { $0.isFair = false } }
-        let limit = timeWithoutLateness + time
+        // The last check of the condition must also end before virtual time does.
+        let lastCheck = Duration.seconds(3600)
+        let wait = max(.zero, min(time, .nanoseconds(WorldState.lastMoment - world.now) - lastCheck))
+        let limit = timeWithoutLateness + wait
         let firstStep = world.steps
-        try run(deadline: time + .seconds(3600)) { [self] in
-            var backoff = Backoff(minimum: .milliseconds(1), maximum: max(time / 20, .milliseconds(1)))
+        try run(deadline: wait + lastCheck) { [self] in
+            var backoff = Backoff(minimum: .milliseconds(1), maximum: max(wait / 20, .milliseconds(1)))
             while true {
                 var detail = ""
                 do { if try await condition() { return } } catch { detail = ": \(error)" }

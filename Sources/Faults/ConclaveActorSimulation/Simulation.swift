@@ -162,7 +162,7 @@ public final class Simulation: Sendable {
             let task = Task(executorPreference: outside) {
                 do { box.put(.success(try await body())) } catch { box.put(.failure(error)) }
             }
-            let end = world.now + deadline.nanoseconds
+            let end = world.moment(after: deadline)
             while true {
                 if let result = box.value {
                     // A timeout may hide interference: virtual time runs out before another thread can reply.
@@ -186,9 +186,11 @@ public final class Simulation: Sendable {
     /// try simulation.advance(by: .seconds(3))
     /// ```
     ///
+    /// With an endless duration, such as `.seconds(Int.max)`, it returns when nothing is left to happen.
+    ///
     /// - Throws: `SimulationError`.
     public func advance(by duration: Duration) throws {
-        let end = world.now + duration.nanoseconds
+        let end = world.moment(after: duration)
         running { while world.step(until: end) {} }
         if let failure = world.currentFailure { throw failure }
         world.passTime(to: end)
@@ -224,20 +226,20 @@ public final class Simulation: Sendable {
         defer { if Task.isCancelled { world.recordCancelledWait(of: caller) } }
         let sleeper = SleepingTask()
         await withTaskCancellationHandler {
-            await world.sleep(sleeper, until: world.now + duration.nanoseconds)
+            await world.sleep(sleeper, until: world.moment(after: duration))
         } onCancel: {
             sleeper.wake()
         }
     }
 
     package func sleepIgnoringCancellation(for duration: Duration) async {
-        await world.sleep(SleepingTask(), until: world.now + duration.nanoseconds)
+        await world.sleep(SleepingTask(), until: world.moment(after: duration))
     }
 
     // MARK: Observing
 
     /// Virtual time since the start.
-    public var time: Duration { .nanoseconds(Int64(world.now - SimulatedWorld.start)) }
+    public var time: Duration { .nanoseconds(world.now - SimulatedWorld.start) }
     /// The number of actor, task, timer and event steps so far.
     public var steps: Int { world.steps }
     /// A hash of all steps so far: equal for the same steps, in any process.

@@ -128,6 +128,11 @@ struct WorldState: ~Copyable {
     /// The initial time in nanoseconds. It is not zero, so that a zero is never mistaken for a valid time.
     static let start: UInt64 = 1_000_000_000
 
+    /// The end of virtual time, after 583 years. What is due later never happens.
+    ///
+    /// It is a year below `UInt64.max`, so that adding one of our own short delays to the time cannot overflow.
+    static let lastMoment = UInt64.max - 1 << 55
+
     /// How long an actor waits for its standby thread, in nanoseconds.
     private static let standbyDelay: UInt64 = 2_000_000
 
@@ -160,7 +165,7 @@ extension WorldState {
         let moment =
             switch runnable {
             case .actor(_, _, usesDisk: true):
-                max(clock + machines[machine].diskDelay, machines[machine].diskHangsUntil)
+                max(clock.addingWithoutOverflow(machines[machine].diskDelay), machines[machine].diskHangsUntil)
             case .actor(let cell, _, _) where busyUntil > clock && cell.hasStandby:
                 min(busyUntil, clock + Self.standbyDelay)
             case .actor, .job, .interrupted: busyUntil
@@ -247,6 +252,7 @@ extension WorldState {
 
 extension WorldState {
     mutating func next(until deadline: UInt64) -> Next {
+        let deadline = min(deadline, Self.lastMoment)
         if let explored { return next(in: explored, until: deadline) }
         if failure != nil { return .nothing }
         if !ready.isEmpty, !isOvertakenByTime() { return .run(takeReady()) }
@@ -258,7 +264,7 @@ extension WorldState {
     /// Whether time passes now although actors are ready, as on a busy machine.
     private mutating func isOvertakenByTime() -> Bool {
         guard !isFair, random.happens(perMille: configuration.earlyAlarmsPerMille) else { return false }
-        let latest = clock + configuration.earlyAlarmWindow.nanoseconds
+        let latest = clock.addingWithoutOverflow(configuration.earlyAlarmWindow.nanoseconds)
         return nextMoment <= latest
     }
 
@@ -304,9 +310,9 @@ extension WorldState {
         clock = moment
     }
 
-    /// Advances the clock to `moment`. No event or alarm may be due before then.
+    /// Advances the clock to `moment`, unless that never comes. No event or alarm may be due before then.
     mutating func passTime(to moment: UInt64) {
-        if moment > clock { setClock(moment) }
+        if moment > clock, moment <= Self.lastMoment { setClock(moment) }
         explored?.busySince = clock
     }
 
@@ -429,7 +435,7 @@ extension WorldState {
         var end = max(clock, events.first { waiting.contains($0.order) }?.deadline ?? 0)
         for machine in machines {
             end = max(end, machine.pausedUntil ?? 0, machine.workersBusyUntil)
-            end = max(end, machine.diskHangsUntil, clock + machine.diskDelay)
+            end = max(end, machine.diskHangsUntil, clock.addingWithoutOverflow(machine.diskDelay))
         }
         return end - clock
     }

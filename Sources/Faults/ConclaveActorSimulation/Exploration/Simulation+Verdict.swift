@@ -58,7 +58,7 @@ extension Simulation {
     private func comesToRest() -> Bool {
         world.onHomeThread {
             var steps = 0
-            while steps < Self.stepsToAnswer, world.step(until: .max - 1) { steps += 1 }
+            while steps < Self.stepsToAnswer, world.step(until: .max) { steps += 1 }
         }
         return world.isQuiet
     }

@@ -17,11 +17,13 @@ extension Simulation {
     /// - Throws: `SimulationError`.
     public func skip(by duration: Duration) throws {
         guard let tick = allMachines.compactMap({ $0.server?.tick }).max() else { return try advance(by: duration) }
-        let end = world.now.addingWithoutOverflow(duration.nanoseconds)
+        let isEndless = world.moment(after: duration) > WorldState.lastMoment
+        let end = min(world.moment(after: duration), WorldState.lastMoment)
         var servers = SkipGuard(tick: tick.nanoseconds)
         try settle()
         while world.now < end {
             let limit = jumpLimit(&servers)
+            if let limit, isEndless, limit > end { return }
             if let limit { jump(to: min(limit, end)) }
             // Even between jumps the steady clock moves a little, so that a server's own timers are not starved.
             let time: UInt64 = limit == nil ? 50_000_000 : 1_000_000
