@@ -34,6 +34,9 @@ extension ProcessCluster {
     /// try await cluster.kill(leader)
     /// try await cluster.restart(leader)
     /// ```
+    ///
+    /// A server may need a majority before it listens, as in `requireCompatibleTypes`. If it cannot reach one, this
+    /// call returns earlier, and the call that restores the majority waits for the server.
     public func restart(_ server: NodeID) async throws { try await inject(.restart(server)) }
 
     /// Pauses a server's process with SIGSTOP, and returns when all its threads have stopped.
@@ -46,9 +49,9 @@ extension ProcessCluster {
     ///
     /// - Parameters:
     ///   - server: nothing happens if it is down.
-    ///   - duration: at most a day. If nil, the pause lasts until ``resume(_:)``.
+    ///   - duration: more than a day counts as a day. If nil, the pause lasts until ``resume(_:)``.
     public func pause(_ server: NodeID, for duration: Duration? = nil) async throws {
-        try await inject(duration.map { .pause(server, Self.checked($0)) } ?? .suspend(server))
+        try await inject(duration.map { .pause(server, $0.asFaultLength) } ?? .suspend(server))
     }
 
     /// Ends a server's pause, or starts it if it is down.
@@ -97,7 +100,7 @@ extension ProcessCluster {
     /// try await cluster.slow(from: NodeID(1), to: NodeID(2), by: .milliseconds(200))
     /// ```
     public func slow(from: NodeID, to: NodeID, by delay: Duration) async throws {
-        try await inject(.slowLink(from: from, to: to, Self.checked(delay)))
+        try await inject(.slowLink(from: from, to: to, delay.asFaultLength))
     }
 
     /// Repairs all links.
@@ -124,11 +127,6 @@ extension ProcessCluster {
         try await inject(fault)
     }
 
-    static func checked(_ duration: Duration) -> Duration {
-        precondition((.zero ... .seconds(86_400)).contains(duration), "a fault lasts at most a day, not \(duration)")
-        return duration
-    }
-
     private func inject(_ fault: Fault) async throws {
         if let mistake = fault.mistake(amongProcesses: servers.count) { throw ProcessClusterError(.invalid, mistake) }
         try await apply([fault], leader: fault.aimsAtLeader ? try await leader() : nil, origin: .test)
@@ -144,6 +142,7 @@ extension ProcessCluster {
             driver.cancellation.signal()
         }
         for id in try started.get() { try await awaitStart(of: member(id)) }
+        for server in members where server.isStartPostponed { try await awaitStart(of: server) }
         try check()
     }
 }

@@ -11,22 +11,22 @@ extension ProcessCluster {
     ///
     /// Servers are killed, stopped and paused. Links are cut, slowed and closed. Most faults hit the leader, and the
     /// first one cuts it off. With ``Options/overlapsFaults``, some overlap or kill all servers. A fault lasts up
-    /// to a third of `duration`, and at most 4.5 s. A repair also ends your own pauses and repairs your links, but
-    /// does not restart a server that you have ended.
+    /// to a third of `duration`, and at most 4.5 s, unless you set ``Options/faultLength``. A repair also ends your own
+    /// pauses and repairs your links, but does not restart a server that you have ended.
     ///
     /// If the servers report their roles, the run fails unless they have a leader after the last repair.
     ///
     /// The seed repeats the faults, but not the timing of the processes. The time for starts and stops is added to
     /// `duration`, so wait for ``isInjectingFaults``. Faults that are left when the test ends are skipped.
     ///
-    /// - Parameter duration: at most a day.
+    /// - Parameter duration: more than a day counts as a day.
     public func injectFaults(for duration: Duration) {
-        let duration = Self.checked(duration)
         state.withLock { state in
             let plan = RandomFaults(
-                for: duration,
+                for: duration.asFaultLength,
                 servers: servers,
                 overlaps: options.overlapsFaults,
+                faultLength: options.faultLength?.asFaultLength,
                 using: &state.random
             )
             state.runningInjections += 1
@@ -91,10 +91,13 @@ extension ProcessCluster {
     func isKeptDown(_ server: HarnessServer) -> Bool { state.withLock { $0.keptDown.contains(server.id) } }
 
     /// Whether the test has left a majority of the servers, and of the voters, that report their roles.
-    var canElect: Bool {
+    var canElect: Bool { hasMajority { $0.hasReportedRole && !isKeptDown($0) } }
+
+    /// Whether the condition holds for a majority of the servers, and of the voters.
+    func hasMajority(where condition: (HarnessServer) -> Bool) -> Bool {
         let current = members.filter { !$0.isRemoved }
         return [current, current.filter(\.reports.mayVote)].allSatisfy { group in
-            group.count { $0.hasReportedRole && !isKeptDown($0) } > group.count / 2
+            group.count(where: condition) > group.count / 2
         }
     }
 }

@@ -52,8 +52,15 @@ public final class ProcessCluster: Sendable {
         ///
         /// Set it unless the program promises to survive only one fault at a time.
         public var overlapsFaults = false
+        /// How long each random fault lasts; nil by default, which lets the seed choose up to 4.5 s.
+        ///
+        /// Choose more than your program's longest timeout. For example, the jobs of an actor cluster leave a silent
+        /// server after about 8 s, so use 12 s. The last fault ends early if the time of `injectFaults` is over.
+        public var faultLength: Duration?
         /// Replaces `patience` in the check of the routes, for tests.
         var routeTimeout: Duration?
+        /// Replaces `patience` in the wait for a server that cannot reach a majority, for tests.
+        var minorityTimeout: Duration?
         /// Limits the waits for a leader after random faults, and for all roles at the end, for tests.
         var recoveryTimeout: Duration?
     }
@@ -141,6 +148,7 @@ public final class ProcessCluster: Sendable {
             cluster.log.add("the test ends")
             try await cluster.checkRecoveryAtEnd()
             try await cluster.checkRoutesAtEnd()
+            try await cluster.checkPostponedStartsAtEnd()
             try await cluster.recordServersWithoutRole()
             result = .success(value)
         } catch {
@@ -293,7 +301,8 @@ public final class ProcessCluster: Sendable {
             throw ProcessClusterError(.invalid, "send one line of at most 1 MB, to a server from 1 to \(servers.count)")
         }
         guard isRunning(server) else { throw ProcessClusterError(.notSent, "server \(server.rawValue) is down") }
-        return try await client.ask(line, at: member(server).clientPort, timeout: timeout)
+        let left = try await awaitPostponedStart(of: member(server), within: max(timeout, .zero))
+        return try await client.ask(line, at: member(server).clientPort, timeout: left)
     }
 
     // MARK: For the faults
@@ -345,15 +354,6 @@ public final class ProcessCluster: Sendable {
             }
         } catch {
             throw fail(.start, "cannot run \(program): \(error)")
-        }
-    }
-
-    /// Also returns if the process ends, or if another fault pauses it.
-    func awaitStart(of server: HarnessServer) async throws {
-        let port = options.waitsForClientPort ? server.clientPort : server.peerPort
-        let name = options.waitsForClientPort ? "client" : "peer"
-        try await wait(until: "server \(server.id.rawValue) listens on its \(name) port \(port)") {
-            server.isServing ? await client.isListening(on: port) : true
         }
     }
 

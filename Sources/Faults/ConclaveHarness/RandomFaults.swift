@@ -21,8 +21,16 @@ struct RandomFaults: Equatable {
     /// Every second fault takes the leader away. Each kind occurs once before any is repeated.
     ///
     /// The first fault cuts the leader off. Even a short run then has an old and a new leader at the same time.
-    init(for duration: Duration, servers: [NodeID], overlaps: Bool, using random: inout SplitMix64) {
+    init(
+        for duration: Duration,
+        servers: [NodeID],
+        overlaps: Bool,
+        faultLength: Duration? = nil,
+        using random: inout SplitMix64
+    ) {
         let longest = min(Self.longestFault, max(duration / 3, .milliseconds(10)))
+        // A cluster needs more time to recover from a longer fault.
+        let calmScale = max(longest, min(faultLength ?? .zero, duration / 3))
         var rounds: [[Fault]] = [[], []]
         if servers.count > 1 {
             rounds[0] = [.kill(.leader), .suspend(.leader)].shuffled(using: &random) + [.isolate(.leader)]
@@ -30,9 +38,10 @@ struct RandomFaults: Equatable {
         var patterns: [Pattern] = []
         var left = duration
         for episode in 0... {
-            let calm = longest * Int.random(in: 20...35, using: &random) / 100
+            let calm = calmScale * Int.random(in: 20...35, using: &random) / 100
             guard calm < left else { return }
-            let length = min(longest * Int.random(in: 75...100, using: &random) / 100, left - calm)
+            let drawn = longest * Int.random(in: 75...100, using: &random) / 100
+            let length = min(faultLength ?? drawn, left - calm)
             left -= calm + length
             let turn = episode % 2
             if patterns.isEmpty { patterns = Pattern.allCases.shuffled(using: &random) }

@@ -113,6 +113,24 @@ struct FaultLanguageTests {
         #expect(try fault("cut-one-way 1 1").mistake(amongProcesses: 3)?.hasPrefix("'cut-one-way 1 1'") == true)
     }
 
+    @Test("each fault but the last has the length that the test asks for", arguments: [0, 12, 86_400])
+    func faultLength(seconds: Int) {
+        let length = Duration.seconds(seconds)
+        var random = SplitMix64(seed: 1)
+        let servers = [NodeID(1), NodeID(2), NodeID(3)]
+        let plan = RandomFaults(
+            for: .seconds(60),
+            servers: servers,
+            overlaps: false,
+            faultLength: length,
+            using: &random
+        )
+        let lengths = plan.steps.filter { $0.faults == [.repair] }.map(\.delay)
+        #expect(lengths.count >= (seconds > 60 ? 1 : 4))
+        #expect(lengths.dropLast().allSatisfy { $0 == length })
+        #expect(plan.steps.map(\.delay).reduce(.zero, +) <= .seconds(60))
+    }
+
     @Test("a seed repeats its faults, which fit the cluster and the time", arguments: [1, 2, 5])
     func randomFaults(count: Int) {
         let servers = (1...count).map { NodeID(UInt64($0)) }

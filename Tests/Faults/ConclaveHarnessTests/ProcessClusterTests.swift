@@ -213,6 +213,72 @@ struct ProcessClusterTests {
         }
     }
 
+    private func listening(in cluster: ProcessCluster) async -> [NodeID] {
+        var ids: [NodeID] = []
+        for server in cluster.members where await cluster.client.isListening(on: server.clientPort) {
+            ids.append(server.id)
+        }
+        return ids
+    }
+
+    @Test("servers that need a majority to listen restart one by one", arguments: ["invoices", "reads-first"])
+    func postponedStart(mode: String) async throws {
+        try await run(mode) { options in
+            // Only the check of types reports its wait.
+            if mode == "reads-first" { options.minorityTimeout = .milliseconds(100) }
+            options.patience = .seconds(Int.max)
+        } body: { cluster in
+            for server in cluster.servers { try await cluster.kill(server) }
+            try await cluster.restart(n1)
+            let refusal = await #expect(throws: ProcessClusterError.self) {
+                try await cluster.ask(n1, "a", timeout: .milliseconds(20))
+            }
+            #expect(refusal?.reason == .notSent)
+            async let early = cluster.request(n1, "a", timeout: long)
+            try await cluster.restart(n2)
+            #expect(await listening(in: cluster) == [n1, n2])
+            _ = try await early
+
+            try await cluster.isolate(n3)
+            try await cluster.restart(n3)
+            #expect(await listening(in: cluster) == [n1, n2])
+            try await cluster.heal()
+            #expect(await listening(in: cluster) == [n1, n2, n3])
+        }
+    }
+
+    @Test("a server that needs no majority listens when its restart returns", .proves("harness-1"))
+    func startInMinority() async throws {
+        try await run("actors") { cluster in
+            for server in cluster.servers { try await cluster.kill(server) }
+            try await cluster.restart(n1)
+            #expect(await listening(in: cluster) == [n1])
+        }
+    }
+
+    @Test("a test may end while a server waits for a majority")
+    func endInMinority() async throws {
+        try await run("invoices", servers: 2) { cluster in
+            for server in cluster.servers { try await cluster.kill(server) }
+            try await cluster.restart(n1)
+        }
+    }
+
+    @Test("endless and negative durations do not trap")
+    func extremeDurations() async throws {
+        let endless = Duration.seconds(Int.max)
+        try await run(servers: 2, options: { $0.faultLength = endless }) { cluster in
+            for duration in [endless, .seconds(Int.min)] {
+                try await cluster.pause(n1, for: duration)
+                try await cluster.slow(from: n1, to: n2, by: duration)
+                cluster.injectFaults(for: duration)
+            }
+            try await cluster.heal()
+            _ = try? await cluster.ask(n1, "ada", timeout: .seconds(Int.min))
+            #expect(try await cluster.ask(n1, "ada", timeout: endless) == "ada")
+        }
+    }
+
     @Test("faults reach a server whose wrapper has left its process group", .proves("harness-3"))
     func ownGroup() async throws {
         try await run(script: "exec \"$0\" wrapper") { cluster in

@@ -61,12 +61,13 @@ struct Tally: CodableStateMachine {
     func answer(_ query: Int) -> Int { total - appliedHere }
 }
 
-func serveTally(_ server: HarnessEnvironment) async throws {
+func serveTally(_ server: HarnessEnvironment, readsFirst: Bool = false) async throws {
     let system = ActorSystem("tally")
     let options = server.raftOptions(cluster: "tally")
     let storage = RaftStorage.directory(server.directory)
     let node = try RaftNode(options, machine: Tally(), storage: storage, transport: server.transport(), in: system)
     let client = try RaftClient([node], in: system)
+    if readsFirst { _ = try await client.query(0, timeout: .seconds(300)) }
     try server.serve(in: system) { line in
         if line == "add" { return "\(try await client.submit(1, timeout: .seconds(100)))" }
         return "\(try await client.query(0, timeout: .seconds(100)))"
@@ -103,6 +104,8 @@ func awaitKill() async throws {
             case nil: try await serveLocks(server)
             case "alone": try await serveAlone(server)
             case "tally": try await serveTally(server)
+            case "reads-first": try await serveTally(server, readsFirst: true)
+            case "invoices": try await serveInvoices(server)
             case "leads-once":
                 server.log(#"{"event":"role","role":"\#(server.isFirstStart ? "leader" : "candidate")","term":1}"#)
                 try await serveAlone(server)

@@ -29,6 +29,7 @@ package final class HarnessServer: Sendable {
         let child: ChildProcess
         let output = DispatchGroup()
         let reports = Reports()
+        var isStartPostponed = false
         /// Set when the child is reaped. `failure` is nil if a fault explains the exit.
         var end: (failure: ChildExit?, outputDeadline: DispatchTime)?
 
@@ -68,6 +69,12 @@ package final class HarnessServer: Sendable {
 
     /// Whether the server has a process that is neither paused nor stopping.
     package var isServing: Bool { look { $0.process != nil && $0.pause == nil && !$0.isStopping } }
+
+    /// Whether the call that started the current process has returned, although the process did not listen yet.
+    var isStartPostponed: Bool {
+        get { look { $0.process?.isStartPostponed == true } }
+        set { look { state -> Void in state.process?.isStartPostponed = newValue } }
+    }
 
     var isPaused: Bool { look { $0.pause != nil } }
 

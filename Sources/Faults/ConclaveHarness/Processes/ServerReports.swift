@@ -42,6 +42,8 @@ struct ServerReports {
     private(set) var hasReportedRole = false
     /// See `Backtrace`.
     private(set) var crash: ChildExit?
+    /// Whether the process has said that it waits for a majority before it listens.
+    private(set) var needsMajority = false
     private var standing: String?
 
     var mayVote: Bool { standing == nil || standing == "voter" }
@@ -71,6 +73,10 @@ struct ServerReports {
             if name != "leader" { hasReportedRole = true }
             role = ["leader", "follower"].contains(name) ? RoleReport(leads: name == "leader", term: Term(term)) : nil
             return "\(text)[\(name) in term \(term)]"
+        }
+        if event.event == "needs-majority" {
+            needsMajority = true
+            return "\(text)[needs a majority]"
         }
         guard event.event == "standing", let standing = event.standing else { return line }
         self.standing = standing
