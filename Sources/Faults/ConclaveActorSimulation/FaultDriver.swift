@@ -78,22 +78,26 @@ package struct FaultDriver: Sendable {
     package func start(_ faults: some FaultList) {
         var faults = faults
         var now = world.now
+        var calls: [WorldState.Call] = []
         while let fault = faults.next(after: now) {
             guard let length = fault.length else {
-                world.at(time(of: fault)) { begin(fault) }
+                calls.append((time(of: fault), { begin(fault) }))
                 continue
             }
             now = fault.start + length
             // The faults before a moved one are left out, and must not delay it.
             if let moved, fault.number < moved.number { continue }
-            return world.at(time(of: fault)) { [faults] in
+            let beginAndRepair: @Sendable () -> Void = { [faults] in
                 let repair = begin(fault)
                 world.at(world.now + length) {
                     end(with: repair)
                     start(faults)
                 }
             }
+            calls.append((time(of: fault), beginAndRepair))
+            break
         }
+        world.schedule(calls)
     }
 
     /// Decides about a fault that the running step offers, and tells it if it happens. The caller then causes it.

@@ -84,6 +84,8 @@ package final class SimulatedWorld: @unchecked Sendable {
         lockedBySeam { $0.at(moment, handler) }
     }
 
+    func schedule(_ calls: [WorldState.Call]) { lockedBySeam { $0.schedule(calls) } }
+
     /// Suspends the calling task. In an explored run, an actor or its task is also resumed when the run ends.
     func sleep(_ sleeper: SleepingTask, until moment: UInt64) async {
         await withUnsafeContinuation { continuation in

@@ -193,6 +193,17 @@ extension WorldState {
         addEvent(at: moment, .call(handler))
     }
 
+    typealias Call = (moment: UInt64, handler: @Sendable () -> Void)
+
+    /// Like `at` for each call, which would take quadratic time for a day of faults.
+    mutating func schedule(_ calls: [Call]) {
+        for call in calls {
+            nextOrder += 1
+            events.append(Event(deadline: call.moment, order: nextOrder, what: .call(call.handler)))
+        }
+        events.sort { ($0.deadline, $0.order) > ($1.deadline, $1.order) }
+    }
+
     private mutating func addEvent(at moment: UInt64, _ what: Event.What) {
         nextOrder += 1
         let index = events.indices.partitioningIndex { events[$0].deadline <= moment }

@@ -2,7 +2,10 @@ import Conclave
 import ConclaveRaft
 import ConclaveSimulation
 import ConclaveTestSupport
+import Synchronization
 import Testing
+
+@testable import ConclaveActorSimulation
 
 private let endless = Duration.seconds(Int.max)
 private let year = Duration.seconds(365 * 86_400)
@@ -134,6 +137,19 @@ struct EndlessDurationTests {
         try simulation.eventually("a command is applied", within: .seconds(60)) {
             try await cluster.submit(1, to: cluster.nodes[0]) > 0
         }
+    }
+
+    @Test("events that are scheduled together keep their order among all events")
+    func scheduling() throws {
+        let order = Mutex<[Int]>([])
+        func event(_ number: Int) -> @Sendable () -> Void { { order.withLock { $0.append(number) } } }
+        let now = simulation.world.now
+        simulation.world.at(now + 2, event(2))
+        simulation.world.schedule([(now + 2, event(3)), (now + 1, event(1)), (now + 2, event(4))])
+        simulation.world.at(now + 2, event(5))
+        try simulation.advance(by: endless)
+        let numbers = order.withLock { $0 }
+        #expect(numbers == [1, 2, 3, 4, 5])
     }
 
     @Test("the random faults of a cluster take any duration", arguments: [Int.max, Int.min])
