@@ -55,7 +55,7 @@ public final class ProcessCluster: Sendable {
         /// How long each random fault lasts; nil by default, which lets the seed choose up to 4.5 s.
         ///
         /// Choose more than your program's longest timeout. For example, the jobs of an actor cluster leave a silent
-        /// server after about 8 s, so use 12 s. The last fault ends early if the time of `injectFaults` is over.
+        /// server after about 8 s, so use 15 s. The last fault ends early if the time of `injectFaults` is over.
         public var faultLength: Duration?
         /// Replaces `patience` in the check of the routes, for tests.
         var routeTimeout: Duration?

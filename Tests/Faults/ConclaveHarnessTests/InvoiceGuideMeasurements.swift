@@ -17,19 +17,22 @@ private struct InvoiceGuide {
     func eachInvoiceIsChargedOnce() async throws {
         try await ProcessCluster.run(program, servers: 3) { options in
             options.arguments = { _ in arguments }
-            options.faultLength = .seconds(12)
+            options.faultLength = .seconds(15)
         } body: { cluster in
-            func pay(_ invoice: String) async throws -> String {
-                try await cluster.ask(cluster.leader(), invoice, timeout: .seconds(60))
-            }
-            let invoices = (1...30).map { "invoice-\($0)" }
-            for invoice in invoices { _ = try await pay(invoice) }
-            cluster.injectFaults(for: .seconds(30))
-            while cluster.isInjectingFaults { try await Task.sleep(for: .milliseconds(100)) }
             let bank = FakeBank(folder: "\(cluster.directory)/bank")
-            for invoice in invoices {
-                while try await pay(invoice) != "closed" { try await Task.sleep(for: .milliseconds(100)) }
+            @Sendable func pay(_ invoice: String) async throws {
+                while true {
+                    let leader = try await cluster.leader()
+                    if (try? await cluster.request(leader, invoice)) != nil { break }
+                    try await Task.sleep(for: .milliseconds(100))
+                }
                 if try bank.receipts(of: invoice).count > 1 { throw ChargedTwice(invoice: invoice) }
+            }
+            cluster.injectFaults(for: .seconds(30))
+            try await withThrowingDiscardingTaskGroup { customers in
+                for _ in 1...5 {
+                    customers.addTask { while cluster.isInjectingFaults { try await pay(UUID().uuidString) } }
+                }
             }
         }
     }
@@ -52,7 +55,8 @@ private struct InvoiceGuide {
     .timeLimit(.minutes(20))
 )
 struct InvoiceGuideMeasurements {
-    private static let runsAtOnce = 5
+    /// In a debug build, a cluster needs about a sixth of a processor. With much less, it elects no leader.
+    private static let runsAtOnce = 3
 
     private func alarms(inRuns runs: Int, arguments: [String]) async throws -> Int {
         let guide = InvoiceGuide(arguments: arguments)

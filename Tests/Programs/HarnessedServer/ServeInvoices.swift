@@ -27,18 +27,17 @@ nonisolated let charge = JobKind("charge", input: String.self, outcome: Invoice.
 struct Invoice: DurableBehavior {
     static let kind = "invoice"
     static let listsAllRemovedFields = true
-    enum Message: Codable { case pay(Reply<String>), charged(JobOutcome<String>) }
-    var status = "new"
+    enum Message: Codable { case pay(Reply<Bool>), charged(JobOutcome<String>) }
+    var isStarted = false
+    var isClosed = false
 
     mutating func receive(_ message: consuming Message, _ turn: inout Turn<Self>) throws {
         switch message {
         case .pay(let reply):
-            if status == "new" {
-                try turn.start(charge, with: turn.key)
-                status = "charging"
-            }
-            reply(status)
-        case .charged: status = "closed"
+            if !isStarted { try turn.start(charge, with: turn.key) }
+            isStarted = true
+            reply(true)
+        case .charged: isClosed = true
         }
     }
 }
@@ -53,6 +52,10 @@ func serveInvoices(_ server: HarnessEnvironment) async throws {
     try cluster.run(charge, options: JobOptions(limit: 1)) { invoice, attempt in
         try await bank.charge(invoice, idempotencyKey: attempt.key)
     }
-    try server.serve(in: system) { invoice in try await invoices.ask(invoice, timeout: .seconds(50)) { .pay($0) } }
+    try server.serve(in: system) { invoice in
+        _ = try await invoices.ask(invoice, timeout: .seconds(50)) { .pay($0) }
+        _ = try await cluster.wait(for: Invoice.self, key: invoice, timeout: .seconds(50)) { $0.isClosed }
+        return "closed"
+    }
     try await system.run()
 }
