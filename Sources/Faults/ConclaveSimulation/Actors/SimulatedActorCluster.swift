@@ -181,6 +181,7 @@ public final class SimulatedActorCluster<Program: Sendable>: Sendable {
 
     /// Like ``injectFaults(for:)``. If `surprises` is false, only servers, disks, clocks and links fail.
     public func injectFaults(for duration: Duration, surprises: Bool) {
+        let duration = duration.asFaultLength
         let weights = FaultKind.survivable.merging([.stop: 3], uniquingKeysWith: +)
         let driver = startFaults(weights, for: duration, lease: world.options.lease)
         if surprises { world.surprises?.begin(with: driver, for: duration) }

@@ -301,6 +301,7 @@ extension SimulatedCluster {
     ///
     /// `Simulation.explore` removes the faults that a failure does not need, and reports the others.
     public func injectFaults(for duration: Duration) {
+        let duration = duration.asFaultLength
         // The options may promise a smaller drift than that of the faults.
         let weights = FaultKind.survivable.filter { $0.key != .clockRate || !usesLeaseReads }
         let driver = startFaults(weights, for: duration, lease: .seconds(1))

@@ -96,7 +96,7 @@ extension FaultTarget {
     /// - Parameter lease: the time after which the cluster replaces a silent server.
     @discardableResult
     func startFaults(_ weights: [FaultKind: Int], for duration: Duration, lease: Duration) -> FaultDriver {
-        precondition(duration <= .seconds(86_400), "faults can last for at most a day, not \(duration)")
+        assert(duration == duration.asFaultLength, "the caller has not limited \(duration)")
         let driver = FaultDriver(in: simulation.world, for: duration)
         var random = simulation.makeRandom()
         let knobs = FaultKnobs(weights, lease: max(.milliseconds(10), min(lease, duration / 8)), using: &random)

@@ -210,7 +210,7 @@ package final class SimulatedNetwork: Sendable {
             return true
         }
         guard isNew else { return }
-        world.at(now + linkTimeout.nanoseconds) { [self] in
+        world.at(world.moment(after: linkTimeout)) { [self] in
             let isSilent = state.withLock { state in
                 let known = state[link]
                 return known.connection?.number == connection
@@ -426,8 +426,11 @@ package final class SimulatedNetwork: Sendable {
         }
     }
 
-    private static func arrival(_ link: Link, _ now: UInt64, _ state: inout State) -> UInt64 {
-        let arrival = now + UInt64.random(in: state.delay, using: &state.random) + state[link].slowBy
+    /// Nil if the delay is endless. The frame is then lost, and later frames do not wait for it.
+    private static func arrival(_ link: Link, _ now: UInt64, _ state: inout State) -> UInt64? {
+        let delay = UInt64.random(in: state.delay, using: &state.random)
+        let arrival = (now + state[link].slowBy).addingWithoutOverflow(delay)
+        guard arrival <= SimulatedWorld.lastMoment else { return nil }
         if state.random.happens(perMille: state.faults.reordersPerMille) {
             state.faultCount += 1
             return arrival
