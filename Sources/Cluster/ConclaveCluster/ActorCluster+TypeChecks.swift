@@ -1,6 +1,7 @@
 import Conclave
 import ConclaveClusterState
 import ConclaveCoding
+import ConclaveRaft
 
 extension ActorCluster {
     /// In the background, a check pauses this many times as long as it has worked, and 1 to 5 s.
@@ -33,6 +34,7 @@ extension ActorCluster {
     ///
     /// - Throws: `ClusterError` if this server stops, or if your `Codable` code hangs; `CancellationError`.
     public func checkTypes(_ types: [any DurableBehavior.Type]) async throws -> TypeReport {
+        if !types.isEmpty { harness?.log(#"{"event":"needs-majority"}"#) }
         var findings: [TypeReport.Finding] = []
         for type in types {
             findings += try await check(type, kind: type.checkedKind(), isAwaited: true)

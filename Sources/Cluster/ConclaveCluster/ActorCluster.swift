@@ -43,6 +43,8 @@ public final class ActorCluster: Sendable {
     var mappedNames: MappedNames { parts.mappedNames }
 
     private let parts: ClusterParts
+    /// Nil unless a `ProcessCluster` has started this server.
+    let harness: HarnessEnvironment?
     let actors: ClusterActors
     let client: RaftClient<ClusterMachine>
     let lastRequest = Atomic<NameClaims.Request>(0)
@@ -76,6 +78,7 @@ public final class ActorCluster: Sendable {
         in system: ActorSystem
     ) throws {
         self.address = address
+        harness = options.harness
         client = try ActorOrigin.library.marking { try RaftClient(server, in: system) }
         let parts = try ActorOrigin.library.marking {
             try ClusterParts(

@@ -160,7 +160,7 @@ public struct ActorClusterOptions: Sendable {
     var refusals: RefusalLog?
     private var isFounder = true
     private var mayRunAlone = false
-    private var reportsToHarness = false
+    private(set) var harness: HarnessEnvironment?
 
     /// Settings for a cluster of one server that runs alone: it has the id 1, opens no port, and needs no flag.
     ///
@@ -252,7 +252,7 @@ public struct ActorClusterOptions: Sendable {
         actorPort = harness.actorPort
         routes = harness.routes.mapValues(\.description)
         actorRoutes = harness.actorRoutes.mapValues(\.description)
-        reportsToHarness = true
+        self.harness = harness
     }
 
     /// Lets errors of this type keep their type on the way between servers, in place of a `RemoteError`.
@@ -335,7 +335,7 @@ public struct ActorClusterOptions: Sendable {
         // Only followers need entries that a snapshot covers.
         raft.logTailEntries = runsAlone ? 0 : 10_000
         raft.logTailBytes = 8 << 20
-        if reportsToHarness { raft.adaptToHarness() }
+        if harness != nil { raft.adaptToHarness() }
         // This server's actors have callers on all servers.
         raft.internals.consensus.forwardsWithFullDisk = true
         // Each command of the cluster is repeated until it has a result.
