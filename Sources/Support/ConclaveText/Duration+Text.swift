@@ -1,7 +1,8 @@
 extension Duration {
     /// Seconds as a decimal number, rounded down to milliseconds, without trailing zeros: `0.4`, `5`.
+    /// A negative duration is `0`.
     package var secondsText: String {
-        let milliseconds = components.seconds * 1000 + components.attoseconds / 1_000_000_000_000_000
+        let milliseconds = max(0, attoseconds) / 1_000_000_000_000_000
         let (whole, fraction) = milliseconds.quotientAndRemainder(dividingBy: 1000)
         guard fraction != 0 else { return String(whole) }
         var digits = String(fraction)

@@ -82,7 +82,7 @@ struct OutputTests {
         "seconds are printed without unnecessary digits",
         arguments: [
             (Duration.zero, "0"), (.seconds(5), "5"), (.milliseconds(100), "0.1"), (.milliseconds(1_050), "1.05"),
-            (.microseconds(1_999), "0.001"),
+            (.microseconds(1_999), "0.001"), (.seconds(Int64.max), "9223372036854775807"),
         ]
     )
     func seconds(duration: Duration, text: String) {
