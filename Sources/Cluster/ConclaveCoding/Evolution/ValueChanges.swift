@@ -19,8 +19,28 @@ struct ValueChanges {
     /// - Parameter ignored: The offsets of stored values that do not count.
     init(from stored: [UInt8], to new: [UInt8], ignoring ignored: Set<Int>) {
         self.ignored = ignored
-        new.withUnsafeBytes { add(0, Digest.root, WireBytes(checked: $0)) }
-        stored.withUnsafeBytes { match(0, Digest.root, WireBytes(checked: $0)) }
+        stored.withUnsafeBytes { stored in
+            new.withUnsafeBytes { compare(0, WireBytes(checked: stored), with: 0, WireBytes(checked: $0), Digest.root) }
+        }
+    }
+
+    /// Counting costs more than decoding. Outside of lists a path has one value, so equal bytes need no counting there.
+    private mutating func compare(_ offset: Int, _ old: WireBytes, with other: Int, _ new: WireBytes, _ path: UInt64) {
+        if ignored.contains(offset) { return }
+        if Array(old[offset..<old.end(at: offset)]) == Array(new[other..<new.end(at: other)]) { return }
+        guard old[offset] == Tag.record, new[other] == Tag.record else {
+            add(other, path, new)
+            return match(offset, path, old)
+        }
+        let others = Dictionary(new.children(at: other, isDictionary: false).map { ($0.name, $0.offset) }) { $1 }
+        for child in old.children(at: offset, isDictionary: false) {
+            let inner = Self.path(of: child, in: path)
+            if let other = others[child.name] {
+                compare(child.offset, old, with: other, new, inner)
+            } else {
+                match(child.offset, inner, old)
+            }
+        }
     }
 
     private mutating func add(_ offset: Int, _ path: UInt64, _ input: WireBytes) {
