@@ -144,7 +144,9 @@ extension ActorCell {
             mail.append(contentsOf: sideTable.unreadMail)
             sideTable.unreadMail = []
         }
-        if isAsynchronous { sideTable?.ending.isCancellationUnread = mail.contains { $0.mayCancelHandler } }
+        if isAsynchronous, mail.count > 1 {
+            ensureSideTable().ending.isCancellationUnread = mail.contains { $0.mayCancelHandler }
+        }
         if incarnation.pointee.isAwaiting, life.phase == .running { keepPriority(of: &mail) }
         while let next = mail.popFirst() {
             let holder = next.runsCode && !mail.isEmpty ? ensureSideTable() : nil
