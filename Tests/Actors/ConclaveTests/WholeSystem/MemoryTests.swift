@@ -175,7 +175,7 @@ import Testing
         #endif
     }
 
-    @Test("small bursts count only after growth, and while returns shrink the process", .proves("worker-5"))
+    @Test("small bursts count after growth, and must double after a return without effect", .proves("worker-5"))
     func smallBursts() {
         var detector = BurstDetector()
         func returns(freeing bytes: Int = 4096, megabytes: Int, leaving left: Int) -> Bool {
@@ -188,7 +188,13 @@ import Testing
         #expect(returns(megabytes: 500, leaving: 400))
         #expect(returns(megabytes: 410, leaving: 400))
         #expect(!returns(megabytes: 440, leaving: 400))
-        #expect(returns(megabytes: 450, leaving: 400))
+        #expect(returns(megabytes: 450, leaving: 450))
+        #expect(!returns(megabytes: 450, leaving: 400))
+        #expect(returns(freeing: 8192, megabytes: 450, leaving: 400))
+        let besideTraffic = [80, 80, 400, 80, 80].map {
+            detector.endPeriod(freedBytes: $0 << 10, residentBytes: 600 << 20)
+        }
+        #expect(besideTraffic == [false, false, false, true, false])
     }
 
     @Test("an asynchronous actor needs no side table before its first handler")

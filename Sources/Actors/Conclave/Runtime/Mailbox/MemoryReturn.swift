@@ -8,8 +8,8 @@ internal import Synchronization
 ///
 /// A steady load never counts as over. It would need its memory again at once, and trimming locks the allocator.
 ///
-/// The freed bytes omit what messages and actors own. So after the process has grown, a burst of any size counts, until
-/// a return no longer shrinks the process. Growth alone causes no return, because it may be the host's.
+/// The freed bytes omit what messages and actors own. So after the process has grown, small bursts count too. The growth
+/// may be the host's, so it causes no return by itself, and each return without effect doubles what a burst needs.
 struct BurstDetector {
     /// Less is not worth returning.
     static var leastBytes: Int { 1 << 20 }
@@ -23,26 +23,32 @@ struct BurstDetector {
     private var busiest = 0
     /// Since the process last grew.
     private var lowestResidentBytes = 0
-    private var countsSmallBursts = false
+    /// What the busiest period of a small burst must free.
+    private var smallBurstBytes = Int.max
+    /// What the busiest period of the last burst has freed.
+    private var lastBurstBytes = 0
 
     /// Returns true if the memory must be returned now.
     mutating func endPeriod(freedBytes: Int, residentBytes: Int) -> Bool {
         let gained = residentBytes - lowestResidentBytes
         let hasGrown = gained >= max(Self.growth.bytes, lowestResidentBytes / Self.growth.divisor)
-        if hasGrown { countsSmallBursts = true }
+        if hasGrown { smallBurstBytes = 1 }
         if hasGrown || gained < 0 { lowestResidentBytes = residentBytes }
         total += freedBytes
         busiest = max(busiest, freedBytes)
-        let isBurst = total >= Self.leastBytes || (countsSmallBursts && total > 0)
-        guard isBurst, freedBytes <= busiest / Self.calmDivisor else { return false }
+        let endsLargeBurst = total >= Self.leastBytes && freedBytes <= busiest / Self.calmDivisor
+        // A small burst stands out less from other traffic.
+        let endsSmallBurst = busiest >= smallBurstBytes && freedBytes <= min(busiest / 2, Self.leastBytes)
+        guard endsLargeBurst || endsSmallBurst else { return false }
         total = 0
-        busiest = 0
+        lastBurstBytes = exchange(&busiest, with: 0)
         return true
     }
 
     /// Takes the size of the process after a return.
     mutating func recordReturn(residentBytes: Int) {
-        if lowestResidentBytes - residentBytes < Self.leastBytes { countsSmallBursts = false }
+        let hasShrunk = lowestResidentBytes - residentBytes >= Self.leastBytes
+        if !hasShrunk { smallBurstBytes = max(smallBurstBytes, 2 * lastBurstBytes) }
         lowestResidentBytes = min(lowestResidentBytes, residentBytes)
     }
 }
