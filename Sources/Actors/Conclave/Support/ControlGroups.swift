@@ -22,9 +22,10 @@ package struct ControlGroups {
     ///
     /// - Parameter read: returns the content of a file, or "" if it does not exist.
     package func memoryLimitBytes(read: (String) -> String) -> Int? {
-        directories(of: "memory").flatMap { group in
+        directories(of: "memory").flatMap { group -> [Int] in
             let names = group.isUnified ? ["memory.max", "memory.high"] : ["memory.limit_in_bytes"]
-            return names.compactMap { Self.numbers(read("\(group.path)/\($0)"))?.first }
+            let limits = names.compactMap { Self.numbers(read("\(group.path)/\($0)"))?.first }
+            return group.isUnified ? limits : limits + Self.inheritedLimits(in: read("\(group.path)/memory.stat"))
         }.min()
     }
 
@@ -95,6 +96,13 @@ package struct ControlGroups {
             groups.append(group)
         }
         return groups
+    }
+
+    /// Version 1 reports the lowest limit of all ancestors, including those that a container's mount does not show.
+    private static func inheritedLimits(in statistics: String) -> [Int] {
+        let label = "hierarchical_memory_limit "
+        let lines = statistics.split(separator: "\n").filter { $0.hasPrefix(label) }
+        return lines.compactMap { numbers(String($0.dropFirst(label.count)))?.first }
     }
 
     private static func list(_ list: Substring, has name: Substring) -> Bool {

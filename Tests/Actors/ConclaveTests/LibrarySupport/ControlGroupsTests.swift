@@ -79,7 +79,9 @@ import Testing
 
     @Test("memory limits of outer groups and soft limits are found")
     func memory() {
-        let old = ["/a/b", "/a", ""].map { "/cg/memory\($0)/memory.limit_in_bytes" }
+        let old = ["/a/b", "/a", ""].flatMap {
+            ["/cg/memory\($0)/memory.limit_in_bytes", "/cg/memory\($0)/memory.stat"]
+        }
         #expect(memoryFiles("5:cpu:/x\n4:memory:/a/b\n", Self.version1) == old)
         let new = ["/a/b", "/a", ""].flatMap { ["/cg\($0)/memory.max", "/cg\($0)/memory.high"] }
         #expect(memoryFiles("0::/a/b\n", Self.version2) == new)
@@ -95,11 +97,26 @@ import Testing
     func container() {
         let mounts = "9 8 0:33 /docker/ab /cg/memory ro - cgroup cgroup rw,memory"
         for path in ["/docker/ab", "/", "/docker/abc"] {
-            #expect(memoryFiles("4:memory:\(path)", mounts) == ["/cg/memory/memory.limit_in_bytes"])
+            #expect(
+                memoryFiles("4:memory:\(path)", mounts) == [
+                    "/cg/memory/memory.limit_in_bytes", "/cg/memory/memory.stat",
+                ]
+            )
         }
         #expect(memoryFiles("0::/../x", Self.version2) == ["/cg/memory.max", "/cg/memory.high"])
         #expect(memoryFiles("", mounts).isEmpty)
         #expect(memoryFiles("4:memory:/", "nonsense - cgroup").isEmpty)
+    }
+
+    @Test("version 1 finds the memory limit of a parent outside the container's mount")
+    func hiddenParent() {
+        let mounts = "9 8 0:33 /pod/ab /cg ro - cgroup cgroup rw,memory"
+        let files = [
+            "/cg/memory.limit_in_bytes": "9223372036854771712\n",
+            "/cg/memory.stat": "rss 12\nhierarchical_memory_limit 8192\nhierarchical_memsw_limit 16384\n",
+        ]
+        let limit = ControlGroups(membership: "4:memory:/pod/ab", mounts: mounts).memoryLimitBytes { files[$0] ?? "" }
+        #expect(limit == 8192)
     }
 
     @Test("damaged files give no limit or a valid one")
