@@ -50,10 +50,15 @@ package struct HTTPConnection: ConnectionBehavior {
     private static let requestTimeout = Duration.seconds(10)
     /// A proxy closes a held connection that stays silent.
     private static let keepAliveInterval = Duration.seconds(10)
+    /// The unsent output that the kernel takes for an open connection.
+    private static let sendQueueBytes = 128 << 10
+    /// What it takes beyond that for all closed connections of a listener.
+    private static let closedQueuesBytes = 16 << 20
 
     package let connection: Connection
     private let service: any HTTPService
     private let unproven: UnprovenConnections<Message>
+    private let sendQueues: SendQueueBudget
     private var parser = HTTPParser()
     /// False once the request is complete or refused.
     private var isReading = true
@@ -61,6 +66,8 @@ package struct HTTPConnection: ConnectionBehavior {
     private var hasTimeLimit = true
     /// Whether the request is accepted, and one response will follow.
     private var getsResponse = false
+    /// The unsent part of the response at the last check. Nil before the response, and once the kernel may take it.
+    private var responseBytesLeft: Int?
     private var onEnd: (@Sendable () -> Void)?
 
     /// The actor that accepts the connections.
@@ -74,18 +81,26 @@ package struct HTTPConnection: ConnectionBehavior {
         events: (any SocketEvents)? = nil
     ) -> Listener<Self> {
         let unproven = UnprovenConnections(limit: maximumStrangers, dismissal: Message.displaced)
+        let sendQueues = SendQueueBudget(limitBytes: closedQueuesBytes)
         return Listener(on: socket, maximumConnections, outputLimitBytes, events: events, { _ in }) {
-            Self($0, service: service, unproven: unproven)
+            Self($0, service: service, unproven: unproven, sendQueues: sendQueues)
         }
     }
 
-    private init(_ connection: Connection, service: any HTTPService, unproven: UnprovenConnections<Message>) {
+    private init(
+        _ connection: Connection,
+        service: any HTTPService,
+        unproven: UnprovenConnections<Message>,
+        sendQueues: SendQueueBudget
+    ) {
         self.connection = connection
         self.service = service
         self.unproven = unproven
+        self.sendQueues = sendQueues
     }
 
-    package mutating func started(_ context: borrowing Context<Message>) {
+    package mutating func started(_ context: borrowing Context<Message>) throws {
+        try connection.socket?.limitUnsentBytes(to: Self.sendQueueBytes)
         connection.dropOutputAtShutdown()
         context.after(Self.requestTimeout, send: .timedOut)
         unproven.add(context.myself, from: connection.remoteAddress)
@@ -93,6 +108,7 @@ package struct HTTPConnection: ConnectionBehavior {
 
     package mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<Message>) {
         unproven.remove(context.myself)
+        _ = leaveResponseToKernel(context)
         onEnd?()
     }
 
@@ -155,13 +171,35 @@ package struct HTTPConnection: ConnectionBehavior {
             send([UInt8(ascii: "\n")], context)
             context.after(Self.keepAliveInterval, send: .keepAlive)
         case .displaced: if !isProven { context.stop() }
-        case .timedOut: if hasTimeLimit { context.stop() }
+        case .timedOut: if hasTimeLimit { timeOut(context) }
         }
     }
 
-    private func respond(_ response: HTTPResponse, _ context: borrowing Context<Message>) {
+    /// Closes the connection, unless that would lose the rest of a response that the client is still reading.
+    private mutating func timeOut(_ context: borrowing Context<Message>) {
+        if leaveResponseToKernel(context) { return context.stop() }
+        guard let before = responseBytesLeft, connection.unsentBytes < before else { return context.stop() }
+        responseBytesLeft = connection.unsentBytes
+        context.after(Self.requestTimeout, send: .timedOut)
+    }
+
+    /// Lets the kernel take the rest of the response when the connection closes. Returns false if it may not.
+    private mutating func leaveResponseToKernel(_ context: borrowing Context<Message>) -> Bool {
+        let bytes = connection.unsentBytes
+        guard responseBytesLeft != nil, bytes <= SendQueueBudget.longestQueueBytes else { return false }
+        let now = context.now.nanoseconds
+        guard bytes > 0, let socket = connection.socket, socket.remoteAddress != nil else { return false }
+        guard sendQueues.take(bytes, now: now) else { return false }
+        sendQueues.release(bytes, ofSocketClosedAt: now)
+        do { try socket.limitUnsentBytes(to: .max) } catch { return false }
+        responseBytesLeft = nil
+        return true
+    }
+
+    private mutating func respond(_ response: HTTPResponse, _ context: borrowing Context<Message>) {
         let response = response.dated
         send(parser.isHead ? response.head : response.bytes, context)
+        responseBytesLeft = connection.unsentBytes
         connection.finish()
     }
 

@@ -6,6 +6,7 @@ struct ClientProblem {
         case tooMany
         case notAccepted
         case browser
+        case evicted
     }
 
     let kind: Kind
@@ -26,6 +27,20 @@ struct ClientProblem {
             text =
                 "closed the connection of \(address), which sent HTTP: a web page in a browser of this machine may be "
                 + "trying to run commands"
+        case .evicted(let address, let reason):
+            kind = .evicted
+            text = "disconnected the client \(address) to save memory: \(Self.explain(reason))"
+        }
+    }
+
+    private static func explain(_ reason: EvictionReason) -> String {
+        switch reason {
+        case .unfinishedInput:
+            "too many long commands or transactions are unfinished. Send fewer at a time, or raise --memory"
+        case .ownMessages:
+            "too many messages wait for this subscriber. Read them faster, or raise client-output-buffer-limit"
+        case .allMessages:
+            "too many messages wait for subscribers, and this one is the slowest. Read them faster, or raise --memory"
         }
     }
 }

@@ -105,9 +105,11 @@ struct NodeReporter: Behavior {
         write(.standing(id: id, new))
     }
 
-    /// Logs each kind at most once a minute, because a client can cause any number of these events.
+    /// Logs each kind at most once a minute, because a client can cause any number of these events. But it
+    /// logs every eviction, because the operator must be able to tell why a correct client lost its connection.
     private mutating func tell(_ problem: ClientProblem, now: UInt64) {
-        guard warnings[problem.kind, default: WarningLimit()].allows(at: now, every: 60_000_000_000) else { return }
+        let isDue = warnings[problem.kind, default: WarningLimit()].allows(at: now, every: 60_000_000_000)
+        guard isDue || problem.kind == .evicted else { return }
         StandardStreams.log("server \(id.rawValue) \(problem.text)")
     }
 

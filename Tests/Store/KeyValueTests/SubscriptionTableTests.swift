@@ -41,7 +41,7 @@ struct SubscriptionTableTests {
             for action in table.takeActions() {
                 switch action {
                 case .wake(let id): awake.insert(id)
-                case .disconnect(let id): expected[id] = nil
+                case .disconnect(let id), .evict(let id, _): expected[id] = nil
                 }
             }
             #expect(table.messageBytes <= 30_000 && table.backlog(of: client).sizeBytes <= 20_000)
@@ -60,7 +60,7 @@ struct SubscriptionTableTests {
         _ = table.publish(Bytes(repeating: 0, count: 30_000), to: "all")
         #expect(table.takeActions().count == 51)
         _ = table.publish(Bytes(repeating: 0, count: 10_000), to: "all")
-        #expect(table.takeActions() == [.disconnect(0)])
+        #expect(table.takeActions() == [.evict(0, .allMessages)])
     }
 
     @Test("the limit for one client counts bytes on the wire")

@@ -138,6 +138,9 @@ public final class Connection {
         resource.driver.withLock { $0.setKeepAlive(probing) }
     }
 
+    /// Nil before connecting and after the connection has closed.
+    package var socket: Socket? { resource.driver.withLock { $0.io?.socket } }
+
     /// Keeps a slow reader from delaying a shutdown.
     package func dropOutputAtShutdown() { resource.driver.withLock { $0.drainsAtShutdown = false } }
 }

@@ -60,7 +60,7 @@ package final class ConnectionIO {
 
     private let stream: any ByteStream
     /// Nil in a simulation.
-    var socket: Socket? { stream as? Socket }
+    package var socket: Socket? { stream as? Socket }
     @exclusivity(unchecked) private var watch: (any SocketWatch)?
     /// The address being connected to. Nil once connected.
     @exclusivity(unchecked) private var connectingTo: SocketAddress?
@@ -154,7 +154,9 @@ package final class ConnectionIO {
 
 extension ConnectionIO {
     /// Writes and reads as far as the socket and the limits allow. Call once per notification.
-    package func receive() -> Input {
+    ///
+    /// - Parameter mostBytes: a positive limit for this call. Unlike `readPerTurnBytes`, it is exact.
+    package func receive(atMost mostBytes: Int = .max) -> Input {
         guard let watch else { return .open(newBytes: 0) }
         let readiness = watch.take()
         if readiness.contains(.hangUp) { hasHungUp = true }
@@ -170,7 +172,7 @@ extension ConnectionIO {
             waitsForCapacity = false
             if let error = write() { return .failed(error) }
         }
-        return read()
+        return read(atMost: mostBytes)
     }
 
     /// Stops reading until `resumeInput`. The other side can send until the kernel's buffers are full.
@@ -189,7 +191,7 @@ extension ConnectionIO {
         return isPaused && (hasHungUp || polls) ? socket?.takeFailure() : nil
     }
 
-    private func read() -> Input {
+    private func read(atMost mostBytes: Int) -> Input {
         // A batch can span many turns, so large output is written now rather than when the batch ends.
         if outgoing.count > limits.highWaterBytes {
             if !waitsForCapacity, let error = write() { return .failed(error) }
@@ -200,8 +202,10 @@ extension ConnectionIO {
             return .open(newBytes: 0)
         }
         var total = 0
-        while total < limits.readPerTurnBytes {
-            let memory = received.reserve(Self.readAtLeastBytes)
+        while total < min(limits.readPerTurnBytes, mostBytes) {
+            let space = received.reserve(Self.readAtLeastBytes)
+            // SAFETY: the front of `space`, which is used before `received` changes.
+            let memory = UnsafeMutableRawBufferPointer(rebasing: space[..<min(space.count, mostBytes - total)])
             switch stream.receive(into: memory) {
             case .bytes(let count):
                 if let tls {
@@ -281,7 +285,7 @@ extension ConnectionIO {
     }
 
     /// Makes the next `flush` write even if the watch has not reported free space. Call `flush` at once.
-    func retryOutput() { waitsForCapacity = false }
+    package func retryOutput() { waitsForCapacity = false }
 
     /// Drops the output after sending has failed. What the other side sent before can still be read.
     package func discardOutput() {

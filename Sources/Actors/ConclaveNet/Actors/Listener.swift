@@ -203,3 +203,5 @@ private final class ConnectionFactory<Accepted: Behavior>: Sendable {
 
     func make() throws -> Accepted { try makeActor(socket.take(), system) }
 }
+
+extension ResourceOwner: ReadAheadOwner {}

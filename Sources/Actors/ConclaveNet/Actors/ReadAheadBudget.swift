@@ -1,22 +1,28 @@
 import Conclave
+import Synchronization
+
+/// A connection that can wait for a `ReadAheadBudget`.
+package protocol ReadAheadOwner: AnyObject, Sendable {
+    func wake()
+}
 
 /// Limits the input that the connections of one listener read ahead together. See `InputQueue`.
 ///
 /// Clients that write before they read could each get a part of the limit, and then all wait for more. So a few
 /// connections at a time are *exempt*, and only their own limit applies. The others wait in order of arrival.
-final class ReadAheadBudget: Sendable {
+package final class ReadAheadBudget: Sendable {
     /// One connection's use of the budget.
-    struct Share {
+    package struct Share {
         private let budget: ReadAheadBudget
         private var requestedBytes = 0
         private var isGranted = true
 
-        init(of budget: ReadAheadBudget) { self.budget = budget }
+        package init(of budget: ReadAheadBudget) { self.budget = budget }
 
         /// Returns whether a connection that holds `bytes` may read more. If not, `owner` is woken once it may.
-        mutating func update(bytes: Int, for owner: ResourceOwner) -> Bool {
+        package mutating func update(bytes: Int, for owner: any ReadAheadOwner) -> Bool {
             // The first step is free, so rounding down pays for the step that has begun.
-            let neededBytes = bytes - bytes % stepBytes
+            let neededBytes = bytes - bytes % budget.stepBytes
             if isGranted, neededBytes == requestedBytes { return true }
             requestedBytes = neededBytes
             isGranted = budget.request(Request(owner: owner, bytes: neededBytes))
@@ -25,7 +31,7 @@ final class ReadAheadBudget: Sendable {
     }
 
     private struct Request {
-        let owner: ResourceOwner
+        let owner: any ReadAheadOwner
         /// Replaces the earlier grant.
         let bytes: Int
     }
@@ -49,8 +55,8 @@ final class ReadAheadBudget: Sendable {
             return true
         }
 
-        mutating func grantWaiting() -> [ResourceOwner] {
-            var owners: [ResourceOwner] = []
+        mutating func grantWaiting() -> [any ReadAheadOwner] {
+            var owners: [any ReadAheadOwner] = []
             while let id = line.first, let request = waiting[id], grantOrQueue(request) { owners.append(request.owner) }
             return owners
         }
@@ -72,23 +78,32 @@ final class ReadAheadBudget: Sendable {
         }
     }
 
-    private static let stepBytes = 256 << 10
     /// More than one, so that a single client that never reads stops no other.
     private static let maximumExempt = 2
 
     private let state: Guarded<State>
+    private let stepBytes: Int
+    /// Relaxed, because it guards no other data, and an old value only changes the size of one read.
+    private let hasWaiting = Atomic(false)
 
-    init(limitBytes: Int) {
+    /// - Parameter stepBytes: the unit in which input is counted.
+    package init(limitBytes: Int, stepBytes: Int = 256 << 10) {
         precondition(limitBytes >= 0, "the limit for reading ahead must not be negative")
         state = Guarded(State(freeBytes: limitBytes))
+        self.stepBytes = stepBytes
     }
+
+    /// Whether a connection waits.
+    package var isUsedUp: Bool { hasWaiting.load(ordering: .relaxed) }
 
     static func defaultLimitBytes(outputLimitBytes: Int) -> Int { max(32 << 20, 2 * min(outputLimitBytes, .max / 2)) }
 
     private func request(_ request: Request) -> Bool {
         let (isGranted, others) = state.withLock { state in
             let isGranted = state.grantOrQueue(request)
-            return (isGranted, state.grantWaiting())
+            let others = state.grantWaiting()
+            hasWaiting.store(!state.line.isEmpty, ordering: .relaxed)
+            return (isGranted, others)
         }
         for owner in others { owner.wake() }
         return isGranted

@@ -170,6 +170,9 @@ extension Socket {
     }
 
     var hasUnacknowledgedOutput: Bool { descriptor.hasUnacknowledgedOutput }
+
+    /// The output that the kernel holds. It holds none after the connection is lost, although it still reports some.
+    package var queuedBytes: Int { remoteAddress == nil ? 0 : descriptor.unacknowledgedBytes }
 }
 
 // MARK: - Addresses and options
@@ -209,6 +212,12 @@ extension Socket {
         try probeWhenIdle(Probing(after: pause, every: pause, count: 2))
         try set(.userTimeout(timeout))
     }
+
+    /// See `SendQueueBudget`. Not for users' connections, which rely on what the kernel takes before a close.
+    package func limitUnsentBytes(to bytes: Int) throws(SocketError) { try set(.unsentLimit(bytes: bytes)) }
+
+    /// Limits the input that the kernel holds. This cannot be undone.
+    package func limitUnreadBytes(to bytes: Int) throws(SocketError) { try set(.receiveBuffer(bytes: bytes)) }
 
     private static func open(_ address: SocketAddress) throws(SocketError) -> Socket {
         do { return Socket(adopting: try .openSocket(for: address.kernel)) } catch {

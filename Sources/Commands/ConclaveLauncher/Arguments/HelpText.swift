@@ -160,8 +160,9 @@ enum HelpText {
 
         While a client does not read its replies, its further commands are not executed. The server receives up to 64 MB
         of them, or 1/32 of --memory if that is less. A client that sends longer pipelines must read replies while it
-        sends. A reply with more than 512 MB of different values is an error. If buffered input from all clients
-        exceeds 1/8 of --memory, clients with long commands are disconnected.
+        sends. A reply with more than 512 MB of different values is an error. If the pipelines of all clients exceed
+        1/8 of --memory, clients wait. If their unfinished commands and transactions do, clients with long ones are
+        disconnected, and each is logged.
 
         A connection that sends HTTP to the client port is closed, because a web page could otherwise run commands. This
         is logged at most once a minute.

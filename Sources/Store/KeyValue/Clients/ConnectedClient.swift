@@ -1,3 +1,4 @@
+import ConclaveNet
 import Synchronization
 
 /// What a connection shares with other connections. Only the connection itself changes the info.
@@ -11,4 +12,8 @@ final class ConnectedClient: Sendable {
         self.address = address
         self.info = Mutex(info)
     }
+}
+
+extension ConnectedClient: ReadAheadOwner {
+    func wake() { address.send(.readAheadGranted) }
 }

@@ -112,6 +112,7 @@ extension ClientConnection {
             if write.freesSpace != first.freesSpace { isMixed = true }
         }
         inProgress = Group(count: batch.count, version: version, mixedWrites: isMixed ? batch.bytes : [])
+        inProgress?.proposedBytes = min(batch.bytes.count, Self.proposalBytes)
         if costlyWrites == 0, !isMixed, requests.take(batch, freesSpace: first.freesSpace, of: myself.slot) { return }
         service.server.propose(batch.bytes, commandCompletion())
     }

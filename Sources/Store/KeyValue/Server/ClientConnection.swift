@@ -12,10 +12,16 @@ enum ClientConnectionMessage: Sendable {
     case endInput
     /// Close the connection without sending anything more.
     case disconnect
+    /// Like `disconnect`, and log the reason.
+    case evict(EvictionReason)
     /// The hub has published messages for this client.
     case messagesWaiting
     /// See `BufferUse`.
     case buffersExpired
+    /// See `ReadAheadBudget`.
+    case readAheadGranted
+    /// See `SendQueue.checkInterval`.
+    case checkSendQueue
 }
 
 /// Serves one client until it disconnects. Its `ClientShard` passes it messages and gives it turns.
@@ -48,6 +54,8 @@ struct ClientConnection {
         /// Applied when the query has succeeded. See `subscribe`.
         var subscription: SubscriptionChange?
         var transaction: TransactionRequest?
+        /// The size of the proposal, without the excess of one long command.
+        var proposedBytes = 0
     }
 
     /// The writes of a proposal that was refused for lack of space.
@@ -84,8 +92,17 @@ struct ClientConnection {
     var replies = ReplyStream()
     /// Sending has failed: replies are discarded.
     var isOutputLost = false
-    /// This client's share of the service's input count, in bytes.
-    var countedInput = 0
+    /// The bytes in the parser if they are only the start of a command, and otherwise 0.
+    var partialCommandBytes = 0
+    /// This client's share of `KeyValueService.countUnfinished`.
+    var countedUnfinishedBytes = 0
+    var readAhead: ReadAheadBudget.Share
+    /// The last answer of `readAhead`.
+    var mayReadAhead = true
+    var hasShortReceiveQueue = false
+    /// Nil in a simulation, and once the connection is closed.
+    var sendQueue: SendQueue?
+    var isSendQueueCheckScheduled = false
     /// Runs while the client has not authenticated.
     private var authenticationTimer: ActorTimer?
     var bufferUse = BufferUse()
@@ -109,6 +126,8 @@ struct ClientConnection {
     init(_ endpoint: ClientEndpoint, at myself: ClientAddress, service: KeyValueService) throws(SocketError) {
         self.service = service
         self.myself = myself
+        readAhead = ReadAheadBudget.Share(of: service.readAhead)
+        if let socket = endpoint.socket { sendQueue = try SendQueue(of: socket, budget: service.sendQueues) }
         io = try endpoint.open { myself.send(.socketReady) }
         state = ConnectionState(
             id: myself.slot.id,
@@ -148,9 +167,16 @@ struct ClientConnection {
     }
 
     mutating func endTurn(_ context: borrowing ShardContext) -> Need {
-        let need = exchange(&self.need, with: .wait)
+        var need = exchange(&self.need, with: .wait)
         guard let io, need != .close else { return .close }
         if input != .open { waiter?.send(.inputEnded) }
+        releaseFinishedInput()
+        countReadAhead()
+        if !io.outgoing.isEmpty {
+            growSendQueue(io, context)
+            need = .proceed
+        }
+        scheduleSendQueueCheck(context)
         holdBack(io)
         limitAuthenticationTime(context)
         limitBuffers(io, context)
@@ -166,6 +192,7 @@ struct ClientConnection {
     }
 
     private mutating func limitBuffers(_ io: ConnectionIO, _ context: borrowing ShardContext) {
+        if !mayReadAhead { io.freeEmptyBuffers() }
         switch bufferUse.turnEnded() {
         case .keep: break
         case .startTimer: context.after(BufferUse.keepTime, send: .client(myself.slot, .buffersExpired))
@@ -189,7 +216,9 @@ struct ClientConnection {
         if let timer = authenticationTimer.take() { context.cancel(timer) }
         waiter?.send(.end(withError: false))
         downloads?.close()
-        service.countInput(-countedInput)
+        service.countUnfinished(-countedUnfinishedBytes)
+        _ = readAhead.update(bytes: 0, for: client)
+        sendQueue.take()?.close(now: context.now.nanoseconds)
         service.connectionClosed(state.id)
         // After QUIT, a protocol error or a stop, the client may have sent more than the server has read.
         if input != .open, io?.outgoing.isEmpty == true { io.take()?.finish() } else { io.take()?.close() }

@@ -76,7 +76,12 @@ struct ClientShard: Behavior {
                 client.connection.endInput()
             case .messagesWaiting: client.connection.hasMessages = true
             case .buffersExpired: client.connection.bufferUse = BufferUse()
+            case .readAheadGranted: break
+            case .checkSendQueue: client.connection.checkSendQueue()
             case .disconnect: return close(client, context)
+            case .evict(let reason):
+                service.onEvent(.evicted(address: client.connection.state.address, reason))
+                return close(client, context)
             }
             makeReady(client)
         case .finished(let shares, let result): finish(shares, result)
@@ -105,7 +110,7 @@ struct ClientShard: Behavior {
         while readCount < min(ready.count, Self.clientsPerTurn), bytes < Self.bytesPerTurn {
             let client = ready[readCount]
             if exchange(&client.hasSocketEvents, with: false) { bytes += client.connection.readInput() }
-            client.connection.countInput()
+            client.connection.countReadAhead()
             readCount += 1
         }
     }

@@ -16,9 +16,12 @@ package final class KeyValueService: Sendable {
     let password: Secret?
     /// Maximum buffered input for a client that is not reading its replies.
     let unreadBytes: Int
-    /// Maximum buffered input across all clients.
+    /// See `ClientLimits.inputBytes`.
     let maximumInputBytes: Int
-    private let inputBytes = Atomic<Int>(0)
+    let readAhead: ReadAheadBudget
+    let sendQueues: SendQueueBudget
+    /// Relaxed, because it guards no other data.
+    private let unfinishedBytes = Atomic<Int>(0)
     private let clients = Mutex(Clients())
     package let statistics = CommandStatistics()
     let hub: MessageHub
@@ -52,6 +55,8 @@ package final class KeyValueService: Sendable {
         self.password = password
         unreadBytes = ClientLimits.unreadBytes(within: server.memoryLimit)
         maximumInputBytes = limits.inputBytes ?? server.memoryLimit.map { $0.totalBytes / 8 } ?? .max
+        readAhead = ReadAheadBudget(limitBytes: maximumInputBytes, stepBytes: ClientLimits.smallInputBytes)
+        sendQueues = SendQueueBudget(limitBytes: ClientLimits.sendQueueBytes(within: server.memoryLimit))
         self.onEvent = onEvent
         hub = MessageHub(
             totalLimitBytes: ClientLimits.subscriberBytes(within: server.memoryLimit),
@@ -182,9 +187,9 @@ package final class KeyValueService: Sendable {
         noneIsLeft?.finish()
     }
 
-    /// Adjusts the count of buffered input bytes. Returns the total across all clients.
+    /// Adjusts the size of unfinished commands and transactions. Returns the total across all clients.
     @discardableResult
-    func countInput(_ change: Int) -> Int { inputBytes.add(change, ordering: .relaxed).newValue }
+    func countUnfinished(_ change: Int) -> Int { unfinishedBytes.add(change, ordering: .relaxed).newValue }
 }
 
 // MARK: - Settings and statistics

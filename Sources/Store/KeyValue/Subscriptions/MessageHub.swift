@@ -113,6 +113,7 @@ final class MessageHub: StoreListener {
                 switch action {
                 case .wake(let client): sends.append((state.addresses[client], .messagesWaiting))
                 case .disconnect(let client): sends.append((state.addresses[client], .disconnect))
+                case .evict(let client, let reason): sends.append((state.addresses[client], .evict(reason)))
                 }
             }
             return value

@@ -8,6 +8,8 @@ struct SubscriptionTable: Sendable {
         /// Make the client's connection call `takeMessages` until the result is empty.
         case wake(UInt64)
         case disconnect(UInt64)
+        /// Disconnect the client, and log the reason.
+        case evict(UInt64, EvictionReason)
     }
 
     /// A message is stored once, however many clients wait for it.
@@ -119,9 +121,10 @@ struct SubscriptionTable: Sendable {
         dropped.remove(client)
     }
 
-    mutating func drop(_ client: UInt64) {
+    mutating func drop(_ client: UInt64, for reason: EvictionReason? = nil) {
         reset(client)
-        if dropped.insert(client).inserted { actions.append(.disconnect(client)) }
+        guard dropped.insert(client).inserted else { return }
+        actions.append(reason.map { .evict(client, $0) } ?? .disconnect(client))
     }
 
     mutating func dropAllSubscribers() {
@@ -164,7 +167,7 @@ struct SubscriptionTable: Sendable {
                 backlogs[client] = backlog
             }
         }
-        for client in slow { drop(client) }
+        for client in slow { drop(client, for: .ownMessages) }
         if messageBytes > totalLimitBytes { dropSlowest() }
         return audiences.reduce(0) { $0 + $1.clients.count }
     }
@@ -173,7 +176,7 @@ struct SubscriptionTable: Sendable {
         let memoryBytes = backlogs.mapValues { $0.sizeBytes + $0.numbers.count * Self.messageOverheadBytes }
         for (client, _) in memoryBytes.sorted(by: { $0.value > $1.value }) {
             guard messageBytes > totalLimitBytes else { return }
-            drop(client)
+            drop(client, for: .allMessages)
         }
     }
 

@@ -13,6 +13,10 @@ package enum SocketOption {
     case keepAlive(after: Duration, every: Duration, count: Int32)
     /// Ends the connection if sent data is not acknowledged for this time, at most an hour. Has no effect on macOS.
     case userTimeout(Duration)
+    /// The kernel takes no more output while this much is unsent. Bytes in flight do not count. Only Linux has it.
+    case unsentLimit(bytes: Int)
+    /// Fixes the size of the kernel's buffer for input, which otherwise grows. Linux doubles it for its overhead.
+    case receiveBuffer(bytes: Int)
     /// A blocking read or write throws `wouldBlock` after this time.
     case blockingTimeout(seconds: Int)
 }
@@ -34,6 +38,8 @@ extension FileDescriptor {
             try set(tcp, TCP_KEEPINTVL, to: Int32(interval.components.seconds))
             try set(tcp, TCP_KEEPCNT, to: count)
         case .userTimeout(let timeout): try setUserTimeout(timeout)
+        case .unsentLimit(let bytes): try setUnsentLimit(bytes)
+        case .receiveBuffer(let bytes): try set(SOL_SOCKET, SO_RCVBUF, to: Int32(clamping: bytes))
         case .blockingTimeout(let seconds):
             let timeout = timeval(tv_sec: seconds, tv_usec: 0)
             try set(SOL_SOCKET, SO_RCVTIMEO, to: timeout)
@@ -68,6 +74,15 @@ extension FileDescriptor {
             guard Platform.usesLinuxFeatures else { return }
             let milliseconds = Int32(max(1, min(timeout / .milliseconds(1), 3_600_000)))
             try set(Int32(IPPROTO_TCP), TCP_USER_TIMEOUT, to: milliseconds)
+        #endif
+    }
+
+    private func setUnsentLimit(_ bytes: Int) throws(Errno) {
+        #if os(Linux)
+            do { try set(Int32(IPPROTO_TCP), TCP_NOTSENT_LOWAT, to: Int32(clamping: bytes)) } catch {
+                // An emulation of Linux may lack the option, and must still serve clients.
+                guard error.rawValue == ENOPROTOOPT else { throw error }
+            }
         #endif
     }
 

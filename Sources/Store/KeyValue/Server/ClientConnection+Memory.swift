@@ -1,0 +1,111 @@
+import Conclave
+import ConclaveNet
+
+// Keeps a client's input and output within the limits that all clients share.
+
+// MARK: - Input that was read ahead: the client waits
+
+extension ClientConnection {
+    mutating func countReadAhead() {
+        guard let io else { return }
+        activity.inputBytes = unparsedBytes(io)
+        // A proposal counts twice, because the log copies it. So clients wait before the server is overloaded.
+        let proposedBytes = 2 * (inProgress?.proposedBytes ?? 0)
+        let bytes = activity.inputBytes - partialCommandBytes + proposedBytes + (sendQueue?.forcedBytes ?? 0)
+        mayReadAhead = readAhead.update(bytes: bytes, for: client) || state.labels.isNoEvict
+    }
+
+    /// Pauses reading while enough input is buffered. TCP then slows the client down.
+    mutating func holdBack(_ io: ConnectionIO) {
+        guard input != .ended else { return }
+        if hasEnoughInput(io) {
+            io.pauseInput()
+            if !mayReadAhead { shortenReceiveQueue(io) }
+        } else if io.isPaused {
+            io.resumeInput()
+        }
+    }
+
+    /// Otherwise megabytes of each waiting client's input would wait in the kernel, which charges them to the server.
+    private mutating func shortenReceiveQueue(_ io: ConnectionIO) {
+        guard !hasShortReceiveQueue else { return }
+        hasShortReceiveQueue = true
+        // This fails only after the connection is lost. Its input cannot grow then, and a read reports the loss.
+        try? io.socket?.limitUnreadBytes(to: ClientLimits.shortReceiveQueueBytes)
+    }
+
+    /// False for an empty buffer, so that a client that reads its replies never depends on the others.
+    private func hasEnoughInput(_ io: ConnectionIO) -> Bool {
+        guard mayReadAhead else { return !io.received.isEmpty }
+        guard state.isAuthenticated else { return io.received.count >= RESPLimits.unauthenticatedSizeBytes }
+        return io.received.count >= (io.outgoing.isEmpty ? ClientLimits.readAheadBytes : service.unreadBytes)
+    }
+}
+
+// MARK: - Unfinished commands and transactions: the client is disconnected
+
+extension ClientConnection {
+    /// Short ones count as 0, to avoid contention on the shared counter.
+    private var unfinishedBytes: Int {
+        let bytes = partialCommandBytes + state.transaction.sizeBytes
+        return bytes > ClientLimits.smallInputBytes ? bytes : 0
+    }
+
+    /// Returns false if this client's unfinished input has grown while that of the others exceeds the limit. Pausing
+    /// would not help, because the others may never complete their commands.
+    mutating func admitUnfinishedInput() -> Bool {
+        let bytes = unfinishedBytes
+        guard bytes > countedUnfinishedBytes else { return true }
+        let others = service.countUnfinished(bytes - countedUnfinishedBytes) - bytes
+        countedUnfinishedBytes = bytes
+        return others <= service.maximumInputBytes || state.labels.isNoEvict
+    }
+
+    mutating func releaseFinishedInput() {
+        let bytes = unfinishedBytes
+        guard bytes < countedUnfinishedBytes else { return }
+        service.countUnfinished(bytes - countedUnfinishedBytes)
+        countedUnfinishedBytes = bytes
+    }
+
+    /// Frees the input at once. The result tells the client why, after the replies to its earlier commands.
+    mutating func evict(_ io: ConnectionIO) -> ConnectionState.Handling {
+        service.onEvent(.evicted(address: state.address, .unfinishedInput))
+        ignoreInput(io)
+        parser = RESPParser()
+        partialCommandBytes = 0
+        state.transaction = Transaction()
+        releaseFinishedInput()
+        return .close(after: .failure(.tooMuchInput))
+    }
+}
+
+// MARK: - Output in the kernel
+
+extension ClientConnection {
+    /// Lets the kernel take the output that waits, as far as the budget allows.
+    mutating func growSendQueue(_ io: ConnectionIO, _ context: borrowing ShardContext) {
+        // This client may not read before it has written more, and the server reads no more. Both would wait forever.
+        let isForced = mayReadAhead && io.received.count >= service.unreadBytes
+        let now = context.now.nanoseconds
+        do {
+            while !io.outgoing.isEmpty, try sendQueue?.grow(isForced: isForced, now: now) == true {
+                io.retryOutput()
+                try io.flush()
+            }
+        } catch {
+            loseOutput(io)
+        }
+    }
+
+    mutating func scheduleSendQueueCheck(_ context: borrowing ShardContext) {
+        guard sendQueue?.isLong == true, !isSendQueueCheckScheduled else { return }
+        isSendQueueCheckScheduled = true
+        context.after(SendQueue.checkInterval, send: .client(myself.slot, .checkSendQueue))
+    }
+
+    mutating func checkSendQueue() {
+        isSendQueueCheckScheduled = false
+        do { try sendQueue?.shrinkIfDrained() } catch { myself.send(.disconnect) }
+    }
+}
