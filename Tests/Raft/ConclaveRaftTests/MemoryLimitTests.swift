@@ -147,6 +147,27 @@ struct MemoryLimitTests {
         await cluster.shutdown()
     }
 
+    @Test("all commands that wait for a snapshot continue, even if they exceed one retry")
+    func manyWaitForSnapshot() async throws {
+        let limit = MemoryLimit(totalBytes: 128 << 20)
+        let cluster = try TestCluster(1, requestTimeout: .seconds(50)) { $0.memoryLimit = limit }
+        let id = cluster.ids[0]
+        #expect(await cluster.insist { await cluster.propose(1, on: id) } == .success(1))
+        cluster.disks[id]?.setFaults { operation, name, _ in
+            operation == .sync && name.hasPrefix("snapshot-") ? .system(code: 5, message: "") : nil
+        }
+        let command = [UInt8](repeating: CountingMachine.overwriting, count: 1_000_000)
+        for _ in 0...limit.logBytes / command.count { _ = try await cluster.propose(command, on: id).get() }
+        // The log is full, and one retry takes only eight of these.
+        let (results, continuation) = AsyncStream.makeStream(of: Result<Int, RaftError>.self)
+        for _ in 0..<12 {
+            cluster.server(id).propose(command, CommandCompletion<CountingMachine> { continuation.yield($0) })
+        }
+        cluster.disks[id]?.setFaults(nil)
+        for await result in results.prefix(12) { #expect((try? result.get()) != nil, "\(result)") }
+        await cluster.shutdown()
+    }
+
     @Test("a log that filled up during a slow snapshot gets another one")
     func slowSnapshot() async throws {
         let cluster = try TestCluster(1) { $0.memoryLimit = Self.limit }

@@ -369,7 +369,10 @@ struct Consensus: Behavior {
     mutating func submitWaiting() {
         isHoldingBack = false
         guard proposals.count > 0 else { return }
-        for sequence in proposals.waiting(upToBytes: Self.retriedBytes) { submit(sequence) }
+        let sequences = proposals.waiting(upToBytes: Self.retriedBytes)
+        // A leader's timer submits the rest only if this is set.
+        isHoldingBack = !sequences.isEmpty && sequences.count < proposals.waiting().count
+        for sequence in sequences { submit(sequence) }
     }
 
     mutating func propose(_ purpose: ProposalPurpose, _ command: [UInt8], version: UInt32, _ completion: Completion) {
