@@ -117,6 +117,9 @@ public struct ActorClusterOptions: Sendable {
     ///
     /// The log warns at three quarters of that half. Without a limit, it warns when the process reaches three quarters
     /// of the memory of its machine or container. ``ClusterStatus/sizes`` has the figures.
+    ///
+    /// The process can exceed this limit. Give its container one and a half times as much, plus 256 MiB, plus what
+    /// your own code needs.
     public var memoryLimitBytes: Int?
 
     /// How long a durable actor keeps a request id beyond its last 64: 1 s to a day, and ten minutes by default.
