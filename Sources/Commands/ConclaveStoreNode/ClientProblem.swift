@@ -6,6 +6,7 @@ struct ClientProblem {
         case tooMany
         case notAccepted
         case browser
+        case paused
         case evicted
     }
 
@@ -27,6 +28,11 @@ struct ClientProblem {
             text =
                 "closed the connection of \(address), which sent HTTP: a web page in a browser of this machine may be "
                 + "trying to run commands"
+        case .paused(let address):
+            kind = .paused
+            text =
+                "lets the client \(address) wait, because pipelines fill 1/8 of --memory. If that lasts, let clients "
+                + "read their replies while they write, or raise --memory"
         case .evicted(let address, let reason):
             kind = .evicted
             text = "disconnected the client \(address) to save memory: \(Self.explain(reason))"

@@ -30,6 +30,7 @@ extension ClientConnection {
     private mutating func shortenReceiveQueue(_ io: ConnectionIO) {
         guard !hasShortReceiveQueue else { return }
         hasShortReceiveQueue = true
+        service.onEvent(.paused(address: state.address))
         // This fails only after the connection is lost. Its input cannot grow then, and a read reports the loss.
         try? io.socket?.limitUnreadBytes(to: ClientLimits.shortReceiveQueueBytes)
     }

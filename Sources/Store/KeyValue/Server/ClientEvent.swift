@@ -4,6 +4,8 @@ package enum ClientEvent: Sendable {
     case listener(ListenerEvent)
     /// HTTP arrived, so the connection was closed. The sender is a browser, perhaps directed by a hostile web page.
     case browserRefused(address: String)
+    /// The client must wait for the first time, because the pipelines of all clients fill their limit.
+    case paused(address: String)
     case evicted(address: String, EvictionReason)
 }
 
