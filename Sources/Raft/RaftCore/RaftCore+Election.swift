@@ -75,10 +75,12 @@ extension RaftCore {
     /// The leader has gone silent, or a campaign has timed out.
     mutating func electionTimeout() {
         checkQuarantineWithoutLeader()
-        if mayCampaign { return startPreVote() }
+        if mayCampaign, !isVoteDelayed { return startPreVote() }
         if awaitsFounding, !configuration.voters.isEmpty { output.events.append(.foundersAwaited) }
-        // This server does not campaign, but it no longer knows a leader.
         timeoutAt = now + random.ticks(in: timing.electionTicks)
+        // The requests for votes have not been sent yet (rule P45).
+        if role == .candidate, isVoteDelayed { return }
+        // This server does not campaign, but it no longer knows a leader.
         becomeFollower(term: term, leader: nil)
     }
 
@@ -95,7 +97,7 @@ extension RaftCore {
         timeoutAt = now + retryTicks()
         var tally = VoteTally(configuration)
         tally.record(id, granted: true)
-        enter(RoleState(tally, isPreVote: true))
+        enter(RoleState(preVotes: tally, after: state))
         if tally.verdict == .won { return startElection() }
         broadcast(.preVoteRequest(last: log.last), afterPersist: false)
     }
@@ -112,7 +114,7 @@ extension RaftCore {
         hardState.term = term.next
         hardState.vote = id
         hardStateChanged = true
-        enter(RoleState(VoteTally(configuration), isPreVote: false))
+        enter(RoleState(votes: VoteTally(configuration)))
         timeoutAt = now + timeout
         broadcast(.voteRequest(last: log.last, isTransfer: isTransfer), afterPersist: true)
     }
@@ -131,6 +133,7 @@ extension RaftCore {
     }
 
     mutating func countVote(_ voter: NodeID, granted: Bool) {
+        if state.countLate(voter, granted: granted) { return becomeLeader() }
         guard role == .candidate else { return }
         switch state.count(voter, granted: granted) {
         case .won: becomeLeader()
@@ -146,6 +149,8 @@ extension RaftCore {
     mutating func answerPreVote(_ candidate: NodeID, candidateTerm: Term, last: LogPosition) {
         if ignoresCandidate(withLast: last) { return }
         let granted = candidateTerm >= term && last >= log.last && !hearsLeader
+        // A new term would void the vote that is being synced (rule P45).
+        if granted, isVoteDelayed { return }
         send(.preVoteResponse(granted: granted, campaignTerm: candidateTerm), to: candidate)
         // Yield to a candidate with a more up-to-date log, which could not win otherwise (rule P18).
         if granted && last > log.last && (role == .candidate || role == .preCandidate) {

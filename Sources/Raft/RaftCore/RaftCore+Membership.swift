@@ -36,10 +36,11 @@ extension RaftCore {
     }
 
     /// A learner can be promoted without delaying commits if it has all that was committed shortly before. Under load
-    /// it may never have the latest commit, so it may be behind by two of the longest round trips.
+    /// it may never have the latest commit, so it may be behind by two of the longest round trips and two syncs.
     private func checkPromotion(of id: NodeID) throws(ChangeRefusal) {
+        let lag = UInt64(timing.electionTicks.upperBound) + peerSyncTicks
         guard let peer = peers.first(where: { $0.id == id }), peer.isReplicating, isHeard(peer),
-            peer.match >= commitIndex || peer.isCaughtUp(within: UInt64(timing.electionTicks.upperBound), now: now)
+            peer.match >= commitIndex || peer.isCaughtUp(within: lag, now: now)
         else { throw .notCaughtUp(id) }
         // A stored vote is only an id. If one entry recorded and promoted, two directories could both win it.
         guard peer.incarnation == nil || configuration.listing(of: id) != .unrecorded else { throw .notRecorded(id) }

@@ -265,6 +265,8 @@ extension RaftCore {
             }
             if durable == proven { return }
         }
+        // Answers to heartbeats would pile up behind the write. The next heartbeat after the write gets one.
+        if append.entries.isEmpty, waitsForSlowDisk { return }
         let answer = RaftMessage.Kind.appendAccepted(match: proven, readRound: append.readRound, session: session)
         // The last acknowledgement in an output replaces earlier ones.
         if let last = output.messagesAfterPersist.last, last.to == sender, last.term == term,

@@ -8,13 +8,14 @@ struct LeadershipTransfer: Sendable {
 
 extension RaftCore {
     /// Transfers leadership (rule P25). Refuses commands meanwhile, and tells `target` to campaign once it has the
-    /// whole log. Aborts if the target has not taken over within an election timeout.
+    /// whole log. Aborts if the target has not taken over within an election timeout and `peerSyncTicks`.
     package mutating func transferLeadership(to target: NodeID) -> TransferOutcome {
         guard role == .leader else { return .notLeader(leader: leader) }
         if let transfer = leading.transfer { return .transferring(to: transfer.target) }
         guard let place = place(of: target), leading.peers[place].votes.contains(.voters) else { return .notVoter }
         guard isHeard(leading.peers[place]) else { return .unreachable }
-        leading.transfer = LeadershipTransfer(target: target, deadline: now + UInt64(timing.electionTicks.upperBound))
+        let deadline = now + UInt64(timing.electionTicks.upperBound) + peerSyncTicks
+        leading.transfer = LeadershipTransfer(target: target, deadline: deadline)
         transferIfCaughtUp(place)
         return .started
     }
@@ -65,6 +66,7 @@ extension RaftCore {
 
     mutating func writeFinished(_ number: UInt64) {
         guard let oldest = openWrite, number >= oldest.ticket else { return }
+        lastWriteTicks = now - oldest.since
         // The disk cannot have started the next write before now.
         openWrite = number >= lastTicket ? nil : (number + 1, now)
     }

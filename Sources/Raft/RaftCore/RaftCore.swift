@@ -40,6 +40,10 @@ package struct RaftCore: Sendable {
     var lastTicket: UInt64 = 0
     /// The oldest pending write, and the tick at which the disk started it.
     var openWrite: (ticket: UInt64, since: UInt64)?
+    /// The last write with a term or a vote.
+    var hardStateTicket: UInt64 = 0
+    /// How long the last finished write took.
+    var lastWriteTicks: UInt64 = 0
     /// The last write whose delay was reported.
     var reportedStall: UInt64 = 0
     /// Set while this server may have lost entries that it acknowledged. Invariant: never nil while `hardState.lost` is
@@ -243,7 +247,9 @@ extension RaftCore {
 
     /// The writes of the output with `ticket`, and of all earlier outputs, are durable.
     package mutating func persisted(_ ticket: PersistTicket) {
+        let wasVoteDelayed = isVoteDelayed
         writeFinished(ticket.number)
+        if wasVoteDelayed { delayedVoteWasSynced() }
         // A write from an earlier term, or of an entry that was replaced, proves nothing about this log (rule P10).
         guard ticket.term == term else { return }
         persistedTerm = term
@@ -251,8 +257,8 @@ extension RaftCore {
         checkQuarantine()
         switch role {
         case .leader: advanceCommit()
-        case .candidate: countVote(id, granted: true)
-        case .follower, .preCandidate: break
+        case .candidate, .preCandidate: countVote(id, granted: true)
+        case .follower: break
         }
     }
 
@@ -319,6 +325,7 @@ extension RaftCore {
         if taken.hardState != nil || !taken.entriesToAppend.isEmpty || taken.snapshotToInstall != nil {
             precondition(handedToDisk == log.lastIndex, "a ticket would cover entries that are held back")
             taken.ticket = nextTicket()
+            if taken.hardState != nil { hardStateTicket = lastTicket }
         }
         taken.committed = takeCommitted()
         return taken

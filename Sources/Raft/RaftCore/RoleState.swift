@@ -5,15 +5,24 @@ struct RoleState: Sendable {
     private(set) var follower: FollowerState?
     private(set) var tally: VoteTally?
     private(set) var leader: LeaderState?
+    /// A pre-candidate's votes in the current term, if its campaign has timed out. Slow voters may still complete them.
+    private var lateVotes: VoteTally?
 
     init(_ follower: FollowerState) {
         role = .follower
         self.follower = follower
     }
 
-    init(_ tally: VoteTally, isPreVote: Bool) {
-        role = isPreVote ? .preCandidate : .candidate
-        self.tally = tally
+    init(votes: VoteTally) {
+        role = .candidate
+        tally = votes
+    }
+
+    /// `previous` is a state of the same term.
+    init(preVotes: VoteTally, after previous: RoleState) {
+        role = .preCandidate
+        tally = preVotes
+        lateVotes = previous.role == .candidate ? previous.tally : previous.lateVotes
     }
 
     init(_ leader: LeaderState) {
@@ -37,6 +46,12 @@ struct RoleState: Sendable {
     mutating func count(_ voter: NodeID, granted: Bool) -> VoteTally.Verdict {
         tally!.record(voter, granted: granted)
         return tally!.verdict
+    }
+
+    /// Returns whether a campaign that has timed out is won after all.
+    mutating func countLate(_ voter: NodeID, granted: Bool) -> Bool {
+        lateVotes?.record(voter, granted: granted)
+        return lateVotes?.verdict == .won
     }
 }
 
