@@ -131,6 +131,30 @@ import Testing
         }
     }
 
+    @Test("indexes rise after a restore on a machine whose clock is behind them")
+    func clockBehind() async throws {
+        let first = try start(1, in: "first")
+        try await first.submit()
+        await first.system.shutdown()
+        try storage("old").recover(from: storage("first"), cluster: "old", id: NodeID(1))
+        // Moves that recovery into the year 4253.
+        let names = try FileManager.default.contentsOfDirectory(atPath: "\(folder)/old")
+        let mark = try #require(names.first { $0.hasPrefix("RESTORED-") })
+        let later = "\(folder)/old/RESTORED-0100000000000000"
+        try FileManager.default.moveItem(atPath: "\(folder)/old/\(mark)", toPath: later)
+        let old = try start(1, in: "old", cluster: "old")
+        var given = try await old.submit()
+        try await old.node.saveBackup(to: "\(folder)/backup")
+        for _ in 0..<20 { given = try await old.submit() }
+        await old.system.shutdown()
+
+        try storage("new").restore(backup: "\(folder)/backup", cluster: "new", id: NodeID(1))
+        let new = try start(1, in: "new", cluster: "new")
+        let next = try await new.submit()
+        #expect(next[next.count - 1] > given[given.count - 1])
+        await new.system.shutdown()
+    }
+
     @Test("a recovered node whose snapshot fails starts, and logs that indexes may repeat")
     func failingSnapshot() async throws {
         let old = try start(1, in: "old")

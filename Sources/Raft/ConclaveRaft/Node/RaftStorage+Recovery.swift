@@ -11,6 +11,7 @@ extension RaftStorage {
     package static let restoredPrefix = "RESTORED-"
 
     /// When `restore` or `recover` filled this storage, in microseconds since 1970. Nil for all other storage.
+    /// If the clock was behind, this is a later time: see `IndexJump.target`.
     package func restoreTime() throws(RaftNodeError) -> UInt64? {
         do {
             let name = try disk(createIfMissing: false).list().first { $0.hasPrefix(Self.restoredPrefix) }
@@ -122,7 +123,8 @@ extension RaftStorage {
             throw error
         }
         if storesTime {
-            let digits = String(max(AgreedClock().now, 1), radix: 16)
+            let time = IndexJump.target(after: members.index, time: UInt64(max(AgreedClock().now, 1)))
+            let digits = String(time, radix: 16)
             disk.close(try disk.create(Self.restoredPrefix + String(repeating: "0", count: 16 - digits.count) + digits))
             try disk.syncDirectory()
         }

@@ -9,6 +9,16 @@ struct IndexJump {
     /// Keeps a wrong clock from exhausting the indexes.
     static let highestIndex = LogIndex(1 << 62)
 
+    /// Where a log that ends at `last` continues after a restore at `time`, in microseconds since 1970.
+    ///
+    /// A cluster appends less than one entry per microsecond, so the time exceeds all its indexes. If the time does
+    /// not, the clock is behind, and the log skips at least 2^32 indexes. The rest of that step depends on the time,
+    /// so that two restores of one backup are unlikely to use the same indexes.
+    static func target(after last: LogIndex, time: UInt64) -> UInt64 {
+        let step: UInt64 = 1 << 32
+        return time > last.rawValue ? time : min(last, highestIndex).rawValue + step + time % step
+    }
+
     private let log: WriteAheadLog
     private let recovered: Recovered
     private let configuration: RaftServerConfiguration
