@@ -324,6 +324,7 @@ public struct ActorClusterOptions: Sendable {
         raft.isNewCluster = (isNewCluster && isFounder) || runsAlone
         raft.internals.runsAlone = runsAlone
         raft.internals.refusals = refusals
+        raft.internals.timeoutOptions = "lease"
         raft.internals.warnsOfStateSize = false
         raft.internals.raisesIndexAfterRestore = false
         raft.internals.serviceError = { ClusterError(.stopped, "Raft has stopped (\($0)). Restart the program") }
@@ -342,7 +343,7 @@ public struct ActorClusterOptions: Sendable {
         // This server's actors have callers on all servers.
         raft.internals.consensus.forwardsWithFullDisk = true
         // Each command of the cluster is repeated until it has a result.
-        raft.internals.consensus.timesOutWithLink = true
+        raft.internals.consensus.repeatsCommands = true
         return raft
     }
 

@@ -26,11 +26,14 @@ struct NodeReporter: Behavior {
     /// Messages that are logged only once.
     private var told: Set<String> = []
     private var warnings: [ClientProblem.Kind: WarningLimit] = [:]
+    private var stallWarnings = WarningLimit()
     private var links: LinkLines
 
+    private let directory: String
     private let write: @Sendable (NodeEvent) -> Void
 
-    private init(id: NodeID, write: @escaping @Sendable (NodeEvent) -> Void) {
+    private init(id: NodeID, directory: String, write: @escaping @Sendable (NodeEvent) -> Void) {
+        self.directory = directory
         self.id = id
         links = LinkLines(of: id)
         self.write = write
@@ -40,9 +43,12 @@ struct NodeReporter: Behavior {
     static func start(
         in system: ActorSystem,
         id: NodeID,
+        directory: String,
         write: @escaping @Sendable (NodeEvent) -> Void
     ) throws -> ActorRef<Message> {
-        try system.spawn("reporter", options: SpawnOptions(runsOn: .ownThread)) { NodeReporter(id: id, write: write) }
+        try system.spawn("reporter", options: SpawnOptions(runsOn: .ownThread)) {
+            NodeReporter(id: id, directory: directory, write: write)
+        }
     }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
@@ -72,10 +78,13 @@ struct NodeReporter: Behavior {
                 "server \(id.rawValue) cannot read its snapshot for another server and takes a new one: \(reason)"
             )
         case .changed(.diskStalled):
+            // On a slow disk, every write stalls.
+            guard stallWarnings.allows(at: context.now.nanoseconds, every: 60_000_000_000) else { break }
             StandardStreams.log(
                 """
                 the disk of server \(id.rawValue) has not finished a write for an election timeout. \
-                Until the write finishes, the server leads only if no other one can. Check for a failing or overloaded disk
+                Until the write finishes, the server leads only if no other one can. Check for a failing or overloaded disk \
+                under \(directory). If its syncs always take over 1 s, raise --election-timeout and --request-timeout
                 """
             )
         case .changed(.foundersAwaited):

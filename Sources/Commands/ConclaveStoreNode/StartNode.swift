@@ -21,7 +21,7 @@ func startNode(
     // A directory that cannot be used is reported before a peer port that is taken, as in release 0.1.0.
     var raft = options.raftOptions(cluster: try options.findClusterID())
     let peerPort = try RaftPort(on: HostAddress(options.access.host.with(port: options.peerPort)))
-    let reporter = try NodeReporter.start(in: system, id: options.id) {
+    let reporter = try NodeReporter.start(in: system, id: options.id, directory: options.dataDirectory) {
         $0.print(json: options.json, host: options.access.host)
     }
     raft.internals.clientAddress = options.access.advertisedHost.with(port: clientPort)

@@ -16,7 +16,7 @@ struct PendingProposals<Completion> {
         var deadline: UInt64
     }
 
-    /// A command of at most this size never outlasts its deadline.
+    /// A command of at most this size gets no extra time for its transfer.
     static var promptBytes: Int { 1 << 20 }
 
     /// By sequence number, starting with `firstSequence`. Nil if a command has ended.
@@ -90,9 +90,11 @@ struct PendingProposals<Completion> {
     /// Ends the commands whose deadline has passed. `mayBeDone` is true if the command may have been applied.
     /// - Parameter transfer: the term of a leader that is in contact, and the slowest link to allow for. A long command
     ///   of that term is probably still on its way, so it gets the time to send what exceeds `promptBytes`.
+    /// - Parameter isAwaited: whether an overdue command with this payload continues to wait.
     mutating func expire(
         at now: UInt64,
-        transfer: (term: Term, bytesPerTick: Int)? = nil
+        transfer: (term: Term, bytesPerTick: Int)? = nil,
+        unless isAwaited: ([UInt8]) -> Bool = { _ in false }
     ) -> [(completion: Completion, mayBeDone: Bool)] {
         var expired: [(Completion, Bool)] = []
         // The oldest are first. Sequence numbers stay valid when `release` moves the slots.
@@ -103,6 +105,7 @@ struct PendingProposals<Completion> {
                 let extraTicks = max(0, proposal.payload.count - Self.promptBytes) / transfer.bytesPerTick
                 if now - proposal.deadline < extraTicks { continue }
             }
+            if isAwaited(proposal.payload) { continue }
             expired.append((proposal.completion, proposal.term != nil))
             release(slot, proposal)
         }

@@ -27,7 +27,7 @@ struct BlockedOutputTests {
         let written = Mutex<[NodeEvent]>([])
         // With only one worker, a blocking write on it would stop the whole server.
         let system = ActorSystem("blocked", workers: 1, watchdog: nil)
-        let reporter = try NodeReporter.start(in: system, id: id) { event in
+        let reporter = try NodeReporter.start(in: system, id: id, directory: "/data") { event in
             isReleased.wait()
             isReleased.signal()
             written.withLock { $0.append(event) }

@@ -18,7 +18,7 @@ struct ServerLogTests {
         let disk = MemoryDisk()
         let system = ActorSystem("log")
         let (reports, reported) = AsyncStream.makeStream(of: NodeEvent.self)
-        let reporter = try NodeReporter.start(in: system, id: id) { reported.yield($0) }
+        let reporter = try NodeReporter.start(in: system, id: id, directory: "/data") { reported.yield($0) }
         var configuration = RaftServerConfiguration(id: id, cluster: .random(), founders: Configuration(voters: [id]))
         configuration.isNewCluster = true
         configuration.onEvent = { event in
@@ -63,6 +63,7 @@ struct ServerLogTests {
         let time = line.prefix { $0 != " " }
         let message = line.drop { $0 != " " }
         #expect(message.hasPrefix(" the disk of server 7 has not finished a write"), "\(line)")
+        #expect(message.contains("under /data") && message.contains("raise --election-timeout"), "\(line)")
         let date = try Date(String(time), strategy: Date.ISO8601FormatStyle(includingFractionalSeconds: true))
         #expect(start <= date && date <= Date.now + 0.001, "\(line)")
     }

@@ -15,6 +15,8 @@ package struct NodeInternals: Sendable {
     package var serviceError: @Sendable (RaftNodeError) -> any Error = { $0 }
     /// The name under which operators know the memory limit.
     package var memoryOption = "memoryLimitBytes"
+    /// The options that operators raise for a slow disk.
+    package var timeoutOptions = "electionTimeout and requestTimeout"
     /// False if the program warns of the state's size itself.
     package var warnsOfStateSize = true
     /// See `IndexJump`. False if the state machine raises its own tokens.

@@ -10,9 +10,11 @@ final class NodePublisher: NodeObserver {
     private let lines: Topic<LogLine>
     private let hasAwaitedFounders = Atomic(false)
     private let links: LinkLog
+    private let stalls: StallLog?
 
-    init(_ id: NodeID, in system: ActorSystem) {
+    init(_ id: NodeID, stalls: StallLog? = nil, in system: ActorSystem) {
         self.id = id
+        self.stalls = stalls
         lines = system.logLines
         links = LinkLog(id, links: "the link", in: system)
     }
@@ -45,9 +47,7 @@ final class NodePublisher: NodeObserver {
         if let event = RaftNodeEvent(event) { return publish(event) }
         if case .warning(let text) = event { log(.warning, text) }
         if case .error(let text) = event { log(.error, text) }
-        if event == .diskStalled {
-            log(.warning, "a write has taken longer than an election timeout. Check for a failing or overloaded disk")
-        }
+        if event == .diskStalled { stalls?.record { line(.warning, $0) } }
         // The core repeats this event, so log it only once. Relaxed: no other data depends on the flag.
         if event == .foundersAwaited, !hasAwaitedFounders.exchange(true, ordering: .relaxed) {
             log(.info, "the node has no data and waits for all founders. If the cluster is new, start the others")

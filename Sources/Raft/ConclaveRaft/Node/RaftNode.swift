@@ -36,7 +36,8 @@ public struct RaftNodeOptions: Sendable {
     ///
     /// A follower starts an election when the leader has been silent for one to two timeouts. A leader steps down after
     /// one timeout without replies from a majority. The timeout must be at least 1.5 round trips, and exceed a
-    /// node's longest pause. With 250 ms of latency each way, use at least 1 s.
+    /// node's longest pause. With 250 ms of latency each way, use at least 1 s. If a sync of the disk takes over
+    /// 1 s, use at least a third of that time.
     public var electionTimeout: Duration?
     /// The timeout for each attempt; a client retries until its own timeout expires.
     ///
@@ -324,8 +325,9 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
             configuration.onStanding = { reporter.record($0) }
         }
         let clock = (machine as? any CommandStamper)?.clock ?? options.internals.clock ?? AgreedClock()
+        let path = disk is PosixDisk ? disk.location : nil
         do {
-            try self.init(configuration, options.internals, clock: clock, executor: nil, in: system) {
+            try self.init(configuration, options.internals, directory: path, clock: clock, executor: nil, in: system) {
                 configuration,
                 observer,
                 publisher in
@@ -372,12 +374,14 @@ public struct RaftNode<Machine: StateMachine>: Sendable {
     private init(
         _ base: RaftServerConfiguration,
         _ internals: NodeInternals,
+        directory: String? = nil,
         clock: AgreedClock,
         executor: (any TaskExecutor)?,
         in system: ActorSystem,
         start: (inout RaftServerConfiguration, any NodeObserver, NodePublisher) throws -> RaftServer<Machine>
     ) throws {
-        let publisher = NodePublisher(base.id, in: system)
+        let stalls = StallLog(directory: directory, options: internals.timeoutOptions, in: system)
+        let publisher = NodePublisher(base.id, stalls: stalls, in: system)
         let failure = NodeFailure()
         let observer = internals.observer ?? publisher
         var configuration = base.reporting(to: observer)

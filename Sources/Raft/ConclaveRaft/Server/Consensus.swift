@@ -157,7 +157,7 @@ struct Consensus: Behavior {
             let wasLeader = peer == core.leader
             // A leader that moved to another address still runs, so its followers have no reason for an election.
             if !hasMoved || core.role == .leader { core.peerDisconnected(peer) }
-            if options.timesOutWithLink, peer == core.leader { timeOutForwarded() }
+            if options.repeatsCommands, peer == core.leader { timeOutForwarded() }
             if wasLeader { failForwardedQueries() }
             guard links.remove(peer) else { break }
             membership.linkDown(peer, hasMoved: hasMoved, core)
@@ -239,7 +239,11 @@ struct Consensus: Behavior {
     private mutating func expireProposals() {
         let neverProposed: RaftError = core.leader == nil || lacksLinkToLeader ? .noLeader : .overloaded
         let transfer = core.leader.map { _ in (term: core.term, bytesPerTick: options.slowestBytesPerTick) }
-        for (completion, mayBeDone) in proposals.expire(at: now, transfer: transfer) {
+        // On a full disk, a repetition learns that it is refused.
+        let hasSpace = disk.space == .ample
+        var awaited = AwaitedCommands(core, process: process, areAllRepeated: options.repeatsCommands)
+        let expired = proposals.expire(at: now, transfer: transfer) { hasSpace && awaited.contains($0) }
+        for (completion, mayBeDone) in expired {
             completion.fail(mayBeDone ? .timeout : neverProposed)
         }
     }

@@ -73,9 +73,9 @@ package struct ConsensusOptions: Sendable {
     package var forwardsWithFullDisk = false
     /// Whether a server without data admits commands of a new version before all founders have started.
     package var ignoresUnseenFounders = false
-    /// Whether forwarded commands time out as soon as the link to the leader breaks, so that their callers repeat them.
-    /// Otherwise a lost one waits for a new leader, or for `requestTimeout`.
-    package var timesOutWithLink = false
+    /// Whether callers repeat each command until it has a result. A forwarded command then times out as soon as the
+    /// link to the leader breaks, and a command in the log outlasts `requestTimeout` (see `AwaitedCommands`).
+    package var repeatsCommands = false
     package var snapshotPolicy = SnapshotPolicy()
     /// How much of the log to keep before a snapshot, in memory and on disk, for followers that are slightly behind.
     package var logTail = LogTail()
