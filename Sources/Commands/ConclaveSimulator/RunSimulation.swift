@@ -147,7 +147,7 @@ private func report(
 
 private func shrink(_ failure: RaftRunFailure, _ options: RaftRunOptions, _ stop: StopFlag) -> ClusterScenario {
     // Such a run has no plan, and ends at its failure.
-    if options.profile == .operators { return ClusterScenario(seed: failure.seed, options, verdict: failure.verdict) }
+    if options.profile.isLife { return ClusterScenario(seed: failure.seed, options, verdict: failure.verdict) }
     let plan = options.plan ?? RaftSimulation.plan(seed: failure.seed, options)
     StandardStreams.writeError(
         "looking for a smaller scenario with fewer than \(plan.steps.count) faults; Ctrl-C keeps the smallest so far\n"

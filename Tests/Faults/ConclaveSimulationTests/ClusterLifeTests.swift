@@ -83,6 +83,7 @@ import Testing
     func share() {
         var options = SimulateOptions.defaults
         #expect((0..<3).map(options.profile(of:)) == [.all, .all, .operators])
+        #expect(options.profile(of: 11) == .slow)
         options.plan = "plan"
         #expect(options.profile(of: 2) == .all)
     }

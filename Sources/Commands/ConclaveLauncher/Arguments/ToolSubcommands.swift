@@ -7,7 +7,11 @@ enum ToolSubcommands {
         OptionSpec(name: "--runs", placeholder: "N", help: "number of seeds (default 100); 0: until Ctrl-C"),
         OptionSpec(name: "--minutes", placeholder: "M", help: "simulated minutes under faults in each run (default 1)"),
         OptionSpec(name: "--nodes", short: "-n", placeholder: "N", help: "number of servers, 1 to 9 (default 3)"),
-        OptionSpec(name: "--profile", placeholder: "NAME", help: "calm, net, disk, operators or all (default all)"),
+        OptionSpec(
+            name: "--profile",
+            placeholder: "NAME",
+            help: "calm, net, disk, operators, slow or all (default all)"
+        ),
         OptionSpec(
             name: "--workload",
             placeholder: "NAME",
@@ -36,10 +40,11 @@ enum ToolSubcommands {
                   disk   killed processes; power failures that lose unsynced data; failing syncs and writes; disks that
                          are slow, hang, are full, flip a bit, write to the wrong place or lose synced data
                   all    both, and servers that are wiped, replaced, demoted for a while or asked to lead; every third
-                         seed has the profile operators, except in the workload actors
+                         seed has the profile operators or slow, except in the workload actors
                   operators
                          a cluster is founded, grown, shrunk, moved, restored and recovered as the manual says, and its
                          servers are replaced; faults aim at the middle of each procedure
+                  slow   like operators, with syncs of up to 1 s or round trips of 200 ms that are never repaired
 
         The run ends at the first seed that fails. Its faults are reduced to those that are needed, and written to a
         scenario file, with a trace and, if the history is not linearizable, an HTML timeline. --scenario runs this file

@@ -23,6 +23,7 @@ final class ClusterSite: Sendable {
     let wrapTransport: @Sendable (NodeID, any Transport) -> any Transport
     private let random: Mutex<SimulationRandom>
     private let record = Mutex(FaultRecord())
+    private let syncTimes = Mutex<[NodeID: Duration]>([:])
 
     /// The first violation fails `simulation`. For `linkTimeout`, see `SimulatedNetwork`.
     init(
@@ -51,6 +52,14 @@ final class ClusterSite: Sendable {
 
     /// `body` runs under a lock.
     func withRecord<Value: Sendable>(_ body: (inout FaultRecord) -> Value) -> Value { record.withLock { body(&$0) } }
+
+    /// Sets how long each sync of a server's log takes, from its next start on.
+    ///
+    /// `SimulatedMachine.slowDisk` waits before a batch, so a late write still joins it. This time passes after a batch
+    /// has begun, as on a real disk.
+    func setSyncTime(_ time: Duration, of id: NodeID) { syncTimes.withLock { $0[id] = time } }
+
+    func syncTime(of id: NodeID) -> Duration? { syncTimes.withLock { $0[id] } }
 
     /// Random decisions about servers and their faults. `body` runs under a lock.
     func draw<Value: Sendable>(_ body: (inout SimulationRandom) -> Value) -> Value { random.withLock { body(&$0) } }

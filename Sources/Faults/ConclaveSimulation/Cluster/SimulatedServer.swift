@@ -131,9 +131,11 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         configuration.founders = site.watch.faultInjection.firstConfiguration(id, founders)
         configuration.newIncarnation = incarnation
         configuration.logOptions = Self.logOptions
+        let syncTime = site.syncTime(of: id)
         // So that a cluster tests both background and blocking syncs.
-        let syncsInBackground = !id.rawValue.isMultiple(of: 2) && !site.isScripted
+        let syncsInBackground = syncTime != nil || !id.rawValue.isMultiple(of: 2) && !site.isScripted
         var hooks = ServerHooks(probe: watch.probe(of: id, syncsInBackground: syncsInBackground))
+        hooks.syncTime = syncTime
         hooks.writesSnapshotsInline = true
         if !site.isScripted { hooks.snapshotDelay = { [delays = site.snapshotDelays] in delays.next() } }
         configuration.hooks = hooks

@@ -19,8 +19,8 @@ package struct ClusterScenario: Hashable, Sendable {
     package var clients: Int
     /// See `RaftRunOptions.drawsSettings`. The text then has `settings=seed`.
     package var drawsSettings: Bool
-    /// Whether the run has the profile `operators`, and so no plan. The text then has `operators=seed`.
-    package var drawsProcedures: Bool
+    /// The profile of a run without a plan. The text then has `operators=seed`, or `operators=slow` for `slow`.
+    package var life: FaultProfile?
     /// The text names it unless it is `register`.
     package var workload: WorkloadKind
     /// The name of the bug planted in the servers.
@@ -35,7 +35,7 @@ package struct ClusterScenario: Hashable, Sendable {
         faultPhase = options.faultPhase
         clients = options.clients
         drawsSettings = options.drawsSettings
-        drawsProcedures = options.profile == .operators
+        life = options.profile.isLife ? options.profile : nil
         workload = options.workload.kind
         self.planted = planted
         plan = options.plan ?? RaftSimulation.plan(seed: seed, options)
@@ -49,7 +49,7 @@ package struct ClusterScenario: Hashable, Sendable {
         options.faultPhase = faultPhase
         options.clients = clients
         options.drawsSettings = drawsSettings
-        if drawsProcedures { options.profile = .operators }
+        if let life { options.profile = life }
         options.plan = plan
         return options
     }
@@ -62,7 +62,7 @@ extension ClusterScenario: CustomStringConvertible {
         var text = verdict.map { "# \($0)\n" } ?? ""
         text += "> cluster \(nodes) seed=\(seed) milliseconds=\(faultPhase.milliseconds)"
         if drawsSettings { text += " settings=seed" }
-        if drawsProcedures { text += " operators=seed" }
+        if let life { text += life == .slow ? " operators=slow" : " operators=seed" }
         text += (clients == RaftRunOptions().clients ? "" : " clients=\(clients)") + "\n"
         if workload != .register { text += "> workload \(workload.rawValue)\n" }
         if let planted { text += "> plant \(planted)\n" }
@@ -112,7 +112,7 @@ extension ClusterScenario: CustomStringConvertible {
             workload = kind
         case ("plant", 2) where planted == nil:
             planted = PlantedBug.allCases.first { $0.rawValue.folded == words[1] }?.rawValue ?? words[1]
-        case ("at", _) where drawsProcedures:
+        case ("at", _) where life != nil:
             throw TextError(line: line, "with operators=seed, the seed chooses all faults; remove this line")
         case ("at", 2...): try plan.append(Array(words.dropFirst()), line: line, for: options, workload)
         case ("run", 1): break
@@ -156,8 +156,10 @@ extension ClusterScenario: CustomStringConvertible {
                 guard value == "seed" else { throw TextError(line: line, "write settings=seed, or leave it out") }
                 drawsSettings = true
             case "operators":
-                guard value == "seed" else { throw TextError(line: line, "write operators=seed, or leave it out") }
-                drawsProcedures = true
+                guard value == "seed" || value == "slow" else {
+                    throw TextError(line: line, "write operators=seed or operators=slow, or leave it out")
+                }
+                life = value == "slow" ? .slow : .operators
             default: throw TextError(line: line, "'> cluster' has no setting '\(name.excerpt)'")
             }
         }

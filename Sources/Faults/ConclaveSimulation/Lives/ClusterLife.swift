@@ -12,12 +12,14 @@ final class ClusterLife<Program: LifeProgram>: FaultTarget {
     let options: RaftRunOptions
     let portTable: PortTable
     let aims = Mutex(ProcedureFaults())
+    let slowness: LastingSlowness?
     private let hosts = Mutex<[NodeID: SimulatedServer<Program.Machine>]>([:])
 
     init(_ program: Program, _ options: RaftRunOptions) {
         self.program = program
         self.options = options
         portTable = PortTable(story: program.site.story)
+        slowness = options.profile == .slow ? LastingSlowness(seed: program.site.simulation.seed) : nil
     }
 
     var site: ClusterSite { program.site }
@@ -41,6 +43,10 @@ final class ClusterLife<Program: LifeProgram>: FaultTarget {
             record.places.append(server.number)
         }
         guard host(server.number) == nil else { return launch(server.number) }
+        if let sync = slowness?.sync(of: server), sync > .zero {
+            site.story.tell("> each sync of \(server.name) takes \(sync.milliseconds) ms")
+            site.setSyncTime(sync, of: server.number)
+        }
         let host = try program.install(server)
         hosts.withLock { $0[server.number] = host }
     }
@@ -61,6 +67,10 @@ final class ClusterLife<Program: LifeProgram>: FaultTarget {
     /// The trace of a failure is the story.
     func run() throws(RaftRunFailure) -> RaftRunReport {
         if options.tellsStory || options.traceCapacity > 0 { site.story.begin() }
+        if slowness?.hasDistantLinks == true {
+            site.story.tell("> all links have a round trip of 200 ms")
+            for network in networks { network.setFaults(.distant) }
+        }
         site.network.setFilter { [weak self] _, _, receiver in
             self?.frameArrives(at: receiver)
             return true

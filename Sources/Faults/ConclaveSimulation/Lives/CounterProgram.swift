@@ -29,11 +29,17 @@ final class CounterProgram: LifeProgram {
     private static let keyCount = 4
 
     private let world: ActorWorld<Void>
+    private let timeout: Duration
     private let hosts = Mutex<[NodeID: ActorHost<Void>]>([:])
     private let checkers = Mutex(Array(repeating: CounterChecker(), count: CounterProgram.keyCount))
 
-    /// `hostMore` runs at each start of a server.
-    init(_ simulation: Simulation, hostMore: @escaping @Sendable (ActorCluster) throws -> Void = { _ in }) throws {
+    /// `timeout` applies to each ask. `hostMore` runs at each start of a server.
+    init(
+        _ simulation: Simulation,
+        timeout: Duration = .seconds(1),
+        hostMore: @escaping @Sendable (ActorCluster) throws -> Void = { _ in }
+    ) throws {
+        self.timeout = timeout
         let lastToken = Mutex<UInt64>(0)
         let fail: @Sendable (String) -> Void = { [weak simulation] in simulation?.fail($0) }
         let setUp: @Sendable (ActorCluster) async throws -> Void = { cluster in
@@ -100,8 +106,8 @@ final class CounterProgram: LifeProgram {
     private func add(to key: Int, through server: NodeID) async -> Bool {
         guard let host = host(server) else { return false }
         let floor = checkers.withLock { $0[key].willCall() }
-        let answer = await host.call { cluster -> Int? in
-            try? await cluster.host(Counter.self).ask("\(key)", timeout: .seconds(1)) { .add($0) }
+        let answer = await host.call { [timeout] cluster -> Int? in
+            try? await cluster.host(Counter.self).ask("\(key)", timeout: timeout) { .add($0) }
         }
         guard case let count?? = answer else { return false }
         if let violation = checkers.withLock({ $0[key].answered(count, floor: floor) }) {

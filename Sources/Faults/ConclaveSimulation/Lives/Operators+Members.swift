@@ -9,7 +9,9 @@ extension Operators {
         switch procedure {
         case .grow: members.count < max(5, life.options.nodes) && !freeIDs.isEmpty
         case .shrink, .shrinkToOne, .replace, .transfer, .recover: members.count > 1
-        case .move, .restore: true
+        case .move: true
+        // Clients commit further entries while a slow disk writes the backup.
+        case .restore: life.slowness == nil
         case .moveAll: away == nil && members.count > 1
         case .stayAway: away == nil && survivesLoss
         case .rejoin: away != nil

@@ -39,6 +39,8 @@ struct Operators<Program: LifeProgram>: Sendable {
     init(_ life: ClusterLife<Program>) {
         self.life = life
         random = life.simulation.makeRandom()
+        // A few entries for each slow sync would not keep up with the clients.
+        if life.slowness != nil { replaysLog = false }
     }
 
     var simulation: Simulation { life.simulation }
@@ -64,10 +66,19 @@ struct Operators<Program: LifeProgram>: Sendable {
     mutating func finish() async throws {
         try rejoin()
         try await waitForHealth()
+        if life.slowness != nil { try await restartAll() }
         for server in oldMachines { life.stop(server) }
         for member in members { try await waitForWrite(on: member) }
         guard let misinformed else { return }
         throw SimulationError.violation("standing: \(misinformed.name) reported its removal while it was a member")
+    }
+
+    /// After a power cut, no server knows how slow the disks are, and all campaign at about the same time.
+    private mutating func restartAll() async throws {
+        record("restart-all")
+        for member in members { life.stop(member) }
+        for member in members { try life.start(member) }
+        try await waitForHealth()
     }
 
     // MARK: Draws and names

@@ -12,7 +12,11 @@ package enum FaultProfile: String, CaseIterable, Sendable {
     case all
     /// No plan: operators follow the manual's procedures, and faults aim at those. See `ClusterLife`.
     case operators
+    /// Like `operators`, under a `LastingSlowness` and with the default times and limits.
+    case slow
 
+    /// Whether the run is a `ClusterLife`, and so has no plan.
+    package var isLife: Bool { self == .operators || self == .slow }
     var hasNetworkFaults: Bool { self == .net || self == .all }
     var hasDiskFaults: Bool { self == .disk || self == .all }
 }

@@ -41,7 +41,7 @@ package enum RaftSimulation {
         let simulation = Simulation(seed: seed, configuration)
         do {
             return try PlantedBug.planting(options.faultInjection.bugAtSite) {
-                if options.profile == .operators { return try runLife(simulation, options) }
+                if options.profile.isLife { return try runLife(simulation, options) }
                 return try options.workload.run(simulation, options.plan ?? plan(seed: seed, options), options)
             }
         } catch let failure as RaftRunFailure {
@@ -56,11 +56,12 @@ package enum RaftSimulation {
             try ClusterLife(RaftProgram<Workload>(simulation, options), options).run()
         }
         if let workload = options.workload as? any ClusterWorkload.Type { return try run(workload) }
-        return try ClusterLife(CounterProgram(simulation), options).run()
+        let timeout = Duration.seconds(options.profile == .slow ? 5 : 1)
+        return try ClusterLife(CounterProgram(simulation, timeout: timeout), options).run()
     }
 
     package static func plan(seed: UInt64, _ options: RaftRunOptions) -> FaultPlan {
-        options.profile == .operators ? FaultPlan() : options.workload.plan(seed: seed, options)
+        options.profile.isLife ? FaultPlan() : options.workload.plan(seed: seed, options)
     }
 }
 

@@ -30,7 +30,12 @@ extension RaftRunOptions {
     func nodeOptions(seed: UInt64) -> RaftNodeOptions {
         var options = RaftNodeOptions.simulated
         options.scaleSnapshots(seed: seed, entries: 40, growingFrom: 10, entryBytes: 4)
-        if drawsSettings { options.drawSettings(seed: seed) }
+        if profile == .slow {
+            options.requestTimeout = ConsensusOptions().requestTimeout
+            if seed.isMultiple(of: 5) { options.leaseReadDriftPercent = 10 }
+        } else if drawsSettings {
+            options.drawSettings(seed: seed)
+        }
         let breaksLeases = plan?.steps.contains { step in
             switch step.fault {
             case .clockRate, .clockJump: true

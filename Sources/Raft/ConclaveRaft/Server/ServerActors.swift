@@ -129,7 +129,10 @@ struct ServerActors<Machine: StateMachine>: Sendable {
         guard let probe = configuration.hooks?.probe else {
             return try node.spawn("log", options: options) { writer.take() }
         }
-        return try node.spawn("log", options: options) { ProbedLogWriter(writer.take(), outbox, probe) }
+        let syncTime = configuration.hooks?.syncTime
+        return try node.spawn("log", options: options) {
+            ProbedLogWriter(writer.take(), outbox, probe, syncTime: syncTime)
+        }
     }
 
     private func startConsensus(

@@ -88,11 +88,15 @@ struct ProbedLogWriter: Behavior {
     private var inner: LogWriter
     private let outbox: Outbox
     private let probe: any ServerProbe
+    private let syncTime: Duration?
+    /// The next `synced` comes from the timer for `syncTime`.
+    private var isDelayingSync = false
 
-    init(_ inner: LogWriter, _ outbox: Outbox, _ probe: any ServerProbe) {
+    init(_ inner: LogWriter, _ outbox: Outbox, _ probe: any ServerProbe, syncTime: Duration?) {
         self.inner = inner
         self.outbox = outbox
         self.probe = probe
+        self.syncTime = syncTime
     }
 
     mutating func started(_ context: borrowing Context<LogWriterMessage>) throws {
@@ -104,6 +108,13 @@ struct ProbedLogWriter: Behavior {
     mutating func receive(_ message: consuming LogWriterMessage, _ context: borrowing Context<LogWriterMessage>) throws
     {
         guard !probe.isOver else { return }
+        if let syncTime, case .synced = message {
+            isDelayingSync.toggle()
+            if isDelayingSync {
+                context.after(syncTime, send: .synced)
+                return
+            }
+        }
         if inner.log.isSyncing {
             try inner.receive(message, context)
             if inner.isCaughtUp { probe.didWrite() }
