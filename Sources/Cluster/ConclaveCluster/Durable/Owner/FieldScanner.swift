@@ -132,6 +132,8 @@ struct FieldScanner<Actor: DurableBehavior> {
     /// Waits until this process hosts the kind, and adds digests to the record. Returns false if this server stops.
     @discardableResult
     private func add(_ digests: Set<UInt64>) async -> Bool {
+        // On a slow disk, a commit may take longer than a lease.
+        var timeouts = Backoff(minimum: .nanoseconds(local.times.lease), maximum: .seconds(3600))
         repeat {
             let content = access.replica.view.content
             guard let membership = content.ownership.membership(of: local.own), content.shards.version.recordsFields,
@@ -140,7 +142,7 @@ struct FieldScanner<Actor: DurableBehavior> {
             if digests.isEmpty { return true }
             let fields = KindFields(version: version, digests: digests)
             let command = DurableCommand.host(kind, memberEpoch: membership.epoch, fields).encoded
-            let answer = try? await directory.client.submit(command, timeout: .nanoseconds(local.times.lease))
+            let answer = try? await directory.client.submit(command, timeout: timeouts.next())
             if case .done = answer { return true }
         } while await pause(local.times.tick)
         return false

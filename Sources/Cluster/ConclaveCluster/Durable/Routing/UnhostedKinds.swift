@@ -24,7 +24,8 @@ struct UnhostedKinds {
             // A deployment may leave a kind without a server for a moment.
             guard now >= since + local.times.shortWait, warnings.allows(kind, at: now) else { continue }
             let text = "messages for the kind \(kind) wait, because no server hosts it. Call ActorCluster.host for it"
-            local.log(.warning, text, ["kind": kind.text], printed: true)
+            let hint = ". On a slow disk, such a call takes several syncs to have an effect"
+            local.log(.warning, text + hint, ["kind": kind.text], printed: true)
         }
     }
 }
