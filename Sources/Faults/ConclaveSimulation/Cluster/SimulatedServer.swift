@@ -133,7 +133,7 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         configuration.logOptions = Self.logOptions
         let syncTime = site.syncTime(of: id)
         // So that a cluster tests both background and blocking syncs.
-        let syncsInBackground = syncTime != nil || !id.rawValue.isMultiple(of: 2) && !site.isScripted
+        let syncsInBackground = syncTime == nil && !id.rawValue.isMultiple(of: 2) && !site.isScripted
         var hooks = ServerHooks(probe: watch.probe(of: id, syncsInBackground: syncsInBackground))
         hooks.syncTime = syncTime
         hooks.writesSnapshotsInline = true

@@ -16,7 +16,7 @@ package struct ServerHooks: Sendable {
     package var writesSnapshotsInline = false
     /// Draws the time between preparing a snapshot and writing it, because a simulated handler takes no time.
     package var snapshotDelay: (@Sendable () -> Duration)?
-    /// How long each sync of the log takes, if the probe syncs in the background.
+    /// How long each sync of the log takes. It needs a probe that does not sync in the background.
     package var syncTime: Duration?
 
     package init(probe: (any ServerProbe)? = nil) { self.probe = probe }

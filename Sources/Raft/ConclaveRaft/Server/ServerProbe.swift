@@ -89,8 +89,9 @@ struct ProbedLogWriter: Behavior {
     private let outbox: Outbox
     private let probe: any ServerProbe
     private let syncTime: Duration?
-    /// The next `synced` comes from the timer for `syncTime`.
-    private var isDelayingSync = false
+    /// With `syncTime`: the messages that the current sync covers, and those that have arrived since it began.
+    private var syncing: [LogWriterMessage] = []
+    private var waiting: [LogWriterMessage] = []
 
     init(_ inner: LogWriter, _ outbox: Outbox, _ probe: any ServerProbe, syncTime: Duration?) {
         self.inner = inner
@@ -108,13 +109,27 @@ struct ProbedLogWriter: Behavior {
     mutating func receive(_ message: consuming LogWriterMessage, _ context: borrowing Context<LogWriterMessage>) throws
     {
         guard !probe.isOver else { return }
-        if let syncTime, case .synced = message {
-            isDelayingSync.toggle()
-            if isDelayingSync {
-                context.after(syncTime, send: .synced)
-                return
-            }
+        guard let syncTime else { return try pass(message, context) }
+        switch consume message {
+        case .synced: for held in exchange(&syncing, with: []) { try pass(held, context) }
+        case let other: waiting.append(other)
         }
+        guard syncing.isEmpty else { return }
+        let batch = exchange(&waiting, with: [])
+        if batch.contains(where: Self.needsSync) {
+            syncing = batch
+            context.after(syncTime, send: .synced)
+        } else {
+            for held in batch { try pass(held, context) }
+        }
+    }
+
+    private static func needsSync(_ message: LogWriterMessage) -> Bool {
+        guard case .write(let write) = message else { return false }
+        return write.ticket != nil
+    }
+
+    private mutating func pass(_ message: LogWriterMessage, _ context: borrowing Context<LogWriterMessage>) throws {
         if inner.log.isSyncing {
             try inner.receive(message, context)
             if inner.isCaughtUp { probe.didWrite() }
