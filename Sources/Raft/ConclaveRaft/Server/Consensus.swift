@@ -240,9 +240,9 @@ struct Consensus: Behavior {
         let neverProposed: RaftError = core.leader == nil || lacksLinkToLeader ? .noLeader : .overloaded
         let transfer = core.leader.map { _ in (term: core.term, bytesPerTick: options.slowestBytesPerTick) }
         // On a full disk, a repetition learns that it is refused.
-        let hasSpace = disk.space == .ample
+        let mayWait = disk.space == .ample && !options.isRequestTimeoutFinal
         var awaited = AwaitedCommands(core, process: process, areAllRepeated: options.repeatsCommands)
-        let expired = proposals.expire(at: now, transfer: transfer) { hasSpace && awaited.contains($0) }
+        let expired = proposals.expire(at: now, transfer: transfer) { mayWait && awaited.contains($0) }
         for (completion, mayBeDone) in expired {
             completion.fail(mayBeDone ? .timeout : neverProposed)
         }

@@ -76,6 +76,8 @@ package struct ConsensusOptions: Sendable {
     /// Whether callers repeat each command until it has a result. A forwarded command then times out as soon as the
     /// link to the leader breaks, and a command in the log outlasts `requestTimeout` (see `AwaitedCommands`).
     package var repeatsCommands = false
+    /// Whether callers have no timer of their own, so that `requestTimeout` must also end `AwaitedCommands`.
+    package var isRequestTimeoutFinal = false
     package var snapshotPolicy = SnapshotPolicy()
     /// How much of the log to keep before a snapshot, in memory and on disk, for followers that are slightly behind.
     package var logTail = LogTail()

@@ -6,6 +6,8 @@ extension RaftNodeOptions {
         internals.memoryOption = "--memory"
         // Clients of Redis do not retry.
         internals.consensus.waitsForLeader = true
+        // Nothing else ends a connection's wait for a hung disk.
+        internals.consensus.isRequestTimeoutFinal = true
         // All other actors of the process have short handlers.
         internals.hasStandby = false
     }
