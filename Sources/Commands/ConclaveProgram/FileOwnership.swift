@@ -4,7 +4,7 @@ import ConclaveSystem
 package struct FileOwnership: Equatable {
     package let user: UInt32
     private let group: UInt32
-    private let mode: UInt32
+    private var mode: UInt32
 
     /// Nil if there is no such file.
     package init?(of path: String) {
@@ -12,6 +12,13 @@ package struct FileOwnership: Equatable {
         user = status.user
         group = status.group
         mode = status.permissions
+    }
+
+    /// For a file in the directory that has this ownership.
+    package var forFile: FileOwnership {
+        var file = self
+        file.mode &= 0o666
+        return file
     }
 
     /// Durable when it returns. Refuses links, because the directory's owner could point them at any file.

@@ -8,7 +8,8 @@ extension NodeOptions {
     /// The id of this server's cluster. On its first start, a server that joins asks another server for it.
     func findClusterID() throws -> ClusterID {
         let disk = try PosixDisk(directory: dataDirectory, createIfMissing: true)
-        if let known = try clusterID ?? WriteAheadLog.identity(on: disk)?.cluster { return known }
+        let given = try clusterID ?? JoinFile(in: dataDirectory)?.cluster
+        if let known = try given ?? WriteAheadLog.identity(on: disk)?.cluster { return known }
         guard let join else { return .unnamed }
         guard access.encryption != .required else {
             throw CommandFailure(

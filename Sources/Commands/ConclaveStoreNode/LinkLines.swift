@@ -47,7 +47,8 @@ struct LinkLines {
             \(own) is refused by \(name(of: peer)): this id belonged to another data directory, or has a new one. If \
             this server was replaced, only stop it. If it has lost its data, remove it and add it again: \
             'conclave remove \(id.rawValue)', start it with --join and an empty directory, \
-            'conclave add \(id.rawValue) …'. If the others are no majority, see 'conclave recover --help'
+            'conclave add \(id.rawValue) …'. \(RepairAdvice.joiningService). \
+            If the others are no majority, see 'conclave recover --help'
             """
         default: "\(name(of: peer)) refuses \(own): \(reason(refusal))"
         }
@@ -59,7 +60,7 @@ struct LinkLines {
         case .incarnation:
             """
             this id belonged to another data directory. The log of that server says what to do. But if that server is \
-            healthy and this one does not catch up, this one has another cluster's data: move its directory away
+            healthy and this one does not catch up, this one has another cluster's data: move its files away
             """
         case .encryptionMissing: "\(refusal) with --encryption"
         default: "\(refusal)"

@@ -92,7 +92,8 @@ struct NodeReporter: Behavior {
                 """
                 server \(id.rawValue) has no data and waits until all servers in --peers run without data. If the cluster \
                 is new, start the others. If it is not, this server has lost its data: 'conclave remove \(id.rawValue)', start it \
-                with --join, 'conclave add \(id.rawValue) …'; if most servers have lost their data, see 'conclave recover --help'
+                with --join, 'conclave add \(id.rawValue) …'. \(RepairAdvice.joiningService). \
+                If most servers have lost their data, see 'conclave recover --help'
                 """
             )
         case .changed(.configurationChanged), .changed(.transferAborted): break

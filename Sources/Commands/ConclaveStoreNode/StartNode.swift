@@ -20,6 +20,11 @@ func startNode(
     let clientPort = clientSocket.localAddress?.port ?? options.clientPort
     // A directory that cannot be used is reported before a peer port that is taken, as in release 0.1.0.
     var raft = options.raftOptions(cluster: try options.findClusterID())
+    let hasJoinFile = try JoinFile(in: options.dataDirectory) != nil
+    if hasJoinFile {
+        raft.members = []
+        raft.isNewCluster = false
+    }
     let peerPort = try RaftPort(on: HostAddress(options.access.host.with(port: options.peerPort)))
     let reporter = try NodeReporter.start(in: system, id: options.id, directory: options.dataDirectory) {
         $0.print(json: options.json, host: options.access.host)
@@ -39,7 +44,7 @@ func startNode(
         storage: .directory(options.dataDirectory),
         transport: .tcp(
             peerPort,
-            addresses: options.addresses(peerPort: peerPort.number),
+            addresses: options.addresses(peerPort: peerPort.number).filter { !hasJoinFile || $0.key == options.id },
             secret: options.access.clusterSecret,
             oldSecret: options.access.oldClusterSecretFile?.secret
         ),

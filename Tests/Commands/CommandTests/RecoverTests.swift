@@ -30,21 +30,28 @@ import Testing
         return directory.clusterID
     }
 
-    @Test("recovery keeps the operator's own copies, and refuses a symbolic link")
-    func neighbours() async throws {
+    @Test("recovery follows a link into or out of a launcher's directory", arguments: [false, true])
+    func link(leadsOut: Bool) async throws {
         let files = FileManager.default
         let temporary = TemporaryDirectory()
         let path = temporary.path
-        _ = try makeCluster(path)
-        try files.createDirectory(atPath: "\(path)/node-3.new", withIntermediateDirectories: false)
-        try files.createSymbolicLink(atPath: "\(path)/link", withDestinationPath: "node-3")
-        func recover(_ name: String) async throws {
-            let options = RecoverOptions(dataDirectory: "\(path)/\(name)", isConfirmed: true)
-            _ = try await recoverCluster(options, ask: { _ in false }, write: { _ in })
-        }
-        await #expect(throws: CommandFailure.self) { try await recover("link") }
-        try await recover("node-3")
-        #expect(files.fileExists(atPath: "\(path)/node-3.new"))
+        let old = try makeCluster("\(path)/data")
+        let link = leadsOut ? "\(path)/data/node-3" : "\(path)/other"
+        let target = leadsOut ? "\(path)/other" : "\(path)/data/node-3"
+        if leadsOut { try files.moveItem(atPath: link, toPath: target) }
+        try files.createSymbolicLink(atPath: link, withDestinationPath: target)
+        try files.createDirectory(atPath: "\(target).new", withIntermediateDirectories: false)
+        let options = RecoverOptions(dataDirectory: link, isConfirmed: true)
+        _ = try await recoverCluster(options, ask: { _ in false }, write: { _ in })
+        let directory = try ClusterDirectory(path: "\(path)/data", nodes: 3)
+        #expect(directory.clusterID != old && directory.notice == nil)
+        #expect(try files.destinationOfSymbolicLink(atPath: link) == target)
+        #expect(files.fileExists(atPath: "\(target).old/IDENTITY"))
+        #expect(files.fileExists(atPath: "\(target).new"), "the operator's own copy stays")
+        try makeServer(2, entries: 2, at: "\(path)/a/node-2")
+        try makeServer(3, entries: 2, at: "\(path)/b/node-3")
+        try files.createSymbolicLink(atPath: "\(path)/a/node-3", withDestinationPath: "../b/node-3")
+        #expect(refusal(OtherServers(of: "\(path)/a/node-3")).contains("majority"))
     }
 
     @Test("the old directory of a replaced server is no part of a majority", arguments: [false, true])

@@ -219,6 +219,8 @@ package enum ProgramSubcommand: String, CaseIterable {
     private static let recoverOptions = [
         OptionSpec(name: "--data", short: "-d", placeholder: "DIR", help: "directory of the server whose data is kept"),
         OptionSpec(name: "--kind", placeholder: "KIND", help: "store or program, if the data does not show it"),
+        OptionSpec(name: "--restore", placeholder: "FILE", help: "replace the data with this backup of the store"),
+        OptionSpec(name: "--id", placeholder: "N", help: "for --restore: the server's id"),
         OptionSpec(name: "--yes", help: "do not ask for confirmation"),
         OptionSpec(name: "--force", help: "recover even if a majority is intact, or another server has more data"),
         AccessOptions.passwordSpecification,

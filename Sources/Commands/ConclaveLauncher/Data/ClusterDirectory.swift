@@ -74,7 +74,7 @@ package final class ClusterDirectory {
     static func totalLoss(at path: String) -> String {
         "\(path) held the data of a cluster, and that of all its servers is gone. If the files were only moved, put "
             + "them back. For an empty cluster, choose another --data DIR.\nOtherwise "
-            + RepairAdvice.restore(with: .current, beside: path)
+            + RepairAdvice.restore(with: RepairAdvice().command, beside: path) + RepairAdvice().caveat
     }
 
     /// Whether this directory was ever used in the cluster. A server waiting to be added has an empty log.

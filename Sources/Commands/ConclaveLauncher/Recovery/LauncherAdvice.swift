@@ -44,9 +44,9 @@ struct LauncherAdvice {
             ? "\nThe launcher starts the server as soon as its directory is empty."
             : "\nThe launcher runs the server, so leave its directory as it is."
         // The launcher would add a voter.
-        guard canReplace, !isLearner else { return text + start }
+        guard canReplace, !isLearner else { return text + start + advice.caveat }
         return text + start + " To let the launcher do all this, stop it, and run:"
-            + RepairAdvice.lines(["\(launcher(replacing: [server]))"])
+            + RepairAdvice.lines(["\(launcher(replacing: [server]))"]) + advice.caveat
     }
 
     var lostMajority: String {
@@ -55,7 +55,7 @@ struct LauncherAdvice {
             + "back in place of any new ones.\n"
         let survivor = directories.filter(\.remains.isRecoverable).max { $0.remains.last < $1.remains.last }
         guard let survivor else {
-            return opening + "Otherwise " + RepairAdvice.restore(with: advice.command, beside: path)
+            return opening + "Otherwise " + RepairAdvice.restore(with: advice.command, beside: path) + advice.caveat
         }
         // Each commit is on a quorum. Unless the damaged servers form one, the newest log has all commits.
         // A server in quarantine runs, but is damaged too.
@@ -65,7 +65,9 @@ struct LauncherAdvice {
         let others = plan.servers.filter { $0.id != survivor.id }
         let emptying = canReplace ? [] : others.map { ServerDirectory.commandToEmpty($0.directory) }
         return opening + "Otherwise run these commands. The first \(losses):"
-            + RepairAdvice.lines([advice.recovery(of: survivor.path)] + emptying + ["\(launcher(replacing: others))"])
+            + RepairAdvice.lines(
+                [advice.recovery(of: survivor.givenPath)] + emptying + ["\(launcher(replacing: others))"]
+            ) + advice.caveat
     }
 
     private var canReplace: Bool { plan.servers.count >= ServerReplacement.smallestCluster }

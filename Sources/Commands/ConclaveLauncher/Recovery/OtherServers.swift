@@ -11,7 +11,7 @@ struct OtherServers {
     private static let timeoutSeconds = 2
 
     let neighbours: [ServerDirectory]
-    private let own: ServerDirectory
+    let own: ServerDirectory
     private let members: Configuration
     /// The highest index in the directories. `members` lacks the changes after it.
     private let lastIndex: LogIndex

@@ -26,6 +26,8 @@ package struct RecoverOptions: Equatable {
     var isForced: Bool
     /// For asking the other servers, and for the commands in the advice.
     var passwordFile: SecretFile?
+    /// If set, the new cluster gets the data of a backup.
+    var restore: RestoreServer?
 
     package init(dataDirectory: String, isConfirmed: Bool = false, kind: DataKind? = nil, isForced: Bool = false) {
         self.isForced = isForced
@@ -52,20 +54,23 @@ package func recoverCluster(
     write: (String) -> Void,
     onStep: @escaping () throws -> Void = {}
 ) async throws -> ExitCode {
-    var path = options.dataDirectory
-    while path.count > 1, path.hasSuffix("/") { path.removeLast() }
-    // A suffix would change the meaning of these names.
-    if [".", ".."].contains(path.split(separator: "/").last), let resolved = FileSystem.resolve(path) {
-        path = resolved
-    }
-    let data = RecoveredData(path: path, onStep: onStep)
+    let data = RecoveredData(path: options.dataDirectory, onStep: onStep)
+    let path = data.givenPath
     try data.checkReplaceable()
     if let advice = try data.resume() {
-        write("An earlier recovery was interrupted, and is complete now.\n" + advice)
-        return .success
+        write("An earlier recovery was interrupted, and is complete now.\n")
+        // The earlier one may have had another backup, or none.
+        if options.restore == nil {
+            write(advice)
+            return .success
+        }
     }
     let ownership = data.ownership
     defer { if let ownership { data.handBack(to: ownership) } }
+    if let restore = options.restore {
+        write(try restore.run(options, replacing: data, ask: ask))
+        return .success
+    }
     let survivor = try SurvivingServer(path, kind: options.kind)
     defer { survivor.close() }
     var others = OtherServers(of: path)
@@ -90,8 +95,8 @@ package func recoverCluster(
         oldSuffix: oldSuffix,
         advice: survivor.advice(
             path: path,
-            old: path + oldSuffix,
-            RestartCommands(ShellCommand(command), identity, launcher, others.neighbours)
+            old: data.path + oldSuffix,
+            RestartCommands(ShellCommand(command), identity, launcher, others.neighbours, owner: ownership?.user)
         )
     )
     try data.replace(launcher, note)
@@ -114,19 +119,23 @@ struct LaunchedCluster {
 
     /// Nil if the server was started by hand.
     init?(of path: String, _ cluster: ClusterID) throws(CommandFailure) {
-        self.path = parentDirectory(of: path)
-        guard let manifest = Self.manifest(of: path, cluster) else { return nil }
+        guard let (parent, manifest) = Self.manifest(of: path, cluster) else { return nil }
+        self.path = parent
         nodes = manifest.nodes
         directory = try ClusterDirectory(path: self.path, nodes: nodes)
     }
 
-    static func manifest(of path: String, _ cluster: ClusterID) -> ClusterManifest? {
-        let file = InputFile("\(parentDirectory(of: path))/\(ClusterManifest.fileName)")
-        guard let content = try? Data(file.start(count: ClusterManifest.maximumBytes)),
-            let manifest = try? JSONDecoder().decode(ClusterManifest.self, from: content),
-            manifest.clusterID == "\(cluster)"
-        else { return nil }
-        return manifest
+    /// If `path` is a symbolic link, the manifest may be beside the link or beside its target.
+    static func manifest(of path: String, _ cluster: ClusterID) -> (parent: String, manifest: ClusterManifest)? {
+        for parent in [path, FileSystem.resolve(path) ?? path].map(parentDirectory(of:)) {
+            let file = InputFile("\(parent)/\(ClusterManifest.fileName)")
+            guard let content = try? Data(file.start(count: ClusterManifest.maximumBytes)),
+                let manifest = try? JSONDecoder().decode(ClusterManifest.self, from: content),
+                manifest.clusterID == "\(cluster)"
+            else { continue }
+            return (parent, manifest)
+        }
+        return nil
     }
 }
 

@@ -1,6 +1,6 @@
 import ConclaveProgram
-import ConclaveRaft
 import ConclaveRaftLog
+import ConclaveStoreNode
 import ConclaveSystem
 
 #if canImport(FoundationEssentials)
@@ -33,18 +33,48 @@ struct RecoveredData {
         var advice: String
     }
 
+    /// May be a symbolic link.
+    let givenPath: String
+    /// The directory itself.
     let path: String
     /// Called before each change from step 2 on. Tests interrupt there.
     let onStep: () throws -> Void
+
+    init(path: String, onStep: @escaping () throws -> Void) {
+        var given = path
+        while given.count > 1, given.hasSuffix("/") { given.removeLast() }
+        let resolved = FileSystem.resolve(given) ?? given
+        // A suffix would change the meaning of these names.
+        if [".", ".."].contains(given.split(separator: "/").last) { given = resolved }
+        givenPath = given
+        self.path = ServerDirectory.isLink(given) ? resolved : given
+        self.onStep = onStep
+    }
 
     var newPath: String { "\(path)/recovery.new" }
     private var readyPath: String { "\(path)/\(WriteAheadLog.exchangeNames.ready)" }
     private var movingPath: String { "\(path)/\(WriteAheadLog.exchangeNames.moving)" }
 
-    /// The owner and permissions of the log, or else of the snapshot. Nil if there is neither.
+    /// The owner and permissions of the log, or else of the snapshot, or else of the directory.
     var ownership: FileOwnership? {
         let file = (try? dataFiles(in: path))?.first { $0.hasPrefix("segment-") || $0.hasPrefix("snapshot-") }
-        return file.flatMap { FileOwnership(of: "\(path)/\($0)") }
+        return file.flatMap { FileOwnership(of: "\(path)/\($0)") } ?? directoryOwnership?.forFile
+    }
+
+    /// Nil if this user cannot pass it on. Under Kubernetes, a volume belongs to root, and its group may write.
+    private var directoryOwnership: FileOwnership? {
+        FileOwnership(of: path).flatMap { [0, $0.user].contains(CurrentProcess.effectiveUser) ? $0 : nil }
+    }
+
+    /// The caller closes the lock.
+    func lock() throws(CommandFailure) -> (disk: PosixDisk, lock: DiskFile) {
+        do throws(DiskError) {
+            let disk = try PosixDisk(directory: path, createIfMissing: false)
+            return (disk, try disk.lock())
+        } catch {
+            guard case .lockHeld = error.cause else { throw CommandFailure(code: .ioError, message: "\(error)") }
+            throw CommandFailure(code: .unavailable, message: "another process uses \(path); stop it first")
+        }
     }
 
     /// Opening the old log may create files. If they stayed root's, the server could not use them.
@@ -73,7 +103,7 @@ struct RecoveredData {
     func makeOldDirectory() throws(CommandFailure) -> String {
         let made = "\(newPath)/old"
         try attempt("create \(made)", FileSystem.makeDirectory(made, permissions: 0o700))
-        try FileOwnership(of: path)?.give(to: made)
+        try directoryOwnership?.give(to: made)
         var fault = Errno.fileExists
         for stem in [".old", "/recovery.old"] {
             for suffix in (1...).lazy.map({ $0 == 1 ? stem : "\(stem)-\($0)" }) {
@@ -103,7 +133,7 @@ struct RecoveredData {
         )
         let ownership = ownership
         for name in try dataFiles(in: newPath) + [Note.fileName] { try ownership?.give(to: "\(newPath)/\(name)") }
-        try FileOwnership(of: path)?.give(to: newPath)
+        try directoryOwnership?.give(to: newPath)
         try move(newPath, to: readyPath)
         try exchangeFiles(note)
         try complete(launcher, note)
@@ -112,10 +142,7 @@ struct RecoveredData {
     /// Finishes an attempt that was interrupted after step 2, and returns its advice. Nil if there is no such attempt.
     func resume() throws -> String? {
         guard let staged = [readyPath, movingPath].first(where: exists) else { return nil }
-        let disk = try PosixDisk(directory: path, createIfMissing: false)
-        guard let lock = try? disk.lock() else {
-            throw CommandFailure(code: .unavailable, message: "another process uses \(path); stop it first")
-        }
+        let (disk, lock) = try self.lock()
         defer { disk.close(lock) }
         let file = "\(staged)/\(Note.fileName)"
         guard let content = try? Data(contentsOf: URL(filePath: file)),
@@ -124,18 +151,11 @@ struct RecoveredData {
             !note.oldSuffix.dropFirst().contains("/")
         else { throw CommandFailure(code: .dataError, message: "\(file) is missing or damaged. Restore a backup") }
         try exchangeFiles(note)
-        try complete(ClusterID(hex: note.oldCluster).flatMap { try LaunchedCluster(of: path, $0) }, note)
+        try complete(ClusterID(hex: note.oldCluster).flatMap { try LaunchedCluster(of: givenPath, $0) }, note)
         return note.advice
     }
 
     func checkReplaceable() throws(CommandFailure) {
-        // The link's parent may not be the directory with `cluster.json`.
-        if let own = try? FileStatus(of: path, followsLinks: false), own.isSymbolicLink {
-            throw CommandFailure(
-                code: .usage,
-                message: "\(path) is a symbolic link. Pass the directory that it points to"
-            )
-        }
         guard exists(path + ".recovery-ready") || exists("\(path)/\(Note.fileName)") else { return }
         throw CommandFailure(
             code: .dataError,
@@ -162,8 +182,7 @@ struct RecoveredData {
     private func exists(_ path: String) -> Bool { FileManager.default.fileExists(atPath: path) }
 
     private func dataFiles(in directory: String) throws -> [String] {
-        try FileManager.default.contentsOfDirectory(atPath: directory)
-            .filter { WriteAheadLog.isDataFile($0) || $0.hasPrefix(RaftStorage.restoredPrefix) }.sorted()
+        try FileManager.default.contentsOfDirectory(atPath: directory).filter(ServerDirectory.isDataFile).sorted()
     }
 
     private func moveDataFiles(from source: String, to target: String) throws {

@@ -5,7 +5,9 @@ import RaftCore
 
 extension NodeOptions {
     /// Tells the operator of a server that has lost data what to do. Reads its directory, and those beside it.
-    func advice(_ advice: RepairAdvice = RepairAdvice()) -> String {
+    func advice(_ advice: RepairAdvice = RepairAdvice()) -> String { remedy(advice) + advice.caveat }
+
+    private func remedy(_ advice: RepairAdvice) -> String {
         let own = ServerDirectory(dataDirectory)
         let neighbours = own.neighbours(among: own.relatives())
         let members = ServerDirectory.members(in: [own] + neighbours)
@@ -13,6 +15,9 @@ extension NodeOptions {
             "\nIf the cluster has more voters by now, lose nothing instead: see 'Replace a server that lost its data' "
             + "in the manual"
         let alone = "The remaining data shows no other voter. If files were only moved, put them back.\nOtherwise "
+        let dropped = ["--cluster-id", "--new-cluster", "--adopt-term"]
+        let start = isLaunched ? "" : advice.start(byHand: advice.command, without: dropped)
+        let recovery = advice.recovery(of: own.givenPath)
         switch Remedy(for: id, own.remains, members: members, founders: Set(peers.map(\.id))) {
         case .replace: return replacement(advice, own, members)
         case .recoverOther(let other):
@@ -23,16 +28,13 @@ extension NodeOptions {
                 ?? "If its data is intact, it has all acknowledged writes"
             return "The only other voter, server \(other.rawValue), is no majority. \(outcome).\n"
                 + "Stop it, and run this command on its machine. It prints how to add this server again:"
-                + RepairAdvice.lines([advice.recovery(of: seen?.path ?? "/DIRECTORY-OF-SERVER-\(other.rawValue)")])
+                + RepairAdvice.lines([advice.recovery(of: seen?.givenPath ?? "/DIRECTORY-OF-SERVER-\(other.rawValue)")])
                 + otherwise
         case .recoverOwn:
-            let start = advice.command.without("--cluster-id", "--new-cluster", "--adopt-term")
-            return alone + "run these commands. The first \(own.remains.losses):"
-                + RepairAdvice.lines([advice.recovery(of: own.path), isLaunched ? nil : "\(start)"]) + otherwise
-        case .restoreBackup:
-            let words = [advice.command.program, "cluster", "--nodes", "1", "--port", "\(clientPort)"]
-            return alone + RepairAdvice.restore(with: ShellCommand(words + access.arguments), beside: own.path)
+            return alone + "run this command, which \(own.remains.losses):" + RepairAdvice.lines([recovery]) + start
                 + otherwise
+        case .restoreBackup:
+            return alone + RepairAdvice.restore(running: "\(recovery) --id \(id.rawValue)") + start + otherwise
         }
     }
 
@@ -43,11 +45,8 @@ extension NodeOptions {
         let address = addresses(peerPort: peerPort)[id] ?? access.advertisedHost
         let (endpoints, caveat) = endpoints(of: members)
         let cluster = clusterID ?? own.remains.identity?.cluster
-        var start = advice.command.without("--peers", "--new-cluster", "--adopt-term")
-            .with("--join", endpoints[0]).with("--peer-port", "\(peerPort)").with(
-                "--cluster-id",
-                cluster.map { "\($0)" }
-            )
+        var start = advice.command.without("--peers").with("--join", endpoints[0]).with("--peer-port", "\(peerPort)")
+            .with("--cluster-id", cluster?.description)
         // Without --peers, the server needs these options to know its own address.
         if start.value(of: "--host") == nil {
             start = start.with("--host", address.host)
@@ -57,12 +56,20 @@ extension NodeOptions {
         let steps = advice.replacement(
             of: id,
             emptying: dataDirectory,
+            leaving: isLaunched ? nil : JoinFile(cluster: cluster),
             at: "\(address)",
             through: endpoints,
             isLearner: members?.staysLearner(id) == true
         )
-        return caveat + steps
-            + (isLaunched ? "\nThen the launcher must start the server with --join." : RepairAdvice.lines(["\(start)"]))
+        let unknownID =
+            "\nThe remaining data does not show the cluster's id. If cluster_id in the RAFT.INFO of the others is not "
+            + "zero, rename the file JOIN to JOIN-ID, with that id."
+        let ending =
+            isLaunched
+            ? "\nThen the launcher must start the server with --join."
+            : (cluster == nil ? unknownID : "")
+                + advice.start(byHand: start, without: ["--new-cluster", "--adopt-term"])
+        return caveat + steps + ending
             + "\nIf a majority has lost its data, see 'Recover from a lost majority' in the manual"
     }
 

@@ -17,11 +17,14 @@ package struct ServerDirectory {
 
     /// Absolute, and without symbolic links if the directory exists.
     package let path: String
+    /// Absolute, and may be a symbolic link. The rest of the cluster may be beside the link or beside `path`.
+    package let givenPath: String
     package let remains: LogRemains
 
     /// Reads all its data.
     package init(_ path: String) {
         self.path = FileSystem.resolve(path) ?? ShellCommand.absolute(path)
+        givenPath = Self.isLink(path) ? ShellCommand.absolute(path) : self.path
         remains = Self.disk(path).map(LogRemains.init(on:)) ?? LogRemains()
     }
 
@@ -43,12 +46,10 @@ package struct ServerDirectory {
     /// of a server that was removed or replaced, unless its log is newer than this one.
     package func relatives() -> [ServerDirectory] {
         guard let own = remains.identity else { return [] }
-        let parent = parentDirectory(of: path)
-        let names = Set(Self.names(in: parent).prefix(Self.neighbourLimit))
+        let parents = Set([path, givenPath].compactMap { FileSystem.resolve(parentDirectory(of: $0)) })
         var related: [ServerDirectory] = []
-        for name in names.sorted() {
-            let isCopy = name.indices.contains { name[$0] == "." && names.contains(String(name[..<$0])) }
-            guard !isCopy, let disk = Self.disk("\(parent)/\(name)"), let other = try? WriteAheadLog.identity(on: disk),
+        for candidate in parents.sorted().flatMap(Self.originals(in:)) {
+            guard let disk = Self.disk(candidate), let other = try? WriteAheadLog.identity(on: disk),
                 other.cluster == own.cluster, other.node != own.node || other.incarnation != own.incarnation
             else { continue }
             // Clusters without a chosen id or name all have the same id.
@@ -58,6 +59,15 @@ package struct ServerDirectory {
         }
         let members = Self.members(in: [self] + related)
         return related.filter { $0.isMember(of: members) || $0.remains.last > remains.last }
+    }
+
+    /// The paths in `parent`, except those of copies.
+    private static func originals(in parent: String) -> [String] {
+        let all = Set(names(in: parent).prefix(neighbourLimit))
+        let originals = all.filter { name in
+            !name.indices.contains { name[$0] == "." && all.contains(String(name[..<$0])) }
+        }
+        return originals.sorted().map { "\(parent)/\($0)" }
     }
 
     /// Incarnations are random, so two logs that record the same one belong to one cluster.
@@ -74,13 +84,27 @@ package struct ServerDirectory {
 
     /// The names of a server's data in `directory`, sorted.
     package static func dataFiles(in directory: String) -> [String] {
-        names(in: directory).filter { WriteAheadLog.isDataFile($0) || $0.hasPrefix(RaftStorage.restoredPrefix) }
+        names(in: directory).filter(isDataFile)
     }
 
-    /// The shell command that moves a server's data into a new subdirectory. Nil if there is no data.
+    package static func isDataFile(_ name: String) -> Bool {
+        WriteAheadLog.isDataFile(name) || name.hasPrefix(RaftStorage.restoredPrefix) || JoinFile.isName(name)
+    }
+
+    package static func isLink(_ path: String) -> Bool {
+        (try? FileStatus(of: path, followsLinks: false))?.isSymbolicLink == true
+    }
+
+    /// The shell command that moves a server's data into a new subdirectory. Nil if there is nothing to do.
     ///
-    /// The directory itself stays, because it may be a mount point or hold other files.
-    package static func commandToEmpty(_ directory: String) -> String? {
+    /// The directory itself stays, because it may be a mount point or a link, or hold other files.
+    package static func commandToEmpty(_ directory: String, leaving joinFile: JoinFile? = nil) -> String? {
+        let steps = [commandToSetAside(directory), joinFile.map { "touch \($0.name)" }].compactMap { $0 }
+        guard !steps.isEmpty else { return nil }
+        return "(cd \(ShellCommand.absolute(directory).shellQuoted) && \(steps.joined(separator: " && ")))"
+    }
+
+    private static func commandToSetAside(_ directory: String) -> String? {
         let patterns = Set(dataFiles(in: directory).map { $0.contains("-") ? "\($0.prefix { $0 != "-" })-*" : $0 })
         guard !patterns.isEmpty else { return nil }
         let taken = Set(names(in: directory))
@@ -90,8 +114,7 @@ package struct ServerDirectory {
             number += 1
             aside = "set-aside-\(number)"
         }
-        let folder = ShellCommand.absolute(directory).shellQuoted
-        return "(cd \(folder) && mkdir \(aside) && mv \(patterns.sorted().joined(separator: " ")) \(aside))"
+        return "mkdir \(aside) && mv \(patterns.sorted().joined(separator: " ")) \(aside)"
     }
 
     /// Whether these members accept a server with this directory.

@@ -47,6 +47,15 @@ package struct ShellCommand: CustomStringConvertible {
         return command
     }
 
+    /// Names the files of `folder` in another folder.
+    func movingFiles(from folder: String, to other: String) -> ShellCommand {
+        var command = self
+        command.groups = groups.map { words in
+            words.map { $0.hasPrefix("\(folder)/") ? "\(other)\($0.dropFirst(folder.count))" : $0 }
+        }
+        return command
+    }
+
     package var description: String { ([program] + groups.joined()).map(\.shellQuoted).joined(separator: " ") }
 
     private mutating func append(_ word: String) {

@@ -36,7 +36,7 @@ extension NodeOptions {
             CommandFailure(
                 code: .dataError,
                 message: "the recovery of \(dataDirectory) was interrupted. To complete it, run:"
-                    + RepairAdvice.lines([RepairAdvice().recovery(of: dataDirectory)])
+                    + RepairAdvice.lines([RepairAdvice().recovery(of: dataDirectory)]) + RepairAdvice().caveat
             )
         case let error as LogError: CommandFailure(code: error.exitCode, message: "\(error)")
         case let error as DiskError: CommandFailure(code: .ioError, message: "\(error)")

@@ -1,0 +1,65 @@
+import ConclaveAdmin
+import ConclaveProgram
+import ConclaveRaft
+import ConclaveRaftLog
+import ConclaveStoreNode
+import RaftCore
+
+/// `conclave recover --restore`: puts a backup of the store in place of a stopped server's data.
+struct RestoreServer: Equatable {
+    let file: String
+    /// The only member of the new cluster.
+    let id: NodeID
+
+    /// Returns the advice for the operator.
+    func run(_ options: RecoverOptions, replacing data: RecoveredData, ask: (String) -> Bool) throws -> String {
+        let backup = try openBackup(file, readsAll: false)
+        let (disk, lock) = try data.lock()
+        defer { disk.close(lock) }
+        var others = OtherServers(of: data.givenPath)
+        if !options.isForced {
+            others.askRunningServers(password: options.passwordFile?.secret)
+            try others.refuseNeedlessLoss()
+        }
+        let losses = "The backup ends with entry \(backup.info.position.indexAndTerm). All later writes are lost."
+        let question = "Replaces the data in \(data.path).\n\(losses)\nTo continue, type 'yes': "
+        guard options.isConfirmed || ask(question) else {
+            throw CommandFailure(code: .usage, message: "nothing was changed; answer 'yes' or pass --yes")
+        }
+        let old = others.own.remains.identity?.cluster
+        let launcher = try old.flatMap { try LaunchedCluster(of: data.givenPath, $0) }
+        try data.prepare()
+        // After a failure, the unfinished data would fill the server's disk.
+        defer { try? data.removeNewPath() }
+        let new = try beginCluster(from: backup, in: data.newPath)
+        let suffix = try data.makeOldDirectory()
+        let advice = """
+            Server \(id.rawValue) is the only member of the new cluster \(new).
+            \(losses)
+            The old data is in \(data.path)\(suffix); delete it when you are sure that you do not need it.
+
+            If there are other servers, stop them. \(RestartCommands.emptying(for: new))
+            Start each server as usual, but without --cluster-id. Then run 'conclave add' for each other server.
+
+            """
+        let note = RecoveredData.Note(
+            oldCluster: old?.description ?? "",
+            newCluster: "\(new)",
+            oldSuffix: suffix,
+            advice: advice
+        )
+        try data.replace(launcher, note)
+        return advice
+    }
+
+    private func beginCluster(from backup: SnapshotReader, in path: String) throws(CommandFailure) -> ClusterID {
+        let storage = RaftStorage.directory(path)
+        let term = backup.info.position.term
+        let cluster = ClusterID.random()
+        do { try storage.begin(cluster, of: MemberRecord(id), term: term, snapshot: backup, storesTime: false) } catch {
+            throw backupDamage(in: error, at: file)
+                ?? CommandFailure(code: .ioError, message: "the new cluster's data cannot be written: \(error)")
+        }
+        return cluster
+    }
+}
