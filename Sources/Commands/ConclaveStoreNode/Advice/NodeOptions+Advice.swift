@@ -30,6 +30,12 @@ extension NodeOptions {
                 + "Stop it, and run this command on its machine. It prints how to add this server again:"
                 + RepairAdvice.lines([advice.recovery(of: seen?.givenPath ?? "/DIRECTORY-OF-SERVER-\(other.rawValue)")])
                 + otherwise
+        case .recoverOwn where peers.count >= 3, .restoreBackup where peers.count >= 3:
+            // After a recovery, the snapshot shows one voter, and only the log shows that the others were added again.
+            // A needless replacement fails at its first command, but a needless recovery splits the cluster.
+            return "The remaining data shows no other voter, but --peers names other servers. If they are no longer\n"
+                + "members, remove them from --peers and start again: the server then says how to recover or restore.\n"
+                + replacement(advice, own, members)
         case .recoverOwn:
             return alone + "run this command, which \(own.remains.losses):" + RepairAdvice.lines([recovery]) + start
                 + otherwise
