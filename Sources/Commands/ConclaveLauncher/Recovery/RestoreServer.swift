@@ -3,6 +3,7 @@ import ConclaveProgram
 import ConclaveRaft
 import ConclaveRaftLog
 import ConclaveStoreNode
+import ConclaveSystem
 import RaftCore
 
 /// `conclave recover --restore`: puts a backup of the store in place of a stopped server's data.
@@ -13,6 +14,14 @@ struct RestoreServer: Equatable {
 
     /// Returns the advice for the operator.
     func run(_ options: RecoverOptions, replacing data: RecoveredData, ask: (String) -> Bool) throws -> String {
+        // No server reads that directory, so the cluster would continue with its old data.
+        guard !FileSystem.exists("\(data.path)/\(ClusterManifest.fileName)") else {
+            throw CommandFailure(
+                code: .usage,
+                message: "\(data.givenPath) holds a whole cluster. Pass the directory of one server, or use "
+                    + "'conclave cluster --restore FILE' with an empty directory"
+            )
+        }
         let backup = try openBackup(file, readsAll: false)
         let (disk, lock) = try data.lock()
         defer { disk.close(lock) }
