@@ -1,6 +1,7 @@
 import Conclave
 import ConclaveActorSimulation
 import ConclaveCluster
+import ConclaveKeyValue
 import ConclaveRaft
 import ConclaveTestSupport
 import RaftCore
@@ -66,6 +67,21 @@ import Testing
         try cluster.restart(one)
         let total = try simulation.run { try await cluster.submit(5, to: one) }
         #expect(total == 5)
+    }
+
+    @Test("P45: with the store's options, the request timeout also ends a session's command")
+    func onlyStore() throws {
+        let simulation = Simulation(seed: 1)
+        let configure: @Sendable (inout RaftNodeOptions) -> Void = { options in
+            options.configureForStore()
+            options.requestTimeout = .milliseconds(200)
+        }
+        let cluster = try SimulatedCluster(simulation, nodes: 1, options: configure) { _ in Sum() }
+        cluster.site.setSyncTime(.seconds(1), of: one)
+        cluster.kill(one)
+        try cluster.restart(one)
+        let total = try simulation.run { try? await cluster.submit(5, to: one) }
+        #expect(total == nil)
     }
 
     @Test(
