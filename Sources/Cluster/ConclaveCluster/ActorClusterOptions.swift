@@ -100,7 +100,7 @@ public struct ActorClusterOptions: Sendable {
     /// | a failed server's singletons move | within 4 s |
     /// | inbox messages wait for their failed server | up to 4 s, or 30 s after a second crash |
     /// | `register` waits for a silent server's name | up to 6 s |
-    /// | a crashed server's jobs run again | after about 8 s, or 34 s after a second crash |
+    /// | a crashed server's jobs can run again | after about 8 s, or 34 s after a second crash |
     /// | a silent server loses its vote | after 10 s |
     /// | the log reports a full inbox, or repeats a warning about turns or jobs | after 30 s |
     /// | an idle durable actor is passivated | after 30 to 60 s |

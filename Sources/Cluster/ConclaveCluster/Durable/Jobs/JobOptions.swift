@@ -29,7 +29,7 @@ public struct JobOptions: Sendable {
     public var stopGrace: Duration
     /// How long attempts continue after their server has lost its lease; at most a day.
     ///
-    /// Other servers take the jobs of a server that has been away for about 8 s. Until that server learns of it, its
+    /// Other servers can take the jobs of a server that has been away for about 8 s. Until it learns of that, its
     /// attempts overlap with the next ones. With zero, it cancels them first, unless its process is paused. Each stall
     /// of a few seconds then restarts them.
     public var stallGrace: Duration
