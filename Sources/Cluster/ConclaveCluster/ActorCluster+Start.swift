@@ -1,7 +1,7 @@
 public import Conclave
 import ConclaveClusterState
 import ConclaveNet
-package import ConclaveRaft
+import ConclaveRaft
 import ConclaveRaftLog
 import Dispatch
 import RaftCore
@@ -142,7 +142,6 @@ private struct OpenedServer: Sendable {
         handshake.timing.electionNanoseconds = options.remote.peerTimeout.nanoseconds / 2  // see `linkTimeout`
         var links = TCPTransport.Configuration(handshake: handshake, peers: [:])
         links.acceptsStrangers = true
-        links.admits = { [status = node.server.status] in status.current.admitsActors(of: $0) }
         links.routes = actorRoutes
         // A server of release 0.2.0 states no timing, and expects an answer within 3 s.
         links.peerTimeout = options.remote.peerTimeout
@@ -154,13 +153,6 @@ private struct OpenedServer: Sendable {
         let failures = LinkLog(options.id, links: "the actors' link", in: system)
         links.onEvent = { failures.recordOnlyTLSFailure($0) }
         return (node, address.description, TCPTransport(listeningOn: actorPort.socket, links, events: events))
-    }
-}
-
-extension RaftStatus {
-    /// A server with other data may run under a member's id, and must not answer the calls for that member.
-    package func admitsActors(of peer: Handshake) -> Bool {
-        configuration.listing(of: peer.node).allows(peer.incarnation)
     }
 }
 

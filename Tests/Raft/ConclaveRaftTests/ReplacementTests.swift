@@ -154,7 +154,6 @@ struct ReplacementTests {
             own: Handshake(cluster: 1, node: one, incarnation: 1),
             expected: .anyBut(one),
             sink: CollectingSink(),
-            check: { _ in nil },
             census: LinkCensus(),
             refusals: nil,
             onEvent: { _ in },

@@ -9,14 +9,16 @@ final class PeerLinks: Sendable {
     let events = Topic<RemoteEvent>()
     let refusals: RefusalLog?
 
-    init(_ local: LocalServer, _ options: RemoteOptions, _ transport: any Transport, refusals: RefusalLog?) throws {
-        self.refusals = refusals
+    init(_ local: LocalServer, _ options: ActorClusterOptions, _ transport: any Transport, raft: StatusCache) throws {
+        refusals = options.refusals
         remote = try RemoteNode(
             id: local.id,
             process: local.process,
-            options: options,
+            options: options.remote,
             transport: transport,
-            in: local.system
-        ) { [events] in events.publish($0) }
+            in: local.system,
+            onEvent: { [events] in events.publish($0) },
+            listing: { raft.listing(of: $0) }
+        )
     }
 }

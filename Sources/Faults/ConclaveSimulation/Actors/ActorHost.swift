@@ -168,7 +168,7 @@ final class ActorHost<Program: Sendable>: Sendable {
     }
 
     private func transport(beside raft: RaftServer<ClusterMachine>) -> any Transport {
-        let wrap: SinkWrapper = { [status = raft.status] in ActorLinks(sink: $0, status: status) }
+        let wrap: SinkWrapper = { ActorLinks(sink: $0) }
         return installation?.actorTransport(over: world.network, on: machine, wrapSink: wrap)
             ?? world.network.transport(of: id, incarnation: raft.identity.incarnation, on: machine, wrapSink: wrap)
     }

@@ -5,19 +5,22 @@ internal import ConclaveRaft
 internal import ConclaveRemote
 internal import RaftCore
 
-/// Receives for the actors of a simulated server. Refuses the peers that real links refuse, and plants bugs in frames.
+/// Receives for the actors of a simulated server. Plants bugs in frames.
 struct ActorLinks: TransportSink {
     let sink: any TransportSink
-    let status: StatusCache
     let bug = FrameBug()
 
     func refusal(of handshake: Handshake, isInbound: Bool) -> Handshake.Refusal? {
-        status.current.admitsActors(of: handshake) ? sink.refusal(of: handshake, isInbound: isInbound) : .incarnation
+        sink.refusal(of: handshake, isInbound: isInbound)
     }
 
     func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID) throws {
-        guard let bug else { return try sink.received(frame, from: peer) }
-        try bug.change(frame).withUnsafeBytes { try sink.received($0, from: peer) }
+        try received(frame, from: peer, incarnation: nil)
+    }
+
+    func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID, incarnation: UInt64?) throws {
+        guard let bug else { return try sink.received(frame, from: peer, incarnation: incarnation) }
+        try bug.change(frame).withUnsafeBytes { try sink.received($0, from: peer, incarnation: incarnation) }
     }
 
     func bytesArrived(from peer: NodeID) { sink.bytesArrived(from: peer) }

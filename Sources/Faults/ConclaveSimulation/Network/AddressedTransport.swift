@@ -173,7 +173,8 @@ extension AddressedTransport: TransportSink {
     private func id(of server: NodeID) -> NodeID? { state.withLock { $0.accepted[server]?.node } }
 
     func received(_ frame: UnsafeRawBufferPointer, from server: NodeID) throws {
-        if let peer = id(of: server) { try sink?.received(frame, from: peer) }
+        guard let peer = state.withLock({ $0.accepted[server] }) else { return }
+        try sink?.received(frame, from: peer.node, incarnation: peer.incarnation)
     }
 
     func bytesArrived(from server: NodeID) { if let peer = id(of: server) { sink?.bytesArrived(from: peer) } }

@@ -21,8 +21,6 @@ package final class TCPTransport: Transport {
         /// Whether servers outside `peers` may connect. They may be members that this server does not know yet. The
         /// sink can still refuse them.
         package var acceptsStrangers = false
-        /// False refuses a server because of its data directory, whatever the sink says.
-        package var admits: @Sendable (Handshake) -> Bool = { _ in true }
         /// Peers must prove that they know this secret. Without it, the transport connects only to loopback addresses.
         package var secret: Secret?
         /// Also accepted, and offered to peers that refuse `secret`.
@@ -48,10 +46,6 @@ package final class TCPTransport: Transport {
         package init(handshake: Handshake, peers: [NodeID: SocketAddress]) {
             self.handshake = handshake
             self.peers = peers.mapValues { HostAddress($0) }
-        }
-
-        fileprivate func check(with sink: any TransportSink, isInbound: Bool) -> @Sendable (Handshake) -> LinkRefusal? {
-            { [admits] in admits($0) ? sink.refusal(of: $0, isInbound: isInbound) : .incarnation }
         }
 
         fileprivate func terms(toReach node: NodeID) -> SecretExchange.Terms? {
@@ -244,7 +238,6 @@ package final class TCPTransport: Transport {
             expected: configuration.acceptsStrangers
                 ? .anyBut(configuration.handshake.node) : .anyOf(Set(configuration.peers.keys)),
             sink: sink,
-            check: configuration.check(with: sink, isInbound: true),
             census: census,
             refusals: configuration.refusals,
             onEvent: configuration.onEvent,
@@ -306,7 +299,6 @@ package final class TCPTransport: Transport {
                 peer: peer,
                 own: configuration.handshake,
                 sink: sink,
-                check: configuration.check(with: sink, isInbound: false),
                 census: census,
                 refusals: configuration.refusals,
                 address: { [weak self] in self?.address(of: peer) ?? address },
@@ -364,7 +356,6 @@ private struct LinkToPeer: PeerLinkOwner {
     let peer: NodeID
     let own: Handshake
     let sink: any TransportSink
-    let check: @Sendable (Handshake) -> LinkRefusal?
     let census: LinkCensus
     let refusals: RefusalLog?
     let address: @Sendable () -> HostAddress
@@ -376,7 +367,7 @@ private struct LinkToPeer: PeerLinkOwner {
 
     func refusal(of introduction: [UInt8]) -> LinkRefusal? {
         let handshake = Handshake(introduction)
-        return own.refusal(of: handshake, expecting: .exactly(peer)) ?? check(handshake)
+        return own.refusal(of: handshake, expecting: .exactly(peer)) ?? sink.refusal(of: handshake, isInbound: false)
     }
 
     func interpret(_ refusal: LinkRefusal, by introduction: [UInt8]) -> LinkRefusal {
@@ -418,7 +409,6 @@ struct ConnectionsFromPeers: PeerConnectionOwner {
     let own: Handshake
     let expected: Handshake.Expected
     let sink: any TransportSink
-    let check: @Sendable (Handshake) -> LinkRefusal?
     let census: LinkCensus
     let refusals: RefusalLog?
     let onEvent: @Sendable (NetworkEvent) -> Void
@@ -434,9 +424,8 @@ struct ConnectionsFromPeers: PeerConnectionOwner {
 
     func accept(_ introduction: [UInt8], isEncrypted: Bool) throws(LinkRefusal) -> AcceptedPeer {
         let handshake = Handshake(introduction)
-        if let refusal = own.refusal(of: handshake, expecting: expected) ?? check(handshake) {
-            throw refusal
-        }
+        let refusal = own.refusal(of: handshake, expecting: expected) ?? sink.refusal(of: handshake, isInbound: true)
+        if let refusal { throw refusal }
         refusals?.recordAccepted(caller(handshake.node))
         // Two servers that refuse each other would otherwise dial in turns, without a pause.
         if sink.refusal(of: handshake, isInbound: false) == nil { onPeer(handshake.node, source) }

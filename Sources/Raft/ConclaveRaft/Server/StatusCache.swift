@@ -138,6 +138,8 @@ package final class StatusCache: Sendable {
         return status
     }
 
+    package func listing(of id: NodeID) -> Listing { status.withLock { $0.configuration.listing(of: id) } }
+
     var isLeader: Bool { status.withLock { $0.role == .leader } }
 
     /// Has no effect after `stop`.
