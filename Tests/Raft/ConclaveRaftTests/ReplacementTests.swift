@@ -153,7 +153,7 @@ struct ReplacementTests {
         let connections = ConnectionsFromPeers(
             own: Handshake(cluster: 1, node: one, incarnation: 1),
             expected: .anyBut(one),
-            sink: CollectingSink(),
+            sink: CollectingSink(refusesInbound: false),
             census: LinkCensus(),
             refusals: nil,
             onEvent: { _ in },

@@ -35,6 +35,7 @@ struct CollectingSink: TransportSink {
     static let nonsense: UInt8 = 0xEE
     let inbox = Inbox<Brought>()
     let endings = Inbox<LinkFailure>()
+    var refusesInbound = true
 
     func received(_ frame: UnsafeRawBufferPointer, from peer: NodeID) throws {
         if frame.first == Self.nonsense { throw BadPayload() }
@@ -46,7 +47,8 @@ struct CollectingSink: TransportSink {
         inbox.add(.down(peer))
     }
     func refusal(of handshake: Handshake, isInbound: Bool) -> LinkRefusal? {
-        handshake.incarnation == HandshakeTests.strangeIncarnation ? .incarnation : nil
+        if isInbound, !refusesInbound { return nil }
+        return handshake.incarnation == HandshakeTests.strangeIncarnation ? .incarnation : nil
     }
 }
 
