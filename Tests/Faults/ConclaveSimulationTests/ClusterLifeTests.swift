@@ -48,6 +48,14 @@ import Testing
         #expect(try RaftSimulation.run(seed: 14, options(.durable, seconds: 6)).procedureCounts["recover"] != nil)
     }
 
+    // The old machine connects while the slow disk of its successor delays the record of the new directory.
+    @Test("a replaced server that starts again does not cut off the actors of its successor")
+    func oldMachine() throws {
+        var options = options(.durable, seconds: 60)
+        options.profile = .slow
+        #expect(try RaftSimulation.run(seed: 2, options).procedureCounts["old-machine-during-replace"] != nil)
+    }
+
     // The leader is cut off after it has sent that entry only to the joiner. Operators then repeat their request.
     @Test("a joiner does not report its removal if the entry that adds it is lost")
     func lostAddition() throws {
