@@ -28,7 +28,10 @@ struct RestoreServer: Equatable {
         var others = OtherServers(of: data.givenPath)
         if !options.isForced {
             others.askRunningServers(password: options.passwordFile?.secret)
-            try others.refuseNeedlessLoss()
+            do { try others.refuseNeedlessLoss() } catch {
+                let remedy = "To go back to the backup on purpose, stop all servers before you pass --force"
+                throw CommandFailure(code: error.code, message: "\(error.message).\n\(remedy)")
+            }
         }
         let losses = "The backup ends with entry \(backup.info.position.indexAndTerm). All later writes are lost."
         let question = "Replaces the data in \(data.path).\n\(losses)\nTo continue, type 'yes': "
