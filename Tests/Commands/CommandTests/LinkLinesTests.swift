@@ -57,9 +57,11 @@ struct LinkLinesTests {
 
     @Test("each side logs a refusal once", arguments: [Handshake.Refusal.wrongCluster, .version])
     func refusals(refusal: Handshake.Refusal) {
-        #expect(lines(failed(.refusedByPeer(refusal), times: 50)) == ["server 2 refuses server 1: \(refusal)"])
+        let remedy = ". To join a restored or recovered cluster, a server needs --cluster-id or JOIN-ID"
+        let text = "\(refusal)" + (refusal == .wrongCluster ? remedy : "")
+        #expect(lines(failed(.refusedByPeer(refusal), times: 50)) == ["server 2 refuses server 1: \(text)"])
         let ended = NetworkEvent.peerConnectionEnded(peer, .refused(refusal))
-        #expect(lines(Array(repeating: ended, count: 50)) == ["server 1 refuses server 2: \(refusal)"])
+        #expect(lines(Array(repeating: ended, count: 50)) == ["server 1 refuses server 2: \(text)"])
     }
 
     @Test("invalid frames are logged once a minute for each sender")
