@@ -43,7 +43,7 @@ final class ClusterParts: Sendable {
             restoreTime: options.restoreTime,
             jobLimitBytes: durable.jobLimitBytes
         )
-        links = try PeerLinks(local, options, transport, raft: server.status)
+        links = try PeerLinks(local, options.remote, transport, raft: server.status, refusals: options.refusals)
         registry = KindRegistry(local, replicaView, durable, options.requestRetention, options.remote.errors)
         coders = IsolatedCoders(local, localStatus, hasThreads: durable.hasThreads)
         access = ReadAccess(local, localStatus, replica, registry, coders)

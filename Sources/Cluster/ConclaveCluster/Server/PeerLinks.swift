@@ -9,12 +9,18 @@ final class PeerLinks: Sendable {
     let events = Topic<RemoteEvent>()
     let refusals: RefusalLog?
 
-    init(_ local: LocalServer, _ options: ActorClusterOptions, _ transport: any Transport, raft: StatusCache) throws {
-        refusals = options.refusals
+    init(
+        _ local: LocalServer,
+        _ options: RemoteOptions,
+        _ transport: any Transport,
+        raft: StatusCache,
+        refusals: RefusalLog?
+    ) throws {
+        self.refusals = refusals
         remote = try RemoteNode(
             id: local.id,
             process: local.process,
-            options: options.remote,
+            options: options,
             transport: transport,
             in: local.system,
             onEvent: { [events] in events.publish($0) },

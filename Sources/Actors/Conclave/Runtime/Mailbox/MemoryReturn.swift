@@ -8,7 +8,7 @@ internal import Synchronization
 ///
 /// A steady load never counts as over. It would need its memory again at once, and trimming locks the allocator.
 ///
-/// The freed bytes omit what messages and actors own. So after the process has grown, small bursts count too. The growth
+/// The freed bytes omit what messages and actors own. So once the process has grown, small bursts count too. The growth
 /// may be the host's, so it causes no return by itself, and each return without effect doubles what a burst needs.
 struct BurstDetector {
     /// Less is not worth returning.
