@@ -80,7 +80,8 @@ enum MemoryReturn {
     /// Counts in groups too. A magazine of blocks would be too large a group: it holds up to 2,048 messages.
     @inline(__always)
     static func recordFreedBlock(_ thread: ThreadPointer) {
-        thread.pointee.memory.freedBlocks &+= 1
+        // `&+=` would be an access to the whole `ThreadState`, whose atomic fields other threads read.
+        thread.pointee.memory.freedBlocks = thread.pointee.memory.freedBlocks &+ 1
         if thread.pointee.memory.freedBlocks % blocksPerNote == 0 {
             recordFreed(bytes: blocksPerNote * Int(NodeBlock.bytes), thread)
         }
