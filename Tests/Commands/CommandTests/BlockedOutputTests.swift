@@ -83,7 +83,9 @@ struct BlockedOutputTests {
                 ?? .init()
             where file.pathExtension == "swift" {
                 count += 1
-                let text = try String(contentsOf: file, encoding: .utf8)
+                let lines = try String(contentsOf: file, encoding: .utf8).split(separator: "\n")
+                // The examples in doc comments may print.
+                let text = lines.filter { !$0.drop(while: \.isWhitespace).hasPrefix("///") }.joined(separator: "\n")
                 let mayImport = importers.contains(file.deletingPathExtension().lastPathComponent)
                 for word in forbidden where !(mayImport && word.hasPrefix("import ")) {
                     #expect(!text.contains(word), "\(file.lastPathComponent) has \(word)")
