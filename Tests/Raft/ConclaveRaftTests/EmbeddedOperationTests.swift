@@ -207,6 +207,10 @@ import Testing
         let first = Array("the first command".utf8)
         let second = Array("the second command".utf8)
         _ = try await client(founder).submit(first, timeout: patience)
+        // Requests delay the leader's record of its own directory. That configuration must not follow the damage.
+        while founder.status.configuration.listing(of: one) == .founder {
+            _ = try await client(founder).query(7, timeout: patience)
+        }
         // After an automatic promotion, the leader writes one more configuration, which could follow the damage.
         for id in [two, NodeID(3)] {
             try await client(founder).add(id, as: .learner, timeout: patience)
