@@ -33,7 +33,12 @@ struct RestoreServer: Equatable {
                 throw CommandFailure(code: error.code, message: "\(error.message).\n\(remedy)")
             }
         }
-        let losses = "The backup ends with entry \(backup.info.position.indexAndTerm). All later writes are lost."
+        var losses = "The backup ends with entry \(backup.info.position.indexAndTerm). All later writes are lost."
+        if let former = others.own.remains.identity?.node, former != id {
+            losses +=
+                "\nThe id of this directory changes from \(former.rawValue) to \(id.rawValue). "
+                + "Its server then starts only with --id \(id.rawValue)."
+        }
         let question = "Replaces the data in \(data.path).\n\(losses)\nTo continue, type 'yes': "
         guard options.isConfirmed || ask(question) else {
             throw CommandFailure(code: .usage, message: "nothing was changed; answer 'yes' or pass --yes")
