@@ -343,7 +343,7 @@ public struct ActorClusterOptions: Sendable {
         // This server's actors have callers on all servers.
         raft.internals.consensus.forwardsWithFullDisk = true
         // Each command of the cluster is repeated until it has a result.
-        raft.internals.consensus.repeatsCommands = true
+        raft.internals.consensus.callers = .repeating
         return raft
     }
 

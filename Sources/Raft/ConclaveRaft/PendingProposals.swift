@@ -56,16 +56,14 @@ struct PendingProposals<Completion> {
 
     func waiting() -> [UInt64] { sequences { $0.term == nil } }
 
-    /// The first commands that wait for a leader: at most `bound` bytes together, but at least one.
-    func waiting(upToBytes bound: Int) -> [UInt64] {
+    /// The first of these commands: at most `bound` bytes together, but at least one.
+    func prefix(of sequences: [UInt64], upToBytes bound: Int) -> ArraySlice<UInt64> {
         var bytes = 0
-        return Array(
-            waiting().prefix { sequence in
-                let isFirst = bytes == 0
-                bytes += payload(sequence)?.count ?? 0
-                return isFirst || bytes <= bound
-            }
-        )
+        return sequences.prefix { sequence in
+            let isFirst = bytes == 0
+            bytes += payload(sequence)?.count ?? 0
+            return isFirst || bytes <= bound
+        }
     }
 
     func payload(_ sequence: UInt64) -> [UInt8]? { slot(sequence).flatMap { slots[$0]?.payload } }

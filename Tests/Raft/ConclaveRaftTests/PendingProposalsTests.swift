@@ -66,10 +66,11 @@ struct PendingProposalsTests {
             let payload = [UInt8](repeating: 1, count: size)
             pending.add(.init(payload: payload, completion: size, term: term, deadline: 9))
         }
-        #expect(pending.waiting(upToBytes: 1) == [first])
-        #expect(pending.waiting(upToBytes: 8) == [first, first + 2])
-        #expect(pending.waiting(upToBytes: 11) == [first, first + 2])
-        #expect(pending.waiting(upToBytes: 100) == pending.waiting())
+        let waiting = pending.waiting()
+        #expect(pending.prefix(of: waiting, upToBytes: 1) == [first])
+        #expect(pending.prefix(of: waiting, upToBytes: 8) == [first, first + 2])
+        #expect(pending.prefix(of: waiting, upToBytes: 11) == [first, first + 2])
+        #expect(pending.prefix(of: waiting, upToBytes: 100) == waiting[...])
     }
 
     @Test("a refusal only applies to an unfinished command that was proposed in its term")

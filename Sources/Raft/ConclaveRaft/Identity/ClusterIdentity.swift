@@ -50,7 +50,7 @@ struct ClusterIdentity: Sendable {
     private var hasLeader = false
     private var isCatchingUp = false
     private var awaitsFounding = false
-    private var peerIncarnations: [NodeID: UInt64] = [:]
+    private(set) var peerIncarnations: [NodeID: UInt64] = [:]
     /// The directory under which each unrecorded founder was met.
     private var metFounders: [NodeID: UInt64] = [:]
     /// A release up to 0.6.0 sends no stamps. These members have shown that they have no entries of another cluster.

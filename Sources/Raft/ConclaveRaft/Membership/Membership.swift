@@ -254,10 +254,13 @@ struct Membership {
 
     /// Updates the links, and the `ClusterIdentity` by which connections are checked.
     mutating func follow(_ core: RaftCore) {
-        outbox.identity.state.withLock { $0.follow(core) }
+        let incarnations = outbox.identity.state.withLock { identity in
+            identity.follow(core)
+            return identity.peerIncarnations
+        }
         // Without addresses, the transport finds servers by id.
         guard let own, !own.peerAddress.isEmpty else { return }
-        let current = (core.openConfigurations, core.peerIncarnations)
+        let current = (core.openConfigurations, incarnations)
         if let followed, followed == current { return }
         followed = current
         let peers = addressBook.addresses(core)

@@ -157,7 +157,7 @@ struct Consensus: Behavior {
             let wasLeader = peer == core.leader
             // A leader that moved to another address still runs, so its followers have no reason for an election.
             if !hasMoved || core.role == .leader { core.peerDisconnected(peer) }
-            if options.repeatsCommands, peer == core.leader { timeOutForwarded() }
+            if options.callers == .repeating, peer == core.leader { timeOutForwarded() }
             if wasLeader { failForwardedQueries() }
             guard links.remove(peer) else { break }
             membership.linkDown(peer, hasMoved: hasMoved, core)
@@ -240,8 +240,8 @@ struct Consensus: Behavior {
         let neverProposed: RaftError = core.leader == nil || lacksLinkToLeader ? .noLeader : .overloaded
         let transfer = core.leader.map { _ in (term: core.term, bytesPerTick: options.slowestBytesPerTick) }
         // On a full disk, a repetition learns that it is refused.
-        let mayWait = disk.space == .ample && !options.isRequestTimeoutFinal
-        var awaited = AwaitedCommands(core, process: process, areAllRepeated: options.repeatsCommands)
+        let mayWait = disk.space == .ample
+        var awaited = AwaitedCommands(core, process: process, callers: options.callers)
         let expired = proposals.expire(at: now, transfer: transfer) { mayWait && awaited.contains($0) }
         for (completion, mayBeDone) in expired {
             completion.fail(mayBeDone ? .timeout : neverProposed)
@@ -373,9 +373,10 @@ struct Consensus: Behavior {
     mutating func submitWaiting() {
         isHoldingBack = false
         guard proposals.count > 0 else { return }
-        let sequences = proposals.waiting(upToBytes: Self.retriedBytes)
+        let waiting = proposals.waiting()
+        let sequences = proposals.prefix(of: waiting, upToBytes: Self.retriedBytes)
         // A leader's timer submits the rest only if this is set.
-        isHoldingBack = !sequences.isEmpty && sequences.count < proposals.waiting().count
+        isHoldingBack = sequences.count < waiting.count
         for sequence in sequences { submit(sequence) }
     }
 

@@ -73,11 +73,7 @@ package struct ConsensusOptions: Sendable {
     package var forwardsWithFullDisk = false
     /// Whether a server without data admits commands of a new version before all founders have started.
     package var ignoresUnseenFounders = false
-    /// Whether callers repeat each command until it has a result. A forwarded command then times out as soon as the
-    /// link to the leader breaks, and a command in the log outlasts `requestTimeout` (see `AwaitedCommands`).
-    package var repeatsCommands = false
-    /// Whether callers have no timer of their own, so that `requestTimeout` must also end `AwaitedCommands`.
-    package var isRequestTimeoutFinal = false
+    package var callers = CommandCallers.timed
     package var snapshotPolicy = SnapshotPolicy()
     /// How much of the log to keep before a snapshot, in memory and on disk, for followers that are slightly behind.
     package var logTail = LogTail()

@@ -97,18 +97,16 @@ struct ConsensusSink: TransportSink {
     ) throws -> Bool {
         let evidence = ClusterIdentity.Evidence(message)
         if case .leads(let term) = evidence { try check(term) }
+        // The core checks the sender of Raft's messages itself.
+        let checkedSender: UInt64? = if case .raft = message { nil } else { sender }
         let (verdict, isExpected) = identity.state.withLock { state in
-            let isExpected = sender.map { state.expects(peer, incarnation: $0) } ?? true
+            let isExpected = checkedSender.map { state.expects(peer, incarnation: $0) } ?? true
             return (state.receive(stamp, from: peer, sender: sender, evidence), isExpected)
         }
         if let event = verdict.event(about: peer) { consensus.send(.report(event)) }
-        switch message {
         // A link back to a stranger lets both servers report the mistake.
-        case .introduction: return true
-        // The core checks the sender's directory itself.
-        case .raft: return verdict == .accept
-        default: return verdict == .accept && isExpected
-        }
+        if case .introduction = message { return true }
+        return verdict == .accept && isExpected
     }
 
     /// Once in the log, an unreadable command would stop this server, even after a restart.

@@ -7,7 +7,7 @@ extension RaftNodeOptions {
         // Clients of Redis do not retry.
         internals.consensus.waitsForLeader = true
         // Nothing else ends a connection's wait for a hung disk.
-        internals.consensus.isRequestTimeoutFinal = true
+        internals.consensus.callers = .untimed
         // All other actors of the process have short handlers.
         internals.hasStandby = false
     }
