@@ -24,6 +24,7 @@ private struct InvoiceGuide {
                 while true {
                     let leader = try await cluster.leader()
                     if (try? await cluster.request(leader, invoice)) != nil { break }
+                    // A request can fail at once while a fault lasts, so pause before the next.
                     try await Task.sleep(for: .milliseconds(100))
                 }
                 if try bank.receipts(of: invoice).count > 1 { throw ChargedTwice(invoice: invoice) }

@@ -84,6 +84,7 @@ final class Trial: Sendable {
     func failWaiting(_ call: @escaping Call, by end: ([Caller]) async -> Void) async throws {
         try await measure {
             let callers = start(call)
+            // No public event shows that a call has begun to wait.
             try await Task.sleep(for: arrivalTime)
             let time = ContinuousClock.now
             await end(callers)

@@ -103,6 +103,7 @@ final class Route<Message: Codable & Sendable>: AnyRoute {
         return await local.flush {
             for await _ in flushed {}
         } progress: { [local, destination] in
+            // The time always rises, so each check of a moving route counts as progress.
             let now = local.now
             return destination.isMoving(at: now) ? now.count : 0
         } reserve: { [local, destination] in
