@@ -82,9 +82,9 @@ struct NodeReporter: Behavior {
             guard stallWarnings.allows(at: context.now.nanoseconds, every: 60_000_000_000) else { break }
             StandardStreams.log(
                 """
-                the disk of server \(id.rawValue) has not finished a write for an election timeout. \
-                Until the write finishes, the server leads only if no other one can. Check for a failing or overloaded disk \
-                under \(directory). If its syncs always take over 1 s, raise --election-timeout and --request-timeout
+                the disk of server \(id.rawValue) has not finished a write for two election timeouts. Until the write \
+                finishes, the server leads only if no other one can. Check for a failing or overloaded disk under \
+                \(directory). If its syncs always take over 1 s, raise --election-timeout and --request-timeout
                 """
             )
         case .changed(.foundersAwaited):

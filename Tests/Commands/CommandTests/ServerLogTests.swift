@@ -62,7 +62,7 @@ struct ServerLogTests {
         let line = try #require(text.split(separator: "\n").first { $0.contains("disk") }, "\(text)")
         let time = line.prefix { $0 != " " }
         let message = line.drop { $0 != " " }
-        #expect(message.hasPrefix(" the disk of server 7 has not finished a write"), "\(line)")
+        #expect(message.hasPrefix(" the disk of server 7 has not finished a write for two election"), "\(line)")
         #expect(message.contains("under /data") && message.contains("raise --election-timeout"), "\(line)")
         let date = try Date(String(time), strategy: Date.ISO8601FormatStyle(includingFractionalSeconds: true))
         #expect(start <= date && date <= Date.now + 0.001, "\(line)")

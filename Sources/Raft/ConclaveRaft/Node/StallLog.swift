@@ -13,7 +13,7 @@ final class StallLog: Sendable {
     ///   - options: the names of the options to raise.
     init(directory: String?, options: String, in system: ActorSystem) {
         text = """
-            a write has taken longer than an election timeout. Check for a failing or overloaded disk\
+            a write has taken two election timeouts. Check for a failing or overloaded disk\
             \(directory.map { " under \($0)" } ?? ""). If it is always this slow, give calls longer timeouts. If its \
             syncs take over 1 s and there are other servers, also raise \(options)
             """
