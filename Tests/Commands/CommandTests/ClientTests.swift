@@ -154,6 +154,48 @@ struct ClientTests {
         }
     }
 
+    /// Types the commands at a prompt, closes its connection, and reads twice. The first read notices the loss.
+    /// - Returns: the exit code if the prompt has ended, or nil if the second read has its reply.
+    private func loseConnection(after commands: String, _ options: ClientOptions) throws -> ExitCode? {
+        var last: RESPReply?
+        var prompt = PromptSession(options) {
+            last = $0
+            return true
+        }
+        func type(_ lines: String) throws(CommandFailure) {
+            for line in lines.split(separator: ";") {
+                try prompt.run(line.split(separator: " ").map { Array($0.utf8) })
+            }
+        }
+        try type("CLIENT ID")
+        let id = try #require(last?.number)
+        try type(commands)
+        try #require(try run(script: "CLIENT KILL ID \(id)", options).last == .integer(1))
+        do throws(CommandFailure) { try type("ECHO first;ECHO second") } catch { return error.code }
+        #expect(last == .bulk(text: "second"), "\(commands)")
+        return nil
+    }
+
+    @Test("the prompt connects again, unless it has lost a WATCH or a MULTI")
+    func promptAfterLostConnection() async throws {
+        try await withServer(resp3: false) { options in
+            for commands in [
+                "MULTI", "WATCH a", "WATCH a;GET a", "WATCH a;MULTI", "WATCH a;EXEC", "WATCH a;DISCARD",
+                "WATCH a;MULTI;UNWATCH",
+            ] {
+                let code = try loseConnection(after: commands, options)
+                #expect(code == .unavailable, "\(commands)")
+            }
+            for commands in [
+                "GET a", "WATCH a;UNWATCH", "WATCH a;MULTI;EXEC", "WATCH a;MULTI;DISCARD", "WATCH a;RESET",
+                "MULTI;WATCH a;EXEC",
+            ] {
+                let code = try loseConnection(after: commands, options)
+                #expect(code == nil, "\(commands)")
+            }
+        }
+    }
+
     @Test("no line of a script shifts the later replies", arguments: [false, true])
     func shiftedReplies(resp3: Bool) async throws {
         try await withServer(resp3: resp3) { options in

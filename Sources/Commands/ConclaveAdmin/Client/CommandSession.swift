@@ -8,6 +8,8 @@ struct CommandSession: ~Copyable {
     private let show: (RESPReply) -> Bool
     /// Whether the server queues commands until EXEC.
     private(set) var isInTransaction = false
+    /// Whether the next EXEC depends on a WATCH of this connection.
+    private(set) var isWatching = false
 
     /// - Parameter show: prints a reply. Returns false if the output cannot be written.
     init(_ options: ClientOptions, show: @escaping (RESPReply) -> Bool) throws(CommandFailure) {
@@ -42,13 +44,24 @@ struct CommandSession: ~Copyable {
             let reply = try connection.nextReply(to: words) { _ in subscribes && count > 0 }
             count += 1
             let code = name == .exec ? reply.exitCodeOfTransaction : reply.exitCode
-            if name == .exec || (code == .success && [.multi, .discard, .reset].contains(name)) {
-                isInTransaction = name == .multi
-            }
+            followTransaction(after: name, hasSucceeded: code == .success)
             let isShown = show(reply)
             // The server confirms each channel.
             let hasMore = subscribes || (unsubscribes && count < words.count - 1)
             guard hasMore, isShown, code == .success else { return (code, isShown) }
+        }
+    }
+
+    private mutating func followTransaction(after name: CommandName?, hasSucceeded: Bool) {
+        switch name {
+        case .multi where hasSucceeded: isInTransaction = true
+        // After a WATCH that has failed, the server lets the next EXEC fail.
+        case .watch where !isInTransaction: isWatching = true
+        case .unwatch where hasSucceeded && !isInTransaction: isWatching = false
+        case .exec where isInTransaction, .discard where hasSucceeded, .reset where hasSucceeded:
+            isInTransaction = false
+            isWatching = false
+        default: break
         }
     }
 

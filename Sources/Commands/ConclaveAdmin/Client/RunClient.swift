@@ -22,17 +22,11 @@ package func runClient(_ options: ClientOptions) async throws -> ExitCode {
     return try session.run(words).code
 }
 
-/// Shows a prompt. A lost connection is opened again for the next command, except inside a transaction.
 private func runPrompt(_ options: ClientOptions, _ printer: ReplyPrinter) throws(CommandFailure) -> ExitCode {
     var input = StandardInputLines()
-    var connection: CommandSession?
-    do {
-        connection = try CommandSession(options, show: printer.show)
-    } catch {
-        StandardStreams.writeError("conclave: \(error.message)\n")
-    }
+    var session = PromptSession(options, show: printer.show)
     while true {
-        let state = connection == nil ? "not connected" : "\(options.host):\(options.port)"
+        let state = session.isConnected ? "\(options.host):\(options.port)" : "not connected"
         guard StandardStreams.writeOutput("\(state)> ") else { return .ioError }
         guard let line = try input.next() else {
             StandardStreams.writeOutput("\n")
@@ -44,25 +38,7 @@ private func runPrompt(_ options: ClientOptions, _ printer: ReplyPrinter) throws
         }
         guard let first = words.first else { continue }
         if ["quit", "exit"].contains(String(decoding: first, as: UTF8.self).lowercased()) { return .success }
-        var needsConnection = [.multi, .watch].contains(CommandName(first[...]))
-        do throws(CommandFailure) {
-            var open: CommandSession
-            if let kept = connection.take() { open = kept } else { open = try .init(options, show: printer.show) }
-            if open.isInTransaction { needsConnection = CommandName(first[...]) != .exec }
-            if let rejectionReason = open.rejectionReason(to: words) {
-                StandardStreams.writeOutput(rejectionReason + "\n")
-            } else {
-                _ = try open.run(words)
-            }
-            connection = consume open
-        } catch {
-            // A new connection would apply the rest of the transaction.
-            if needsConnection {
-                throw CommandFailure(code: .unavailable, message: "the connection is lost: repeat the transaction")
-            }
-            connection = nil
-            StandardStreams.writeError("conclave: \(error.message)\n")
-        }
+        try session.run(words)
     }
 }
 
