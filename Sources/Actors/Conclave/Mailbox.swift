@@ -30,7 +30,8 @@ public enum Mailbox: Hashable, Sendable {
         case suspendSender
         /// The new message becomes a dead letter, and the receiver fails with `MailboxOverflow`.
         ///
-        /// It finishes its current message first. The sender is not affected. A restart keeps the mailbox.
+        /// It fails when its current handler has returned. An asynchronous handler is cancelled, as in a stop.
+        /// The sender is not affected. A restart keeps the mailbox.
         case fail
     }
 }

@@ -63,7 +63,7 @@ public enum ActorThreads: Sendable {
     case workers
     /// A thread of its own while it has messages, for handlers that block.
     ///
-    /// A process has about 220 such threads, shared with `Context.blocking`. If all are in use, the actor waits.
+    /// A process has up to 223 such threads, shared with `Context.blocking`. If all are in use, the actor waits.
     case ownThread
 }
 

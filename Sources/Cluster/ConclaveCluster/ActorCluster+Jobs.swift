@@ -22,7 +22,7 @@ extension ActorCluster {
     /// A value that the work returns after a cancellation counts only if the job itself was cancelled.
     ///
     /// The job waits half a lease (1 s by default) for a cancelled task. If the task still runs then, its job counts
-    /// toward `limit` until the task returns. While a job has two such tasks, its further attempts fail at once.
+    /// toward `limit` until the task returns. While a job has two such tasks, no further attempt begins.
     ///
     /// - Parameters:
     ///   - type: a server runs at most 256 kinds of jobs.

@@ -147,7 +147,7 @@ struct Progress: Sendable {
     /// The peer has no entry at `previousIndex`, and may agree with us up to `hint`. Returns false for a late or
     /// repeated rejection, which changes nothing (rule P11; etcd `MaybeDecrTo`).
     mutating func rejected(previousIndex: LogIndex, hint: LogIndex) -> Bool {
-        // Rejections of acknowledged entries are ignored here: a peer reports real losses by `entriesLost` (rule P34).
+        // A rejection of an acknowledged entry may show a loss. The caller passes it to `suspectLoss` (rule P34).
         guard previousIndex > acknowledged else { return false }
         switch state {
         case .snapshot: return false

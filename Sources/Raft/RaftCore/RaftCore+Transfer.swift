@@ -8,7 +8,7 @@ struct LeadershipTransfer: Sendable {
 
 extension RaftCore {
     /// Transfers leadership (rule P25). Refuses commands meanwhile, and tells `target` to campaign once it has the
-    /// whole log. Aborts if the target has not taken over within an election timeout and `peerSyncTicks`.
+    /// whole log. Aborts if the target has not taken over within the maximum election timeout and `peerSyncTicks`.
     package mutating func transferLeadership(to target: NodeID) -> TransferOutcome {
         guard role == .leader else { return .notLeader(leader: leader) }
         if let transfer = leading.transfer { return .transferring(to: transfer.target) }

@@ -2,7 +2,7 @@ import ConclaveSystem
 
 /// A place in production code where a simulation may cause a fault. Each case of a conforming enum names one fault:
 ///
-///     if PlantedBug.earlyJob.fires { cluster.startBeforeCommit(job) }
+///     if PlantedBug.ownClock.fires { useOwnClock() }
 package protocol FaultSite: Sendable {}
 
 extension FaultSite {

@@ -10,7 +10,7 @@ import Conclave
 ///
 /// The connection closes when its actor ends, whatever the reason.
 public final class Connection {
-    /// 16 MB.
+    /// 16 MiB.
     public static var defaultOutputLimitBytes: Int { 16 << 20 }
 
     let resource: ConnectionResource

@@ -17,8 +17,8 @@ public import Conclave
 /// }
 /// ```
 ///
-/// **Slow readers.** Input waits while unsent output exceeds half the output limit or 1 MB, whichever is less. A
-/// client that sends requests without reading the replies therefore has to wait, and uses bounded memory.
+/// **Slow readers.** Input pauses when unsent output exceeds half the output limit or 1 MiB, whichever is less, and
+/// resumes at a quarter of that. So a client that reads no replies has to wait, and uses bounded memory.
 ///
 /// **End.** The connection closes when the actor ends, and the actor ends when the connection does, unless
 /// ``inputEnded(_:_:)`` says otherwise.

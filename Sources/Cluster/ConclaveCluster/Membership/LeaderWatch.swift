@@ -3,7 +3,8 @@ import RaftCore
 
 /// Decides which memberships the leader suspends and evicts. A pure value; times are this server's nanoseconds.
 ///
-/// Only the wait before an eviction matters for safety. A wrong suspension costs a move.
+/// Only the wait before an eviction matters for safety. A wrong suspension kills the server's named actors, and
+/// moves its singletons and shards.
 struct LeaderWatch {
     private let id: NodeID
     private let times: LeaseTimes

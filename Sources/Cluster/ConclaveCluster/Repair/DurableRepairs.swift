@@ -20,6 +20,7 @@ extension ActorCluster {
 /// Linux. It has at most 4 MiB. JSON with a field that the type would not keep is refused.
 ///
 /// Each change makes a ``Plan``, and commits it only if the values that it changes are still those that it has read.
+/// A send has no such condition, and neither has a deletion without a revision or a required plan.
 /// Before that one commit, this server logs a warning with the plan and the old value, and with the operator's JSON in
 /// the field `new`. Turns that have not been committed run again with the new state, and watchers see it.
 ///

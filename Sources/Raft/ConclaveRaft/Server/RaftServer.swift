@@ -5,9 +5,9 @@ package import RaftCore
 
 /// A running server of `Machine`.
 ///
-/// Its actors start in this order: snapshots, applier, log writer, consensus, transport. If one of the first four
-/// fails, the whole server stops and must be restarted from its disk. An applier without its state or a core that has
-/// forgotten its vote must not continue.
+/// Its actors start in this order: snapshots, snapshot sender, applier, log writer, consensus, transport. If one of
+/// them fails, the whole server stops and must be restarted from its disk. An applier without its state or a core that
+/// has forgotten its vote must not continue.
 package final class RaftServer<Machine: StateMachine>: Sendable {
     private let consensus: ActorRef<ConsensusMessage>
     /// The supervisor of the server's actors. Stop it to stop the server.
@@ -106,7 +106,7 @@ package final class RaftServer<Machine: StateMachine>: Sendable {
             process: process
         )
         let started = Handover<ServerActors<Machine>.References>()
-        // No child may restart: the transport must not, and the other four are linked to the node. See `RaftServer`.
+        // No child may restart: the transport must not, and the other five are linked to the node. See `RaftServer`.
         let supervision = SpawnOptions(intensity: RestartIntensity(0, per: .seconds(1)))
         node = try system.spawn("node", options: supervision.with(standby: configuration.hasStandby ? .tree : .none)) {
             Supervisor { context in started.put(try actors.start(under: context)) }

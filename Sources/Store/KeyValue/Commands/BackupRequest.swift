@@ -4,7 +4,7 @@ import ConclaveRaft
 package enum BackupRequest: Hashable, Sendable {
     /// `RAFT.SNAPSHOT OPEN` opens a snapshot with all acknowledged writes, and replies with its `id` and `size`.
     case open
-    /// `RAFT.SNAPSHOT READ id offset` replies with at most 1 MB of its file.
+    /// `RAFT.SNAPSHOT READ id offset` replies with at most 1 MiB of its file.
     case read(id: Int, offset: Int)
 
     init(_ request: RESPRequest) throws(ReplyError) {

@@ -32,7 +32,7 @@ extension Context {
     /// The handler and this actor's mailbox wait for `body`. Other actors are not delayed. If no other actor has work,
     /// the cost is about that of an uncontended lock. On an actor with its own thread, this method only runs `body`.
     ///
-    /// A process has about 220 threads for blocking code. If all are in use, `body` runs anyway and keeps its worker
+    /// A process has up to 223 threads for blocking code. If all are in use, `body` runs anyway and keeps its worker
     /// until one is free. Once all workers are kept, other actors wait in their queues.
     /// - Returns: what `body` returns.
     /// - Throws: what `body` throws.
