@@ -154,9 +154,11 @@ struct ClientTests {
         }
     }
 
-    /// Types the commands at a prompt, closes its connection, and reads twice. The first read notices the loss.
-    /// - Returns: the exit code if the prompt has ended, or nil if the second read has its reply.
-    private func loseConnection(after commands: String, _ options: ClientOptions) throws -> ExitCode? {
+    /// Types the commands at a prompt, closes its connection, and types `next` and a read. `next` notices the loss.
+    /// - Returns: the exit code if the prompt has ended, or nil if the read has its reply.
+    private func loseConnection(after commands: String, next: String = "GET a", _ options: ClientOptions) throws
+        -> ExitCode?
+    {
         var last: RESPReply?
         var prompt = PromptSession(options) {
             last = $0
@@ -171,8 +173,8 @@ struct ClientTests {
         let id = try #require(last?.number)
         try type(commands)
         try #require(try run(script: "CLIENT KILL ID \(id)", options).last == .integer(1))
-        do throws(CommandFailure) { try type("ECHO first;ECHO second") } catch { return error.code }
-        #expect(last == .bulk(text: "second"), "\(commands)")
+        do throws(CommandFailure) { try type("\(next);ECHO end") } catch { return error.code }
+        #expect(last == .bulk(text: "end"), "\(commands)")
         return nil
     }
 
@@ -188,10 +190,14 @@ struct ClientTests {
             }
             for commands in [
                 "GET a", "WATCH a;UNWATCH", "WATCH a;MULTI;EXEC", "WATCH a;MULTI;DISCARD", "WATCH a;RESET",
-                "MULTI;WATCH a;EXEC",
+                "MULTI;WATCH a;EXEC", "WATCH",
             ] {
                 let code = try loseConnection(after: commands, options)
                 #expect(code == nil, "\(commands)")
+            }
+            for (commands, next) in [("WATCH a", "UNWATCH"), ("WATCH a", "RESET"), ("WATCH a;MULTI", "EXEC")] {
+                let code = try loseConnection(after: commands, next: next, options)
+                #expect(code == nil, "\(next)")
             }
         }
     }

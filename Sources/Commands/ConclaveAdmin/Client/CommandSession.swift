@@ -55,8 +55,7 @@ struct CommandSession: ~Copyable {
     private mutating func followTransaction(after name: CommandName?, hasSucceeded: Bool) {
         switch name {
         case .multi where hasSucceeded: isInTransaction = true
-        // After a WATCH that has failed, the server lets the next EXEC fail.
-        case .watch where !isInTransaction: isWatching = true
+        case .watch where hasSucceeded: isWatching = true
         case .unwatch where hasSucceeded && !isInTransaction: isWatching = false
         case .exec where isInTransaction, .discard where hasSucceeded, .reset where hasSucceeded:
             isInTransaction = false

@@ -29,7 +29,7 @@ struct PromptSession: ~Copyable {
         do throws(CommandFailure) {
             var open: CommandSession
             if let kept = connection.take() { open = kept } else { open = try .init(options, show: show) }
-            if open.isWatching { needsConnection = true }
+            if open.isWatching { needsConnection = name != .unwatch && name != .reset }
             if open.isInTransaction { needsConnection = name != .exec }
             if let rejectionReason = open.rejectionReason(to: words) {
                 StandardStreams.writeOutput(rejectionReason + "\n")
