@@ -148,8 +148,8 @@ def record(release: pathlib.Path, programs: pathlib.Path, work: pathlib.Path) ->
         jobs |= start(servers, "tail", {"cancelling": CANCELLING})
         await_states(servers, jobs)
         jobs["tail:cancelling"]["states"] = ["cancelling"]
+        # The state ends half a lease after this commit. To lose no time, only the check of the recording reads it.
         servers.command("jobs cancel present tail:cancelling")
-        eventually(lambda: not wrong_states(servers, jobs), 1, "a job runs after its cancellation")
         servers.command(f"backup {backup / 'backup'}")
     pack(data, release / DATA)
     pack(backup, release / BACKUP)
