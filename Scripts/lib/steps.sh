@@ -89,6 +89,7 @@ run_step() {
     [[ ! -e $step_logs/stopped ]] || exit 1
     echo "== $name: $*"
     if ! { time "$@" 2>&1 | tee -a "$step_logs/$name.step"; } 2>"$step_logs/$name.time"; then
+        record_time "$name" " (failed)"
         echo "$name" >>"$step_logs/failed"
         $continues || touch "$step_logs/stopped"
         record_result "$name" failed
@@ -97,10 +98,15 @@ run_step() {
         return 0
     fi
     record_result "$name" "$(result_of_success "$step_logs/$name.step")"
-    NAME=$name awk '{ printf "%7d %9.0f  %s\n", $1, $2 + $3, ENVIRON["NAME"] }' "$step_logs/$name.time" \
-        >>"$step_logs/seconds"
+    record_time "$name"
     echo "$name" >>"$step_logs/passed"
     echo "== $name: done in $((SECONDS - start)) s"
+}
+
+# usage: record_time NAME [SUFFIX]
+record_time() {
+    NAME=$1${2:-} awk '{ printf "%7d %9.0f  %s\n", $1, $2 + $3, ENVIRON["NAME"] }' "$step_logs/$1.time" \
+        >>"$step_logs/seconds"
 }
 
 # usage: keep_results FILE
@@ -110,11 +116,11 @@ keep_results() {
     checked_commit=$(clean_commit)
 }
 
-# Prints the hash of HEAD, or "uncommitted" if the files differ from it. New files count only where builds read them.
+# Prints the hash of HEAD, or "uncommitted" if the files differ from it. A new file counts unless git ignores it.
 clean_commit() {
     local changes
     if changes=$(git --no-optional-locks status --porcelain --untracked-files=no 2>/dev/null &&
-        git ls-files --others --exclude-standard --exclude=__pycache__ Sources Tests Demos Scripts) &&
+        git ls-files --others --exclude-standard --exclude=__pycache__) &&
         [[ -z $changes ]] && git rev-parse --quiet --verify HEAD; then
         return
     fi

@@ -37,6 +37,7 @@ class CheckTests(unittest.TestCase):
             shutil.copy(SCRIPTS / name, self.root / "Scripts" / name)
         (self.root / "Scripts/lib/whole-modules.sh").write_text(FAKES)
         (self.root / "Scripts/lib/release_builds.py").write_text('COMMITS = {"1.0.0": "a", "1.1.0": "b"}')
+        (self.root / ".gitignore").write_text(".build-*/\n/ran\n*.fake\n")
         self.git("init")
         self.commit()
 
@@ -45,7 +46,7 @@ class CheckTests(unittest.TestCase):
                        env=self.environment, capture_output=True, check=True)
 
     def commit(self) -> None:
-        self.git("add", "Scripts")
+        self.git("add", "Scripts", ".gitignore")
         self.git("commit", "--allow-empty", "-m", "Change")
 
     def fake(self, step: str, command: str) -> None:
@@ -56,6 +57,7 @@ class CheckTests(unittest.TestCase):
         done = subprocess.run([str(self.root / "Scripts/check"), *words], env=self.environment, capture_output=True,
                               text=True, timeout=300, check=False)
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        self.errors = done.stderr
         return done.stdout.splitlines()
 
     def ran(self) -> list[str]:
@@ -105,6 +107,37 @@ class CheckTests(unittest.TestCase):
             self.check(*words, "--only", "links", code=2)
             self.assertEqual(self.ran(), [])
 
+    def test_an_option_without_its_value_is_a_wrong_choice(self) -> None:
+        for option in ("--only", "--from"):
+            for rest in ([], [""], ["--full"]):
+                with self.subTest(option=option, rest=rest):
+                    self.check(option, *rest, code=2)
+                    self.assertIn(f"{option} takes a step", self.errors)
+
+    def test_from_with_a_long_step_asks_for_full(self) -> None:
+        self.check("--from", "kill leader", code=2)
+        self.assertIn("Add --full", self.errors)
+        self.check("--full", "--from", "stress under the thread sanitizer", code=2)
+        self.assertIn("Leave out --full", self.errors)
+
+    def test_a_wrong_step_for_from_keeps_the_logs_of_the_last_run(self) -> None:
+        self.check("--only", "links")
+        for words in ([], ["--list"]):
+            self.check("--from", "link", *words, code=2)
+            self.assertIn("no step 'link'", self.errors)
+            self.assertTrue((self.root / ".build-check/steps/links.step").exists())
+
+    def test_a_wrong_name_for_only_is_refused_in_each_place(self) -> None:
+        for names in (["link", "links"], ["links", "link"]):
+            self.check("--only", names[0], "--only", names[1], code=2)
+
+    def test_the_help_says_which_builds_only_runs(self) -> None:
+        self.assertIn("the builds that come before it in --full --list", " ".join(" ".join(self.check("-h")).split()))
+
+    def test_the_comparison_with_otp_is_a_long_step(self) -> None:
+        self.assertIn("comparison with OTP", self.check("--only", "long", "--list"))
+        self.assertNotIn("comparison with OTP", self.check("--list") + self.check("--only", "benchmarks", "--list"))
+
     def test_keep_going_names_all_failures_and_pending_repeats_them(self) -> None:
         for step in ("links", "smoke"):
             self.fake(step, "false")
@@ -137,3 +170,29 @@ class CheckTests(unittest.TestCase):
         (self.root / "Scripts/lib/partial-package.sh").write_text("")
         self.check("--only", "links")
         self.assertIn("not run: links", self.check("--status", code=1))
+
+    def test_a_run_with_a_new_file_in_any_folder_counts_for_no_commit(self) -> None:
+        (self.root / ".ci").mkdir()
+        for name in ("Package@swift-6.2.swift", ".ci/new"):
+            with self.subTest(name):
+                self.commit()
+                (self.root / name).touch()
+                self.check("--only", "links")
+                (self.root / name).unlink()
+                self.assertIn("not run: links", self.check("--status", code=1))
+
+    def test_ignored_files_and_caches_of_python_are_no_change(self) -> None:
+        for folder in (".build-other", "Scripts/lib/__pycache__"):
+            (self.root / folder).mkdir()
+            (self.root / folder / "new").touch()
+        self.check("--only", "links")
+        self.assertNotIn("not run: links", self.check("--status", code=1))
+
+
+class OtherScriptTests(unittest.TestCase):
+    def test_docs_refuses_an_option_without_its_value(self) -> None:
+        done = subprocess.run([SCRIPTS / "docs", "--build"], capture_output=True, text=True, check=False)
+        self.assertEqual(done.returncode, 2, done.stderr)
+
+    def test_the_files_of_a_failed_simulation_are_no_change(self) -> None:
+        self.assertIn("/conclave-seed-*", (SCRIPTS.parent / ".gitignore").read_text().splitlines())

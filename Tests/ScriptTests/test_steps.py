@@ -88,6 +88,13 @@ class StepsTests(unittest.TestCase):
                             False, 0, "all checks passed")
         self.assertRegex("\n".join(lines[-4:-1]), r"seconds processor  step\n +\d+ +[1-9]  busy\n +\d+ +0  idle")
 
+    def test_a_failed_step_has_its_time_on_record(self) -> None:
+        for steps in ("step broken false", "keeps_going=true\nstep broken false", "build_step broken false",
+                      "job() { step broken false; }\nin_background job"):
+            with self.subTest(steps):
+                lines = self.expect(steps, False, 1, "broken")
+                self.assertRegex("\n".join(lines), r"seconds processor  step\n +\d+ +\d+  broken \(failed\)\n")
+
     def test_a_run_from_a_step_builds_and_leaves_out_only_what_has_passed(self):
         steps = ('early() { step rules echo ruled; }\nfirst() { step one false; }\n'
                  'second() { step two "$@" echo ran; }\nin_own_network() { "$@"; }\n'
