@@ -47,12 +47,13 @@ WRITTEN_CALLS = [
     f"{NODE} --peers 1=127.0.0.1:{{closed}} --clock-shift-file {{file}}/clock",
     "conclave client -h 127.0.0.1 -p {closed} --resp3 --password-file {file} -- GET -key",
     *(f"conclave sim --seed 1 --runs 1 --minutes 0.01 --twice --profile {name} --plan {{file}}/plan"
-      for name in ("calm", "net", "disk", "all")),
+      for name in ("calm", "net", "disk", "operators", "slow", "all")),
     *(f"conclave sim --seed 1 --runs 1 --minutes 0.01 --workload {name}"
       for name in ("store", "register", "actors", "durable")),
     "conclave sim --scenario {file}/scenario",
     *(f"{TORTURE} {faults}" for faults in ("all", "none", "kill,pause,partition,one-way,slow,disk,membership")),
     f"{TORTURE} thin,clock",
+    f"{TORTURE} membership --replacements new-id,same-id,new-address",
     "conclave check -",
     "conclave check {file}/history --timeline {file}/timeline",
     "conclave recover -d {file}/data --yes",
@@ -95,6 +96,7 @@ WRITTEN_CALLS = [
     f"{NODE} --peers 1=127.0.0.1:{{closed}} --routes 2=127.0.0.1:{{closed}},3=localhost:{{closed}}",
     "conclave cluster --port {port} --data {file}/data --replace 2,3",
     "conclave recover -d {file}/data --yes --force --password-file {file}",
+    "conclave recover -d {file}/data --yes --restore {file}/backup --id 2",
     "conclave sim --seed 1 --minutes 0.01 --story",
     *(f"conclave completion {shell}" for shell in ("bash", "zsh", "fish")),
     "conclave snapshot status {file} --json",

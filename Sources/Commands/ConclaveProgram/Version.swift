@@ -1,1 +1,1 @@
-package let conclaveVersion = "0.8.0-dev"
+package let conclaveVersion = "0.9.0-dev"
