@@ -16,6 +16,8 @@ public enum AskError: Error, Sendable {
     /// The actor ended without a reply, or had already failed or been killed.
     case stopped(ExitReason)
     /// The incarnation ended before it replied, and the next one does not receive the request.
+    ///
+    /// There is no next one if the restart intensity is used up.
     case restarted(after: ExitReason)
     /// The actor dropped the reply token.
     case unanswered

@@ -24,13 +24,15 @@ public protocol ActorBehavior: BehaviorRuntime, SendableMetatype {
     /// Messages that it sends to `context.myself` are received before all others, even those that waited for a restart
     /// (OTP's `handle_continue`). So a slow start can return early and continue in a handler.
     ///
-    /// If it throws, so does `spawn`. If it calls `stop`, the actor ends with `normal` before `spawn` returns (OTP's
-    /// `ignore`). Then even a permanent actor is not restarted, unless its whole group is.
+    /// If it throws, so does `spawn`. If it calls `stop`, the actor ends with `normal` (OTP's `ignore`): before `spawn`
+    /// returns, unless it has children. Then even a permanent actor is not restarted, unless its whole group is.
     ///
     /// An `AsyncBehavior` may declare this hook and `stopping` as `async`.
     mutating func started(_ context: borrowing Context<Message>) throws
 
     /// Runs once at the end of an incarnation, after its children have stopped, unless the actor was killed.
+    ///
+    /// A kill that ends the actor through a link skips it too.
     ///
     /// ```swift
     /// mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<String>) async throws {

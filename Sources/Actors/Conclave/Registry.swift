@@ -44,7 +44,8 @@ public final class Registry: @unchecked Sendable {
     /// ```
     ///
     /// If the actor has the name through another reference with the same message type, such as an earlier result of
-    /// `ActorRef.mapping`, lookups return `actor` from now on.
+    /// `ActorRef.mapping`, lookups return `actor` from now on. The name is visible at once, even if `actor` is still
+    /// starting.
     ///
     /// - Throws: `RegistryError.nameTaken` if another actor has the name, `ended` if the actor has ended.
     public func register<Message>(_ name: String, _ actor: ActorRef<Message>) throws(RegistryError) {

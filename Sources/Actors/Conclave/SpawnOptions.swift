@@ -96,6 +96,7 @@ public struct SpawnOptions: Sendable {
     /// Decides what follows when `receive`, `batchEnded` or `started` throws. If nil, the decision is `restart`.
     ///
     /// It runs in the actor. It is not called for a trap, a kill, an overflow or the failure of a linked actor.
+    /// For an agent, `resume` means `restart`: use `AgentErrorMode.continue` instead.
     public var onFailure: (@Sendable (any Error) -> OnFailure)?
     /// How long each start may take, or nil for no limit.
     ///
@@ -106,7 +107,8 @@ public struct SpawnOptions: Sendable {
     /// Whether it first receives the messages that are waiting when it is told to stop. False by default.
     ///
     /// Applies to `ActorRef.stop`, to a stop by its parent and to the system's shutdown. A running handler is not
-    /// cancelled. A kill or a failure still takes effect at once.
+    /// cancelled. A kill or a failure still takes effect at once. If its parent stops it during a backoff, it loses
+    /// its mail.
     ///
     /// Except after `ActorRef.stop`, the `shutdown` timeout includes this time. If it passes, the actor is killed and
     /// `stopping` does not run.

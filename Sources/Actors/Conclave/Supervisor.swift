@@ -74,7 +74,8 @@ extension ActorSystem {
     ///     children.
     ///   - autoShutdown: whether the supervisor ends when its significant children have ended.
     ///   - startChildren: spawns the children with the context that it gets.
-    /// - Throws: `SpawnError`, or what `startChildren` throws. Then no actor is left behind.
+    /// - Throws: `SpawnError`, or what `startChildren` throws. The children that have started are then stopped.
+    ///   They may still run, and have their names, when this call throws.
     public func spawnSupervisor<Children: Sendable>(
         _ name: String? = nil,
         strategy: SupervisionStrategy = .oneForOne,

@@ -10,7 +10,8 @@ internal import ConclaveSystem
 ///
 /// Swift traps on an index out of range, unwrapping nil, an overflow, a failed precondition and `fatalError`. A stack
 /// overflow is a trap too. With isolation, the actor ends with `failed(ActorTrap.trapped)` and its supervisor decides.
-/// Other actors are not affected. Isolation works only on Linux. Elsewhere the system logs a warning.
+/// Other actors are not affected, except that a trap in a first start also fails the actor that called `spawn`.
+/// Isolation works only on Linux. Elsewhere the system logs a warning.
 ///
 /// **The thread that trapped stops forever.** Dispatch's threads are limited, and each trap costs one of them. Also:
 /// - What the thread's frames own is leaked, such as the message and the behaviour's values. Their `deinit` and the

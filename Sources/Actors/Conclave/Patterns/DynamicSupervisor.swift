@@ -27,7 +27,7 @@ public struct DynamicSupervisor<Argument: Sendable, Child: ActorBehavior>: Behav
     ///   - options: used for every child.
     ///   - intensity: how often children may be restarted; nil for that of the supervisor's own `SpawnOptions`. If each
     ///     child has its own budget, a child that exceeds it ends and the others keep running. If the budget is shared,
-    ///     the supervisor ends with all children.
+    ///     or with `autoShutdown`, the supervisor ends with all children.
     ///   - autoShutdown: whether the supervisor ends when its significant children have ended.
     ///   - make: makes a child's behaviour, once for each incarnation.
     public init(
