@@ -412,6 +412,11 @@ let package = Package(
             dependencies: ["ConclaveCommand", "ConclavePlantedBugs", "ConclaveRaft", "RaftCore"],
             path: "Tests/Programs/PlantedConclave"
         ),
+        .executableTarget(
+            name: "SupervisionScenarios",
+            dependencies: ["Conclave", "ConclaveActorSimulation"],
+            path: "Tests/Programs/SupervisionScenarios"
+        ),
         .target(name: "StepCounter", path: "Tests/Support/StepCounter"),
         // The admission of suites, test size settings, counts of steps, and random numbers whose seed is printed.
         .target(
