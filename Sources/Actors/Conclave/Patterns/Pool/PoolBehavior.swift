@@ -6,7 +6,7 @@ enum PoolMessage: Sendable {
     case started(worker: Int)
     /// A worker has finished its job, or the job threw. The worker wants another.
     case done(worker: Int, assignment: UInt64, retryAfter: (any Error)?)
-    /// The answer to `PoolWorkerMessage.report`.
+    /// The worker has lost its job: it answers `PoolWorkerMessage.report`, or cannot start.
     case passed(worker: Int, assignment: UInt64)
     /// A job has reached its time limit.
     case overdue(worker: Int, assignment: UInt64)
@@ -69,7 +69,13 @@ struct PoolBehavior: Behavior, QueueingBehavior {
             runsOn: options.runsOn
         )
         for number in 0..<workerCount {
-            let slot = PoolSlot(number: number, pool: context.myself, siblings: children, sharedQueue: sharedQueue)
+            let slot = PoolSlot(
+                number: number,
+                pool: context.myself,
+                siblings: children,
+                sharedQueue: sharedQueue,
+                waitsForWorkers: options.waitsForWorkers
+            )
             workers.append(try startWorker(slot, workerOptions, context))
         }
     }

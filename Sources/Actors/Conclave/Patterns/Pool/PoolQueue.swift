@@ -8,6 +8,8 @@ struct PoolQueue<Job> {
     /// Workers that asked when there was no job. The last one gets the next job, because its caches are warm.
     private var idle: [Int] = []
     private var isIdle: [Bool]
+    /// Workers whose last start has failed, with the assignment that each has lost, or 0. They get no job.
+    private var absent: [Int: UInt64] = [:]
     private var running: [(assignment: UInt64, job: Job)?]
     private var runningCount = 0
     /// The worker at which `runsJob` has last found a job.
@@ -23,7 +25,8 @@ struct PoolQueue<Job> {
     }
 
     var waitingCount: Int { waiting.count + again.count }
-    var areAllWorkersBusy: Bool { runningCount == running.count }
+    var areAllWorkersBusy: Bool { runningCount + absent.count >= running.count }
+    var areAllWorkersAbsent: Bool { absent.count == running.count }
     /// Whether no job is left and none will be accepted.
     var isDrained: Bool { isDraining && waitingCount == 0 && runningCount == 0 }
 
@@ -57,6 +60,7 @@ struct PoolQueue<Job> {
     /// Call `finish` for the worker's last job before this.
     mutating func pull(_ worker: Int, isWanted: (Job) -> Bool) -> Job? {
         precondition(running[worker] == nil, "a worker asked for a job while it has one")
+        if absent[worker] != nil { return nil }
         while let job = again.popFirst() ?? waiting.popFirst() {
             guard isWanted(job) else { continue }
             assign(job, to: worker)
@@ -87,6 +91,17 @@ struct PoolQueue<Job> {
         }
         return false
     }
+
+    /// The worker's start has failed. Returns its assignment, which the caller must `finish`, but only the first time.
+    mutating func leave(_ worker: Int) -> UInt64? {
+        guard absent[worker] == nil else { return nil }
+        absent[worker] = assignment(of: worker) ?? 0
+        if exchange(&isIdle[worker], with: false) { idle.removeAll { $0 == worker } }
+        return assignment(of: worker)
+    }
+
+    /// The worker has started, and may ask for a job. Returns the assignment that it has lost in `leave`, or 0.
+    mutating func rejoin(_ worker: Int) -> UInt64 { absent.removeValue(forKey: worker) ?? 0 }
 
     mutating func drain() { isDraining = true }
 

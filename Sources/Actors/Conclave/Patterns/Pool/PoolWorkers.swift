@@ -23,11 +23,41 @@ struct PoolSlot: Sendable {
     let pool: ActorRef<PoolMessage>
     let siblings: ChildTable
     let sharedQueue: SharedPoolQueue
+    /// See `PoolOptions.waitsForWorkers`.
+    let waitsForWorkers: Bool
     /// The last assignment that this incarnation has taken itself.
     var lastPulled: UInt64 = 0
-    /// The last assignment that this incarnation has reported as lost. It must not run: the previous incarnation may
-    /// have put it into the mailbox behind the pool's question.
-    var lastPassed: UInt64?
+    /// The last assignment that this worker has reported as lost. It must not run, but may still be in the mailbox.
+    var lastPassed: UInt64 = 0
+
+    private static var backoff: RestartBackoff { RestartBackoff(.milliseconds(10), upTo: .seconds(1)) }
+
+    /// Calls `make` at the worker's start. If that throws, the worker passes its job back and gets no other.
+    ///
+    /// The next start then waits for a backoff, and does not count toward the intensity, unless the pool is to end.
+    func makeWorker<Worker>(_ make: () throws -> Worker) throws -> Worker {
+        do { return try make() } catch {
+            ThreadState.current.pointee.current?.call { cell in
+                let (lost, isLast): (UInt64?, Bool) = sharedQueue.withLock { state in
+                    state.hasEnded ? (nil, true) : (state.queue.leave(number), state.queue.areAllWorkersAbsent)
+                }
+                if let lost { pool.send(.passed(worker: number, assignment: lost)) }
+                let sideTable = cell.ensureSideTable()
+                let backoff = sideTable.starts.backoff ?? BackoffHistory(Self.backoff, isUnlimited: true)
+                sideTable.starts.backoff = isLast && !waitsForWorkers ? nil : backoff
+            }
+            throw error
+        }
+    }
+
+    /// The worker has started or restarted.
+    mutating func join(_ context: borrowing Context<PoolWorkerMessage>) {
+        context.call { [number, sharedQueue] cell in
+            cell.sideTable?.starts.backoff = nil
+            lastPassed = sharedQueue.withLock { $0.queue.rejoin(number) }
+        }
+        pool.send(.started(worker: number))
+    }
 
     /// Returns the assignment that the worker must run, if any.
     mutating func accept(_ message: consuming PoolWorkerMessage) -> PoolAssignment? {
@@ -103,7 +133,7 @@ struct PoolWorkerBehavior<Worker: PoolWorker>: Behavior {
     var slot: PoolSlot
     var worker: Worker
 
-    mutating func started(_ context: borrowing Context<Message>) { slot.pool.send(.started(worker: slot.number)) }
+    mutating func started(_ context: borrowing Context<Message>) { slot.join(context) }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) {
         guard let assignment = slot.accept(message) else { return }
@@ -124,7 +154,7 @@ struct AsyncPoolWorkerBehavior<Worker: AsyncPoolWorker>: AsyncBehavior {
     var slot: PoolSlot
     var worker: Worker
 
-    mutating func started(_ context: borrowing Context<Message>) { slot.pool.send(.started(worker: slot.number)) }
+    mutating func started(_ context: borrowing Context<Message>) { slot.join(context) }
 
     mutating func receive(_ message: consuming Message, _ context: borrowing Context<Message>) async {
         guard let assignment = slot.accept(message) else { return }

@@ -49,6 +49,8 @@ final class SharedPoolQueue: Sendable, Unreflected {
         var stall = PoolStall()
         /// The pool was told to stop, or has ended. Workers no longer take jobs themselves.
         var isStopping = false
+        /// The queue has no workers any longer.
+        var hasEnded = false
 
         /// - Parameter skipped: gets the jobs whose callers have given up. Release them outside the lock.
         mutating func pull(_ worker: Int, skipping skipped: inout [PooledJob]) -> PooledJob? {
@@ -95,6 +97,7 @@ final class PoolOwnership {
             defer {
                 state.queue = PoolQueue(workers: 0, limit: 0)
                 state.isStopping = true
+                state.hasEnded = true
             }
             return state.queue
         }

@@ -47,7 +47,8 @@ public protocol AsyncPoolWorker: SendableMetatype {
 /// start in the order of submission. The pool is an actor below the system's root, and the workers are its children.
 ///
 /// A job that throws does not end its worker. If a worker is killed, or traps under `TrapIsolation`, the pool restarts
-/// it. The pool ends if restarts exceed `PoolOptions.intensity`.
+/// it. The pool ends if restarts exceed `PoolOptions.intensity`. A new worker that cannot be made is tried again after
+/// a backoff: see `PoolOptions.waitsForWorkers`.
 ///
 /// By default a job keeps its worker until it returns: see `PoolOptions.jobTimeLimit`. If stuck jobs occupy all
 /// workers and callers give up, `ActorSystem.onLog` receives a warning.
@@ -78,7 +79,7 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
     ) throws where Worker.Job == Job, Worker.Output == Output {
         try self.init(workers, system, name, options) { slot, workerOptions, context in
             try context.spawn("worker-\(slot.number)", options: workerOptions) {
-                PoolWorkerBehavior(slot: slot, worker: try make())
+                PoolWorkerBehavior(slot: slot, worker: try slot.makeWorker(make))
             }
         }
     }
@@ -105,7 +106,7 @@ public struct WorkerPool<Job: Sendable, Output: Sendable>: Sendable {
     ) throws where Worker.Job == Job, Worker.Output == Output {
         try self.init(workers, system, name, options) { slot, workerOptions, context in
             try context.spawn("worker-\(slot.number)", options: workerOptions) {
-                AsyncPoolWorkerBehavior(slot: slot, worker: try make())
+                AsyncPoolWorkerBehavior(slot: slot, worker: try slot.makeWorker(make))
             }
         }
     }
@@ -304,6 +305,12 @@ public struct PoolOptions: Sendable {
     /// The worker keeps its state. A synchronous job has no task, so only `jobTimeLimit` ends it early. As with that
     /// option, cancellation handlers must not block.
     public var cancelsJobWhenCallerGivesUp = false
+    /// Whether the pool keeps running while it can replace none of its workers. False by default.
+    ///
+    /// If the closure that makes a new worker throws, the pool tries again after 10 ms to 1 s, and these attempts do
+    /// not count toward `intensity`. Without this option, that holds only while another worker runs. With it, jobs wait
+    /// in the queue until a worker has started. An error at the start of the pool is always thrown.
+    public var waitsForWorkers = false
 
     /// All options have defaults.
     ///
