@@ -15,7 +15,7 @@ internal import Synchronization
 ///
 /// If an actor ends for any reason, a new one receives the messages in its mailbox, in order. If it ended before
 /// receiving any message, the oldest becomes a dead letter, so each failed start costs one message. Stashed messages
-/// always become dead letters.
+/// always become dead letters, even after `unstash`.
 ///
 /// Send all messages with their key. An actor's own reference is valid only until the actor ends.
 ///
@@ -90,8 +90,9 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
     /// ```
     ///
     /// - Parameters:
-    ///   - idleTime: how long an actor may go without messages. Then it is stopped, unless it has timers, background
-    ///     work, outstanding asks, stashed messages or an unanswered `Reply`. A `receiveTimeout` does not count.
+    ///   - idleTime: how long an actor may go without messages by key. Then it is stopped, unless it has timers,
+    ///     background work, outstanding asks, stashed messages or an unanswered `Reply`. A `receiveTimeout` does not
+    ///     count.
     ///   - options: used for every actor. An actor ends if it exceeds its restart budget, and the next message
     ///     starts a new one.
     ///   - make: makes the behaviour for a key, once for each incarnation. It may load state that `stopping` has saved.
@@ -160,14 +161,15 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         // Senders read the role during a restart.
         if context.header.pointee.keyedRole == .none { context.header.pointee.keyedRole = .parent }
         context.superviseDynamically()
-        context.call { $0.children.pace = StopLimiter(width: Self.stopsAtOnce.shutdown) }
+        let pace = StopLimiter(width: Self.stopsAtOnce.shutdown, places: schedule.limit)
+        context.call { $0.children.pace = pace }
         guard case .bounded(let capacity, let overflow) = options.mailbox, capacity < .max else { return }
-        // A cancelled task does not wait for its ticket, so nothing else would hold it back.
-        context.myself.checkSends { _ in try Task.checkCancellation() }
+        // The messages of `offer` and of cancelled tasks wait in line for their key's mailbox, but their senders do not.
+        // So each key takes at most one more mailbox of them.
+        let unawaited = OfferLedger<Key>(capacity: capacity)
+        context.myself.checkCancelledSends { key, _ in unawaited.reserve(for: key) }
         guard overflow == .rejectNewest || overflow == .dropNewest else { return }
-        // An offered message waits in line for its key's mailbox, so each key takes at most one more mailbox of them.
-        let offers = OfferLedger<Key>(capacity: capacity)
-        context.myself.checkOffers { key, _ in offers.reserve(for: key) }
+        context.myself.checkOffers { key, _ in unawaited.reserve(for: key) }
     }
 
     /// Passes messages on, and starts and stops actors.

@@ -150,18 +150,36 @@ extension ActorRef {
     package func checkOffers<Key, ChildMessage>(
         _ reserve: @escaping @Sendable (Key, ChildMessage) -> (any AnyObject & Sendable)?
     ) where Message == KeyedMessage<Key, ChildMessage> {
-        let check: OfferCheck = { address in
-            // SAFETY: the address is that of a message for this actor, which only the sender uses.
-            let message = address.assumingMemoryBound(to: KeyedMessage<Key, ChildMessage>.self)
-            guard case .deliver(let key, let child, _, _) = message.pointee.request else { return true }
-            guard let reservation = reserve(key, child) else { return false }
-            let ticket = CapacityTicket(.offer(reservation: reservation))
-            KeyedMessage<Key, ChildMessage>.attach(ticket: ticket, wait: nil, to: address)
-            return true
-        }
+        let check: OfferCheck = { KeyedMessage<Key, ChildMessage>.attachReservation(reserve, to: $0) }
         let system = cell.system
         let id = ObjectIdentifier(cell)
         guard system.offerChecks.withLock({ $0.updateValue(check, forKey: id) }) == nil else { return }
         ActorHandle(self).watch { _ in _ = system.offerChecks.withLock { $0.removeValue(forKey: id) } }
+    }
+
+    /// The same for `sendWhenRoom` in a cancelled task, which cannot wait. It throws if the result is nil.
+    func checkCancelledSends<Key, ChildMessage>(
+        _ reserve: @escaping @Sendable (Key, ChildMessage) -> (any AnyObject & Sendable)?
+    ) where Message == KeyedMessage<Key, ChildMessage> {
+        cell.setSendCheck { address in
+            if Task.isCancelled, !KeyedMessage<Key, ChildMessage>.attachReservation(reserve, to: address) {
+                throw CancellationError()
+            }
+        }
+    }
+}
+
+extension KeyedMessage {
+    /// Makes the result of `reserve` the ticket of a message for a key. Returns false if that result is nil.
+    fileprivate static func attachReservation(
+        _ reserve: (Key, ChildMessage) -> (any AnyObject & Sendable)?,
+        to address: UnsafeMutableRawPointer
+    ) -> Bool {
+        // SAFETY: the address is that of a message of this type, which only the sender uses.
+        let message = address.assumingMemoryBound(to: Self.self)
+        guard case .deliver(let key, let child, _, _) = message.pointee.request else { return true }
+        guard let reservation = reserve(key, child) else { return false }
+        attach(ticket: CapacityTicket(.offer(reservation: reservation)), wait: nil, to: address)
+        return true
     }
 }

@@ -54,7 +54,7 @@ struct KeyedSchedule {
     static var startsAtOnce: Int { 128 }
 
     private let idleTime: UInt64
-    private let limit: Int
+    let limit: Int
     private let stopsAtOnce: Int
     /// Both may contain children that have ended meanwhile.
     private var waitingForPlace = Ring<Child>()
@@ -158,6 +158,7 @@ struct KeyedSchedule {
     /// - Parameter isUrgent: that actor is stopping, and its time is limited.
     mutating func recordDemand(for child: Child, isUrgent: Bool) {
         while let first = awaited.first, first.stage != .waitsForPlace { _ = awaited.popFirst() }
+        child.isAwaited = true
         if isUrgent { urgent.append(child) } else { awaited.append(child) }
     }
 

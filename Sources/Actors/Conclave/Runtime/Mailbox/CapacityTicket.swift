@@ -11,7 +11,7 @@ package final class CapacityTicket: Sendable {
 
     package enum Sender: Sendable {
         case sendWhenRoom(Wait.Continuation)
-        /// The capacity that `offer` has taken, which is free again with this object. See `ActorRef.checkOffers`.
+        /// The capacity of a sender that does not wait, which is free again with this object: see `checkOffers`.
         case offer(reservation: any AnyObject & Sendable)
     }
 

@@ -8,17 +8,23 @@ internal import Synchronization
 /// delegate is a `TimerEntry`, so that the parent can sort its children in a `TimerHeap`.
 @usableFromInline
 class MailboxDelegate: TimerEntry, @unchecked Sendable {
-    // SAFETY: the actor writes `hasFinishedMail`, and its parent reads it after the actor's end.
+    // SAFETY: the actor writes `hasFinishedMail`, and its parent reads it after the actor's end. Only the parent
+    // uses `isAwaited`.
 
     /// Relaxed: the system mail that follows the store makes it visible.
     final let mayStart = Atomic<Bool>(false)
     /// The actor has received all that its parent forwarded before it began to end: see `sendEndOfMail`.
     final var hasFinishedMail = false
+    /// A running sibling waits for this actor, so it may start beyond the parent's limit.
+    final var isAwaited = false
 
     /// The parent has a limit of actors, so other keys may wait for this one's place.
     final let isUnderLimit: Bool
 
     init(isUnderLimit: Bool) { self.isUnderLimit = isUnderLimit }
+
+    /// Whether the actor has not started, and may do so only within the parent's limit. Only for the parent.
+    final var needsPlace: Bool { !mayStart.load(ordering: .relaxed) && !isAwaited }
 
     /// The delegate of the actor whose code runs on this thread.
     static var current: MailboxDelegate? { ThreadState.current.pointee.current?.pointee.cell.lane?.delegate }

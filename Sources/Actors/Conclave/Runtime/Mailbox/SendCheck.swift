@@ -3,7 +3,7 @@
 internal import Synchronization
 
 /// Throws to refuse the message at this address.
-typealias SendCheck = @Sendable (UnsafeRawPointer) throws -> Void
+typealias SendCheck = @Sendable (UnsafeMutableRawPointer) throws -> Void
 
 extension ActorRef {
     /// Makes `sendWhenRoom` call `check` in the sender's task, and throw its error.
@@ -12,16 +12,20 @@ extension ActorRef {
     /// messages, or has a bounded mailbox.
     package func checkSends(_ check: @escaping @Sendable (Message) throws -> Void) {
         // SAFETY: the address is that of a message for this actor, which only the sender uses.
-        let check: SendCheck = { try check($0.assumingMemoryBound(to: Message.self).pointee) }
-        let system = cell.system
-        let id = ObjectIdentifier(cell)
-        cell.lane?.checksSends.store(true, ordering: .relaxed)
-        guard system.sendChecks.withLock({ $0.updateValue(check, forKey: id) }) == nil else { return }
-        ActorHandle(self).watch { _ in _ = system.sendChecks.withLock { $0.removeValue(forKey: id) } }
+        cell.setSendCheck { try check($0.assumingMemoryBound(to: Message.self).pointee) }
     }
 }
 
 extension ActorCell {
+    /// See `ActorRef.checkSends`.
+    func setSendCheck(_ check: @escaping SendCheck) {
+        let system = system
+        let id = ObjectIdentifier(self)
+        lane?.checksSends.store(true, ordering: .relaxed)
+        guard system.sendChecks.withLock({ $0.updateValue(check, forKey: id) }) == nil else { return }
+        ActorHandle(self).watch { _ in _ = system.sendChecks.withLock { $0.removeValue(forKey: id) } }
+    }
+
     /// Frees the message if it throws. Never inlined: see `sendBeforeEndOfMail`.
     @inline(never)
     func runSendCheck(on message: NodePointer, waitsForTicket: Bool) throws {

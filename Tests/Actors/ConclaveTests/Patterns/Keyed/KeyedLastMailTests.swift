@@ -29,6 +29,68 @@ import Testing
         await world.shutdown()
     }
 
+    /// Notes `+` at its start and `-` at its end. Its messages await.
+    private struct Occupant: AsyncBehavior {
+        let journal: Journal<String>
+
+        mutating func started(_ context: borrowing Context<AsyncPuppet.Message>) { journal.note("+") }
+
+        mutating func receive(
+            _ message: consuming AsyncPuppet.Message,
+            _ context: borrowing Context<AsyncPuppet.Message>
+        ) async throws {
+            switch consume message {
+            case .act(let act): try await act(context)
+            case .count(let reply): reply(1)
+            case .fail, .hold: break
+            }
+        }
+
+        mutating func stopping(_ reason: ExitReason, _ context: borrowing Context<AsyncPuppet.Message>) {
+            journal.note("-")
+        }
+    }
+
+    private func occupants(limit: Int) throws -> ActorRef<KeyedMessage<Int, AsyncPuppet.Message>> {
+        try world.system.spawn { [journal] in
+            KeyedActors(idleTime: .seconds(600), limit: limit, options: Self.afterMail) { (_: Int) in
+                Occupant(journal: journal)
+            }
+        }
+    }
+
+    @Test("keys that finish their mail stay within the limit", .proves("key-8", "stop-8"))
+    func withinLimit() async throws {
+        let actors = try occupants(limit: 4)
+        let handled = Counter()
+        let work: AsyncPuppet.Act = { context in
+            try await context.sleep(for: .milliseconds(10))
+            handled.up()
+        }
+        for key in 0..<200 { actors.send(.act(work), to: key) }
+        actors.stopAfterMail()
+        for _ in 0..<100 { world.advance(by: .milliseconds(10)) }
+        var (running, most) = (0, 0)
+        for entry in journal.entries {
+            running += entry == "+" ? 1 : -1
+            most = max(most, running)
+        }
+        #expect(most == 4 && running == 0 && handled.value == 200)
+        await world.shutdown()
+    }
+
+    @Test("a key that a running one awaits starts beyond the limit during a stop too", .proves("key-8", "stop-8"))
+    func awaitedBeyondLimit() async throws {
+        let actors = try occupants(limit: 1)
+        let results = Journal<String>()
+        actors.send(.act { _ in results.note(await askFailure { try await actors.ask(1) { .count($0) } }) }, to: 0)
+        world.settle()
+        actors.stopAfterMail()
+        world.settle()
+        #expect(results.entries == ["answered: 1"])
+        await world.shutdown()
+    }
+
     /// Key 0 ends after every third message, but not before key 1 has stopped.
     private struct Closer: AsyncBehavior {
         let key: Int

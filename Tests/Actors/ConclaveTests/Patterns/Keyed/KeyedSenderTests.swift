@@ -63,18 +63,44 @@ import Testing
         await world.shutdown()
     }
 
-    @Test("a cancelled sender throws only if its key's mailbox is bounded", .proves("key-7"), arguments: [false, true])
-    func cancelled(isBounded: Bool) async throws {
-        let keyed = try isBounded ? spawn() : spawn(.unbounded)
+    private func startCancelled(_ call: @escaping @Sendable () async throws -> Void) throws {
         try start {
             try await withThrowingTaskGroup(of: Void.self) { group in
                 group.cancelAll()
-                group.addTask { try await keyed.sendWhenRoom(.to(0, .act { _ in handled.note(0) })) }
+                group.addTask(operation: call)
                 try await group.waitForAll()
             }
         }
-        #expect(results.entries == [isBounded ? "CancellationError" : "returned"])
-        #expect(handled.entries == (isBounded ? [] : [0]))
+    }
+
+    @Test("a cancelled sender does not throw while its key has room", .proves("key-7"), arguments: [false, true])
+    func cancelled(isBounded: Bool) async throws {
+        let keyed = try isBounded ? spawn() : spawn(.unbounded)
+        for number in 0..<3 {
+            try startCancelled { try await keyed.sendWhenRoom(.to(0, .act { _ in handled.note(number) })) }
+        }
+        #expect(results.entries == ["returned", "returned", "returned"])
+        #expect(handled.entries == [0, 1, 2])
+        await world.shutdown()
+    }
+
+    @Test(
+        "a cancelled loop ends after one more mailbox, and loses no accepted message",
+        .proves("key-7", "mail-14"),
+        arguments: [Mailbox.Overflow.suspendSender, .rejectNewest, .fail]
+    )
+    func cancelledLoop(_ overflow: Mailbox.Overflow) async throws {
+        let keyed = try spawn(.bounded(2, overflow: overflow))
+        keyed.send(.act { try await $0.sleep(for: .seconds(1)) }, to: 0)
+        world.settle()
+        for number in 0..<2 { keyed.send(.act { _ in handled.note(number) }, to: 0) }
+        try startCancelled {
+            for number in 2..<100 { try await keyed.sendWhenRoom(.to(0, .act { _ in handled.note(number) })) }
+        }
+        try startCancelled { try await keyed.sendWhenRoom(.to(1, .act { _ in })) }
+        #expect(results.entries == ["CancellationError", "returned"])
+        world.advance(by: .seconds(1))
+        #expect(handled.entries == [0, 1, 2, 3])
         await world.shutdown()
     }
 
