@@ -265,26 +265,20 @@ public final class ActorSystem: @unchecked Sendable {
     /// await system.shutdown()
     /// ```
     ///
-    /// Waits even if the calling task is cancelled. Also returns if the system has already been shut down.
+    /// Waits even if the calling task is cancelled. Also returns if the system has already been shut down. If handlers
+    /// hang, it returns about a second after `time` at the latest. Actors that have found no thread by then end later.
     ///
     /// - Parameter time: the overall timeout, after which remaining actors are killed. If nil, only each actor's own
     ///   shutdown timeout applies. A negative time counts as zero.
     /// - Precondition: the caller is not an actor of this system, which would wait for itself.
     public func shutdown(within time: Duration? = ActorSystem.shutdownTime) async {
         checkCallerIsOutside()
-        if let time { (scheduler as? DispatchScheduler)?.limitWaitForTasks(to: time) }
+        if let time { (scheduler as? DispatchScheduler)?.limitShutdown(to: time) }
         if let root {
             let deadline = time.map { timers.deadline(after: $0) }
             shutdownDeadline.store(max(1, deadline ?? .max), ordering: .relaxed)
             if let deadline { root.childTable?.takeUnretainedValue().limitDraining(from: timers.now, to: deadline) }
-            let timeout = deadline.map { deadline in
-                let entry = TimerCallback { _ in root.kill() }
-                timers.add(entry, deadline: deadline)
-                return entry
-            }
-            self.root?.header.post(.stop)
-            _ = await ActorRef<Never>(root).terminatedRegardless()
-            if let timeout { timers.cancel(timeout) }
+            await RootStop(root).run(killingAt: deadline)
         }
         await timers.shutdown()
         await scheduler.shutdown()
@@ -300,7 +294,7 @@ public final class ActorSystem: @unchecked Sendable {
     ///
     /// These include what its younger siblings and their children have sent while they stopped, unless the siblings
     /// stop together. They do not include what its own children send in `stopping`. `SpawnOptions.stopsAfterMail` has
-    /// the rules for handlers and timeouts.
+    /// the rules for handlers and timeouts. An actor that waits for a backoff loses its mail.
     public func shutdownAfterMail(within time: Duration? = ActorSystem.shutdownTime) async {
         // Relaxed: see `orderEnd`.
         stopsAfterMail.store(true, ordering: .relaxed)

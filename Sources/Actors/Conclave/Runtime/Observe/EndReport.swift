@@ -119,7 +119,13 @@ extension ActorCell {
 extension ActorSystem {
     /// Called when all actors but the root are gone.
     func summarizeShutdown() {
-        if let mail = endReport.takeDropped(by: nil) { logLines.publish(mail.line(when: "during the shutdown")) }
+        if let mail = endReport.takeDropped(by: nil) { publishAndPrintLast(mail.line(when: "during the shutdown")) }
         if let text = endReport.printed.summary { FailureLog.shared.printLast(text, in: name) }
+    }
+
+    /// Publishes a line about the whole shutdown. No limit keeps it from standard error.
+    func publishAndPrintLast(_ line: LogLine) {
+        logLines.publish(line)
+        if case .standardError = failureOutput { FailureLog.shared.printLast(line.text.forLog, in: name) }
     }
 }

@@ -2,7 +2,7 @@ internal import ConclaveSystem
 internal import Dispatch
 internal import Synchronization
 
-/// Where a system reports actor failures, restart limits, and messages that children lose when their parent stops.
+/// Where a system reports actor failures, restart limits, and messages that are lost when a parent or the system stops.
 /// Unless the program calls `ActorSystem.onLog`, it also gets all errors of a Raft node or a cluster, and the
 /// warnings about durable actors and jobs.
 ///
@@ -105,7 +105,7 @@ final class FailureLog: Sendable {
     private let limit = Guarded(LineLimit())
     /// A warning must pass both limits, so that many warnings hide no error.
     private let warningLimit = Guarded(LineLimit(lines: 5))
-    /// This queue blocks when standard error blocks. It holds at most ten lines, two counts, the last line of each
+    /// This queue blocks when standard error blocks. It holds at most ten lines, two counts, the last lines of each
     /// system, and `wholeLimitBytes`.
     private let queue = DispatchQueue(label: "conclave.failures")
     /// The size of the lines of `printWhole` that wait.
@@ -159,7 +159,7 @@ final class FailureLog: Sendable {
         }
     }
 
-    /// Prints a line regardless of the limit. Each system calls this at most once.
+    /// Prints a line regardless of the limit. Only for the few lines that sum up the shutdown of a system.
     func printLast(_ text: String, in system: String) { queue.async { Self.write("conclave: \(system): \(text)") } }
 
     private func printCount(ofWarnings: Bool) {

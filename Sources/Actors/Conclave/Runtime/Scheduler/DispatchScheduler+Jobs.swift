@@ -64,12 +64,6 @@ extension DispatchScheduler {
         expectEnd(by: MonotonicClock.now + CodeDeadline.graceNanoseconds)
     }
 
-    /// Lets `shutdown` wait at most `time` from now for tasks. The earliest limit counts.
-    func limitWaitForTasks(to time: Duration) {
-        let deadline = MonotonicClock.now.addingWithoutOverflow(max(time, .zero).nanoseconds)
-        lock.withLock { taskDeadline = min(taskDeadline, deadline) }
-    }
-
     /// Whether all remaining threads are abandoned, or run jobs that a shutdown does not wait for. Read under the lock.
     ///
     /// A Swift actor's job may run any of the host's tasks.
@@ -78,7 +72,7 @@ extension DispatchScheduler {
         guard now >= endOfGrace else { return false }
         let occupied = workerSlots.filter { workerStates[$0.index] != .absent && workerStates[$0.index] != .abandoned }
         // While tasks run, some workers are always between two jobs.
-        let leavesAll = now >= taskDeadline && occupied.contains(where: \.isInJob)
+        let leavesAll = now >= shutdownDeadline && occupied.contains(where: \.isInJob)
         let unawaited = leavesAll ? occupied.count : occupied.count { $0.swiftActorCaller != nil }
         return workerStates.threadCount == workerStates.abandonedCount + workerStates.swiftActorThreads.count
             + unawaited

@@ -147,7 +147,8 @@ extension DispatchScheduler {
     private func giveUp(_ thread: ThreadPointer, _ incarnation: IncarnationPointer) -> Bool {
         lock.lock()
         defer { lock.unlock() }
-        let limit = Self.abandonedLimit
+        // After a shutdown's time limit no actor restarts, so abandoned code cannot take more and more threads.
+        let limit = MonotonicClock.now < shutdownDeadline ? Self.abandonedLimit : .max
         if let slot = workerSlots.first(where: { $0.thread == thread }) {
             if workerStates[slot.index] == .abandoned { return true }
             guard replace(slot, by: { $0.abandon(slot.index, limit: limit, reserve: ThreadBudget.take) }) else {

@@ -23,8 +23,8 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     let plannedChecks = Guarded(Set<UInt64>())
     /// Until then, a shutdown waits for all jobs.
     private(set) var endOfGrace = UInt64.max
-    /// When a shutdown stops waiting for the tasks on these workers.
-    var taskDeadline = UInt64.max
+    /// The earliest time limit of a shutdown. It then stops waiting for the tasks on these workers.
+    var shutdownDeadline = UInt64.max
     /// Outside threads that briefly retain one of this scheduler's actors: the watchdog and trap clean-up.
     var visitors = 0
     var watch: Watch
@@ -243,6 +243,23 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
 
     // MARK: Shutdown
 
+    /// How long a shutdown waits beyond its time limit if code hangs.
+    static var shutdownPatience: Duration { .seconds(1) }
+
+    /// Sets `shutdownDeadline` to `time` from now, unless it is earlier.
+    func limitShutdown(to time: Duration) {
+        let deadline = MonotonicClock.now.addingWithoutOverflow(max(time, .zero).nanoseconds)
+        lock.withLock { shutdownDeadline = min(shutdownDeadline, deadline) }
+    }
+
+    /// Whether a shutdown must stop waiting, because killed actors may never get a thread. Read under the lock.
+    ///
+    /// If no code hangs, the runtime's own work is finite, and the shutdown waits for all of it.
+    var isShutdownHopeless: Bool {
+        MonotonicClock.now >= shutdownDeadline.addingWithoutOverflow(Self.shutdownPatience.nanoseconds)
+            && (workerStates.abandonedCount > 0 || ThreadBudget.isExhausted)
+    }
+
     package func shutdown() async {
         await withCheckedContinuation { waiter in
             lock.lock()
@@ -271,7 +288,8 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
 
     func reportIfStopped() {
         lock.lock()
-        let hasStopped = isStopping && visitors == 0 && (workerStates.isVacant || hasOnlyUnawaitedJobs)
+        let hasStopped =
+            isStopping && visitors == 0 && (workerStates.isVacant || hasOnlyUnawaitedJobs || isShutdownHopeless)
         let waiters = hasStopped ? exchange(&stopWaiters, with: []) : []
         let poller = hasStopped ? polling.poller.take() : nil
         lock.unlock()

@@ -14,8 +14,10 @@ package enum ThreadBudget {
         /// Callers that wait for a thread, oldest first. Invariant: empty while `take` would succeed.
         var waiting = WaitingLine<@Sendable () -> Void>()
 
+        var isExhausted: Bool { taken >= usualLimit || taken - lost >= livingLimit(afterLosing: lost) }
+
         mutating func take() -> Bool {
-            guard taken < usualLimit, taken - lost < livingLimit(afterLosing: lost) else { return false }
+            if isExhausted { return false }
             taken += 1
             return true
         }
@@ -70,6 +72,8 @@ package enum ThreadBudget {
     }
 
     private static let turns = DispatchQueue(label: "conclave.threads")
+
+    static var isExhausted: Bool { state.withLock { $0.isExhausted } }
 
     package static var inUse: Int { state.withLock { $0.taken } }
 }
