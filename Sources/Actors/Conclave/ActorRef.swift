@@ -8,8 +8,9 @@ public import Synchronization
 /// print(try await alice.ask { .balance($0) })  // 10
 /// ```
 ///
-/// Cheap to copy and valid across restarts. Messages from one sender arrive in the order sent. Messages that the actor
-/// has not received when it ends, or that are sent later, become dead letters.
+/// Cheap to copy and valid across restarts. Messages from one sender arrive in the order sent, but those sent by key
+/// have their own order. Messages that the actor has not received when it ends, or that are sent later, become dead
+/// letters.
 public struct ActorRef<Message>: Sendable {
     @usableFromInline let cell: ActorCell
 
@@ -102,7 +103,8 @@ public struct ActorRef<Message>: Sendable {
     /// ```
     ///
     /// A permanent actor is then restarted, and so is a transient one whose `stopping` throws. Otherwise its queued
-    /// messages become dead letters, unless it was spawned with `SpawnOptions.stopsAfterMail`.
+    /// messages become dead letters, unless it was spawned with `SpawnOptions.stopsAfterMail`. If the current handler
+    /// still fails, the actor ends with that error instead.
     public func stop() {
         if cell.resolved.stopsAfterMail { return stopAfterMail() }
         if !ThreadState.current.isDiscarding { cell.header.post(.stop) }

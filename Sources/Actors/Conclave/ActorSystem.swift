@@ -188,7 +188,9 @@ public final class ActorSystem: @unchecked Sendable {
         root.ensureSideTable().system = self
         _ = root.children
         liveRoot = root
-        do { try root.startFirst(nil) } catch { preconditionFailure("the root of a system failed to start: \(error)") }
+        do { try root.startFirst(nil, hasCaller: true) } catch {
+            preconditionFailure("the root of a system failed to start: \(error)")
+        }
     }
 
     deinit {
@@ -414,10 +416,11 @@ extension ActorCell {
 
     /// Starts a new actor on the calling thread, which is outside of any actor's code: see `outsideOfCode`.
     @inlinable @inline(__always)
-    func start<Child: ActorBehavior>(with make: @escaping @Sendable () throws -> Child) throws -> ActorRef<
-        Child.Message
-    > {
-        try withUnsafePointer(to: FirstStart(make: make)) { try startFirst(UnsafeRawPointer($0)) }
+    func start<Child: ActorBehavior>(
+        with make: @escaping @Sendable () throws -> Child,
+        hasCaller: Bool = true
+    ) throws -> ActorRef<Child.Message> {
+        try withUnsafePointer(to: FirstStart(make: make)) { try startFirst(UnsafeRawPointer($0), hasCaller: hasCaller) }
         return ActorRef(self)
     }
 

@@ -85,15 +85,30 @@ public struct Context<Message>: ~Copyable {
         try spawn(name, options: options, ArgumentedChild(argument: myself, make: make).behavior)
     }
 
+    /// Like `spawn`, for a library actor that passes the error of a start on to no caller. So that error is printed.
+    package func spawnWithoutCaller<Child: ActorBehavior>(
+        _ make: @escaping @Sendable () throws -> Child
+    ) throws -> ActorRef<Child.Message> {
+        try ThreadState.current.outsideOfCode {
+            guard let child = try call({ try ActorCell.register(under: $0, nil, SpawnOptions(), make) }) else {
+                throw SpawnError.parentStopping
+            }
+            return try child.start(with: make, hasCaller: false)
+        }
+    }
+
     /// Permanently stops a child according to its `shutdown` option, without waiting for it.
     ///
     /// ```swift
     /// let account = try context.spawn(options: .permanent) { Account() }
     /// context.stop(account)
     /// ```
+    ///
+    /// If the child has finished, a `oneForAll` or `restForOne` restart will not start it again. If one has already
+    /// done so, this stops the new actor.
     public func stop<Other>(_ child: ActorRef<Other>) {
         precondition(child.cell.parent === cell, "\(child) is not a child of \(myself)")
-        call { _ in child.cell.orderEnd(isFinal: true) }
+        call { ($0.children.dismiss(child.cell.resolved) ?? child.cell).orderEnd(isFinal: true) }
     }
 
     /// Sets what happens when a child of this incarnation ends.
@@ -121,7 +136,7 @@ public struct Context<Message>: ~Copyable {
             let intensity = intensity ?? cell.ensureSideTable().intensity
             let rules = SupervisionRules(strategy: strategy, intensity: intensity, autoShutdown: autoShutdown)
             children.supervision = SupervisionState(rules)
-            if strategy != .oneForOne { children.becomeGroup() }
+            if strategy != .oneForOne { children.becomeGroup(strategy) }
         }
     }
 

@@ -53,7 +53,7 @@ public enum OnStop: Hashable, Sendable {
     /// The handler may run, and the actor may receive the ask's result, until the `shutdown` timeout. Then the task or
     /// the ask is cancelled and the actor is killed.
     ///
-    /// `ActorRef.stop` has no timeout: only a stop by the parent or the system does.
+    /// After `ActorRef.stop`, they have no timeout: only a stop by the parent or the system sets one.
     case finishHandler
 }
 
@@ -80,6 +80,8 @@ public struct SpawnOptions: Sendable {
     /// When the actor is restarted after it ended by itself.
     public var restart: RestartType
     /// How its parent stops it, or nil for a five-second timeout (no timeout for a supervisor).
+    ///
+    /// The timeout also limits a `stopping` hook that awaits, whatever has ended the actor.
     public var shutdown: Shutdown?
     /// Whether its exit can shut down its parent: see `AutoShutdown`.
     public var isSignificant: Bool

@@ -68,7 +68,7 @@ public struct Listener<Accepted: Behavior>: Behavior {
         var count = connections
         acceptor.receive(message, context) { [maximumConnections, makeActor] socket in
             guard count < maximumConnections else { return false }
-            let connection = try context.spawn(nil, ConnectionFactory(socket, context.system, makeActor).make)
+            let connection = try context.spawnWithoutCaller(ConnectionFactory(socket, context.system, makeActor).make)
             context.monitor(connection) { _ in .connectionEnded }
             count += 1
             return true

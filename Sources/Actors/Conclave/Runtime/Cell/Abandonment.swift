@@ -58,6 +58,13 @@ extension ActorCell {
             handlerLock.release(ThreadState.current)
             task?.cancelOnOwnQueue()  // the lost thread may hold the task's lock
         }
+        // Each trap costs a thread, and a key's next message starts it again. So a key retries such a start only once.
+        // Relaxed: the caller has the scheduling right.
+        if lane?.delegate != nil, isStarting.load(ordering: .relaxed),
+            exchange(&ensureSideTable().starts.hasTrapped, with: true)
+        {
+            life.refuseRestart()
+        }
         loseCode(reason, isFirstStart: isFirstStart)
     }
 
@@ -86,7 +93,9 @@ extension ActorCell {
             }
             beginEnding(reason, isFinal: isFirstStart)
         case .running: requestEnd(reason)
-        case .ending: life.beginEnding(reason)
+        case .ending:
+            life.beginEnding(reason)
+            reportIfFailed(reason)
         case .suspended, .terminated: break
         }
         // The caller's thread is not one of the scheduler's workers.

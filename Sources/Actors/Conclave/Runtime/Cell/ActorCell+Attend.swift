@@ -6,6 +6,7 @@ extension ActorCell {
         if case .failed(let error) = reason, isOwnCancellation(error) { return logCancellation(error) }
         life.requestEnd(reason)
         incarnation.pointee.needsAttention = true
+        reportIfFailed(reason)
     }
 
     /// Whether the error is no failure, because the runtime has cancelled the handler.
@@ -137,6 +138,7 @@ extension ActorCell {
     /// Handles system mail. While one item runs actor code, which may be abandoned, the rest waits in `unreadMail`.
     private func handleMail(in incarnation: IncarnationPointer) {
         if sideTable?.unreadMail.isEmpty == true, let mail = header.takeSingleMail() { return handle(mail) }
+        if let reason = sideTable?.ending.unreportedEnd.take() { reportIfFailed(reason) }
         var mail = header.takeSystemMail()[...]
         codeDeadline.receive(mail)
         if let sideTable, !sideTable.unreadMail.isEmpty {
@@ -173,7 +175,9 @@ extension ActorCell {
 
     func handle(_ mail: SystemMail) {
         switch mail {
-        case .stop: take(finishesHold ? .finishHold : life.receiveExit(.shutdown))
+        case .stop:
+            life.recordStop()
+            take(finishesHold ? .finishHold : life.receiveExit(.shutdown))
         case .kill: take(life.receiveExit(.killed))
         case .end(var order):
             if awaitsRestart { order.finishesMail = false }
@@ -190,7 +194,7 @@ extension ActorCell {
         case .unlink(let link): sideTable?.removeLinks(to: link.other(than: self)) { $0 === link }
         case .linkFailed(let link, let reason): endWithFailedPartner(of: link, reason)
         case .childEnded(let child, let notBefore, let isCounted):
-            supervise(child) {
+            supervise(child, isReport: true) {
                 $0.childEnded(child.number, notBefore: notBefore, isCounted: isCounted, now: $1, children: $2)
             }
         case .childStopped(let child): supervise(child) { $0.childStopped(child.number, now: $1, children: $2) }

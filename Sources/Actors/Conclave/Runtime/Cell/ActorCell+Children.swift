@@ -76,7 +76,7 @@ extension ActorCell {
         SupervisionState.Child(
             number: number,
             restart: restart,
-            isSignificant: isSignificant && !life.isIgnored,
+            isSignificant: isSignificant && !life.isIgnored && !life.isGroupRestarting,
             hasEnded: byItself && isStartedWithItsGroup
         )
     }
@@ -110,14 +110,33 @@ extension ActorCell {
 
     // MARK: Supervision
 
+    /// Lets the end of this incarnation count as a stop by the parent, if its group is about to restart.
+    ///
+    /// A linked sibling's exit may arrive before the parent's order. It must neither end a transient actor for good,
+    /// nor end the parent through a significant one.
+    func joinGroupRestart() {
+        guard restart == .transient || isSignificant, !life.isEndOrdered,
+            parent?.childTable?.takeUnretainedValue().isRestarting(self) == true
+        else { return }
+        life.joinGroupRestart()
+    }
+
     /// Passes a child's event to the supervision. Ignored while this actor is ending: all children stop anyway.
+    ///
+    /// - Parameter isReport: the event is the one that `ChildTable.expectReport` has announced.
     func supervise(
         _ child: ActorCell?,
+        isReport: Bool = false,
         _ event: (inout SupervisionState, UInt64, () -> [SupervisionState.Child]) -> SupervisionState.Action?
     ) {
         guard life.phase == .running, let children = sideTable?.children else { return }
         var action = event(&children.supervision, system.timers.now) { children.supervised }
-        while let current = action { action = perform(current, child) }
+        children.shareSupervision()
+        if isReport, let child { children.endReport(of: child) }
+        while let current = action {
+            action = perform(current, child)
+            children.shareSupervision()
+        }
         if let warning = children.supervision.warning.take(), let endangered = find(warning.child, child) {
             let left = warning.restartsLeft
             system.publishAndPrint(.restartsNearlyUsedUp(path: path, child: endangered.path, left: left))
@@ -182,7 +201,7 @@ extension ActorCell {
             return children.supervision.childGone(gone, byItself: false, now: now) { children.supervised }
         }
         do {
-            try cell.startFirst(nil)
+            try cell.startFirst(nil, hasCaller: false)
             children.move(cell, to: number)
             return children.supervision.childStarted(number, now: now) { children.supervised }
         } catch {

@@ -15,7 +15,15 @@ extension ActorCell {
     /// Ends the incarnation, for `reason` or for the reason that a handler gave.
     func beginEnding(_ reason: ExitReason? = nil, isFinal: Bool = false) {
         life.beginEnding(reason, isFinal: isFinal)
+        if let reason { reportIfFailed(reason) }
         stopChildren()
+    }
+
+    /// Called when the reason arises, because a kill may replace it, and the end may wait for children or a hook.
+    @inline(__always)
+    func reportIfFailed(_ reason: ExitReason) {
+        // `ActorSystem.run` throws the root's error.
+        if case .failed(let error) = reason { system.publishFailure(of: self, error, isThrown: parent == nil) }
     }
 
     func stopChildren() {
@@ -66,9 +74,8 @@ extension ActorCell {
     private func endIncarnation(after firstReason: ExitReason) {
         let incarnation = incarnation
         var reason = firstReason
+        if case .shutdown = reason { joinGroupRestart() } else if isSignificant { joinGroupRestart() }
         var isSuspended = life.willRestart(after: reason)
-        let isThrown =
-            parentReference == nil || (life.incarnation == 1 && !incarnation.pointee.hasBehavior && life.isFinal)
         var trapsExits = false
         let thread = ThreadState.current
         thread.withAskFailure(isSuspended ? .restarted(by: reason) : .stopped(by: reason)) {
@@ -94,7 +101,7 @@ extension ActorCell {
             sideTable.clearTimers(system.timers)
         }
         if incarnation.pointee.isAbandoned { return }
-        if incarnation.pointee.isAwaiting { return watchStoppingHook(after: reason, isThrown: isThrown) }
+        if incarnation.pointee.isAwaiting { return watchStoppingHook() }
         // Relaxed: see `start`.
         if isStarting.load(ordering: .relaxed) { startIsOver() }
         sideTable?.ending.hasBegunStopping = false
@@ -105,24 +112,20 @@ extension ActorCell {
             reason = .failed(error)
             isSuspended = life.willRestart(after: reason)
         }
-        if case .failed(let error) = reason, sideTable?.ending.hasReportedFailure != true {
-            system.publishFailure(of: self, error, isThrown: isThrown)
-        }
-        sideTable?.ending.hasReportedFailure = false
-        if isSuspended, let parent {
-            life.suspend()
-            reportDroppedMail()
-            sideTable?.endLinks(of: self, reason, keepsRenewed: !trapsExits)
-            if life.isEndOrdered {
-                parent.header.post(.childStopped(self))
-            } else {
-                if case .killed = reason { system.recorder.recordEnd(of: self, "it was killed") }
-                let isCounted = sideTable?.starts.backoff?.isUnlimited != true
-                parent.header.post(.childEnded(self, notBefore: endOfBackoff(), isCounted: isCounted))
-            }
-        } else {
-            terminate(reason)
-        }
+        if isSuspended, let parent { suspend(reason, under: parent, trapsExits: trapsExits) } else { terminate(reason) }
+    }
+
+    /// Leaves the decision about the next incarnation to the parent.
+    private func suspend(_ reason: ExitReason, under parent: ActorCell, trapsExits: Bool) {
+        life.suspend()
+        reportDroppedMail()
+        if !life.isEndOrdered { parent.childTable?.takeUnretainedValue().expectReport(of: self) }
+        sideTable?.endLinks(of: self, reason, keepsRenewed: !trapsExits)
+        if life.isEndOrdered { return parent.header.post(.childStopped(self)) }
+        if case .killed = reason { system.recorder.recordEnd(of: self, "it was killed") }
+        if life.awaitsGroupRestart { return parent.header.post(.childEnded(self, notBefore: 0, isCounted: false)) }
+        let isCounted = sideTable?.starts.backoff?.isUnlimited != true
+        parent.header.post(.childEnded(self, notBefore: endOfBackoff(), isCounted: isCounted))
     }
 
     private func endOfBackoff() -> UInt64 {
@@ -164,8 +167,8 @@ struct CellEnding {
     var timer: TimerEntry?
     /// This incarnation's `stopping` hook was suspended, and may have returned since.
     var hasBegunStopping = false
-    /// The failure that ends this incarnation was reported while `stopping` was suspended.
-    var hasReportedFailure = false
+    /// The reason for which `cancelBusyHandler` has begun the end. Its thread must not call subscribers.
+    var unreportedEnd: ExitReason?
     /// The actor has just reached the end of its mail, and must call `batchEnded` before it stops.
     var needsLastBatchEnd = false
     /// This incarnation has reached a signal that `ActorCell.endsOfMail` counts.

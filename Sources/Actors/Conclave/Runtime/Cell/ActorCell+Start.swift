@@ -6,9 +6,11 @@ extension ActorCell {
     /// Runs the first start on the calling thread. If the start throws, the actor ends, although its children may still
     /// be stopping when this method returns.
     ///
-    /// - Parameter make: a `FirstStart` that makes the behaviour; nil to use the factory.
+    /// - Parameters:
+    ///   - make: a `FirstStart` that makes the behaviour; nil to use the factory.
+    ///   - hasCaller: the program gets the error, so it is not printed.
     @usableFromInline
-    func startFirst(_ make: UnsafeRawPointer?) throws {
+    func startFirst(_ make: UnsafeRawPointer?, hasCaller: Bool) throws {
         let thread = ThreadState.current
         let running = thread.pointee.running.load(ordering: .relaxed)
         let incarnation = incarnation
@@ -35,6 +37,9 @@ extension ActorCell {
             // Release the name now, so that the caller can reuse it while the children are still stopping.
             releasePlace()
             withdrawReservedNames()
+            // `StartLimit` reports its own error.
+            let hasTimedOut = error is StartTimeout && sideTable?.starts.limit?.missed != nil
+            if !hasTimedOut { system.publishFailure(of: self, error, isThrown: hasCaller) }
             stopChildren()
             if attendInPassing() {
                 precondition(life.phase == .terminated, "\(path) failed to start and yet is running")
@@ -124,6 +129,7 @@ extension ActorCell {
     /// `started` has succeeded.
     func finishStart() {
         startIsOver()
+        sideTable?.starts.hasTrapped = false
         showReservedNames()
         if header.pointee.isInstrumented {
             instrument?.pointee.actorStarted(ActorInfo(self), incarnation: Int(life.incarnation))
@@ -155,6 +161,7 @@ extension ActorCell {
         guard life.phase == .suspended else { return }
         if onRestart == .discardMailbox { discardMessages() }
         life.restartIncarnation()
+        disarmStaleExits()
         codeDeadline = CodeDeadline(unread: sideTable?.unreadMail ?? [])
         if codeDeadline.isSet { codeDeadline.allowGrace(from: system.timers.now) }
         expectEndOfHook()
@@ -198,6 +205,8 @@ struct CellStarts {
     /// See `SpawnOptions.startTimeout`.
     var limit: StartLimit?
     var restartCount = 0
+    /// A keyed actor's start has trapped, and none has succeeded since.
+    var hasTrapped = false
     /// The parent waits for `childStarted` after the next start.
     var isAnswered = false
     /// The actor discards its messages while it waits for a backoff.

@@ -34,6 +34,7 @@ extension ActorCell {
             if case .link(let link) = mail { newLinks.append(link) }
             guard mail.mayCancelHandler, let ending = lifecycle(endedBy: mail, newLinks) else { continue }
             life = ending
+            sideTable.ending.unreportedEnd = ending.endReason
             // So that the actor reads its system mail before it ends. That may have a kill, a deadline or a monitor.
             incarnation.pointee.needsAttention = true
             sideTable.children?.close()  // see `stopChildren`
@@ -49,7 +50,7 @@ extension ActorCell {
         switch mail {
         case .stop: _ = life.receiveExit(.shutdown)
         case .end(let order): _ = life.receiveOrder(order)
-        case .linkFailed(let link, let reason) where sideTable?.exitTrap == nil:
+        case .linkFailed(let link, let reason) where sideTable?.exitTrap == nil && link.hasFatalExit:
             if has(link) || newLinks.contains(where: { $0 === link }) { life.beginEnding(reason) }
         case .mailboxOverflowed: life.beginEnding(overflowFailure)
         default: break

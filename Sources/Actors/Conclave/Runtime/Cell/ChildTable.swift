@@ -140,9 +140,9 @@ final class ChildTable: @unchecked Sendable {
     /// - Parameter byItself: the parent had not ordered the child's end, so a group restart may start it again.
     func remove(_ child: ActorCell, byItself: Bool) -> Bool {
         lock.lock()
+        if group?.live[child.number] != nil, !isClosed, byItself, let ended = child.asEndedChild { group?.add(ended) }
         unlink(child)
         let parentWaits = isClosed || group != nil
-        if group != nil, !isClosed, byItself, let ended = child.asEndedChild { group?.add(ended) }
         let isKept = !isClosed && lastNumber > GoneChildren.leastSpawns && gone.add(child)
         lock.unlock()
         if !isKept { Unmanaged.passUnretained(child).release() }
@@ -168,7 +168,25 @@ final class ChildTable: @unchecked Sendable {
     }
 
     /// Enables group restarts. The parent is then notified of every exit.
-    func becomeGroup() { lock.withLock { group = GroupIndex() } }
+    func becomeGroup(_ strategy: SupervisionStrategy) { lock.withLock { group = GroupIndex(strategy) } }
+
+    /// Called by a child that needs a restart, before its exit can reach a linked sibling.
+    func expectReport(of child: ActorCell) {
+        lock.withLock { group?.reporting[ObjectIdentifier(child)] = child.number }
+    }
+
+    /// The parent has passed that report to `supervision`, and has shared the result.
+    func endReport(of child: ActorCell) { lock.withLock { group?.reporting[ObjectIdentifier(child)] = nil } }
+
+    /// Shows the children what `supervision` has decided. The parent calls it before it acts on a decision.
+    func shareSupervision() {
+        guard supervision.rules.strategy != .oneForOne else { return }
+        let firstCause = supervision.firstCause
+        lock.withLock { group?.firstCause = firstCause }
+    }
+
+    /// Whether the child is a member of a group that is about to restart. Any thread may call this.
+    func isRestarting(_ child: ActorCell) -> Bool { lock.withLock { group?.isRestarting(child.number) == true } }
 
     /// All children as the supervision sees them, including ended ones that a group restart starts again.
     var supervised: [SupervisionState.Child] {
@@ -183,6 +201,18 @@ final class ChildTable: @unchecked Sendable {
 
     /// Removes and returns an ended child, to start it again. Nil if another child has taken its name.
     func takeEnded(_ number: ChildNumber) -> EndedChild? { lock.withLock { group?.takeEnded(number) } }
+
+    /// Keeps group restarts from starting the child again, even if it ends by itself before it reads an order to stop.
+    ///
+    /// Returns the live child in its position: the child itself, or the one that a group restart has started for it.
+    func dismiss(_ child: ActorCell) -> ActorCell? {
+        lock.lock()
+        let unwanted = group?.takeEnded(child.number)
+        let live = group?.live.removeValue(forKey: child.number)?.takeUnretainedValue()
+        lock.unlock()
+        withExtendedLifetime(unwanted) {}
+        return live
+    }
 
     func putBack(_ ended: EndedChild) { lock.withLock { group?.add(ended) } }
 
@@ -229,41 +259,6 @@ final class ChildTable: @unchecked Sendable {
     }
 }
 
-/// Looks up children for group restarts without searching the list. Guarded by its owner.
-private struct GroupIndex {
-    /// The live children, not retained: the table holds the reference to each.
-    var live: [ChildNumber: Unmanaged<ActorCell>] = [:]
-    /// Children that ended normally and are not restarted on their own, but with their group.
-    private(set) var ended: [ChildNumber: EndedChild] = [:]
-    private var endedNames: [String: ChildNumber] = [:]
-    /// The live child that was last moved to the position of its first start.
-    var moved: Unmanaged<ActorCell>?
-
-    mutating func add(_ child: EndedChild) {
-        ended[child.number] = child
-        if let name = child.name { endedNames[name] = child.number }
-    }
-
-    mutating func takeEnded(_ number: ChildNumber) -> EndedChild? {
-        guard let child = ended.removeValue(forKey: number) else { return nil }
-        if let name = child.name { endedNames[name] = nil }
-        return child
-    }
-
-    mutating func takeEnded(_ name: String) -> EndedChild? { endedNames[name].flatMap { takeEnded($0) } }
-
-    mutating func takeAllEnded() -> [ChildNumber: EndedChild] {
-        endedNames = [:]
-        return exchange(&ended, with: [:])
-    }
-
-    /// Called when the child is no longer live, or is about to get another number.
-    mutating func forget(_ child: ActorCell) {
-        live[child.number] = nil
-        if moved?.toOpaque() == Unmanaged.passUnretained(child).toOpaque() { moved = nil }
-    }
-}
-
 /// The table's references to children that are gone, linked by `previousSibling`. Guarded by its owner.
 ///
 /// Each spawn releases one. If one thread allocates memory and another frees it, the two contend for the
@@ -293,13 +288,4 @@ private struct GoneChildren {
         count -= 1
         return taken
     }
-}
-
-struct EndedChild: @unchecked Sendable {
-    // SAFETY: a value; the factory is `Sendable` whatever it makes.
-    var number: ChildNumber
-    let name: String?
-    let options: SpawnOptions
-    let runtime: any BehaviorRuntime.Type
-    let factory: AnyObject
 }

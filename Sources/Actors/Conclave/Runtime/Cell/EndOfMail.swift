@@ -24,6 +24,7 @@ extension ActorCell {
             if isParentEnding { delegate?.hasFinishedMail = true }
             if isLast { ensureSideTable().ending.hasReachedEndOfMail = true }
             ensureSideTable().ending.needsLastBatchEnd = true
+            if !isFinal { life.recordStop() }
             requestEnd(.shutdown)
             return false
         }

@@ -140,7 +140,10 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
     /// `stopping` threw an error.
     @usableFromInline
     func failStop(_ error: any Error) {
-        call { if !$0.life.failStop(error) { $0.system.publishFailure(of: $0, error) } }
+        call { cell in
+            cell.life.failStop(error)
+            cell.system.publishFailure(of: cell, error)
+        }
     }
 }
 
@@ -160,15 +163,9 @@ extension ActorCell {
     /// Relaxed: the caller has the scheduling right.
     var skipsStopping: Bool { isStarting.load(ordering: .relaxed) || sideTable?.ending.hasBegunStopping == true }
 
-    /// Called while `stopping` is suspended. The hook may never return, so a failure is reported now.
-    func watchStoppingHook(after reason: ExitReason, isThrown: Bool) {
-        let sideTable = ensureSideTable()
-        if case .failed(let error) = reason, !sideTable.ending.hasReportedFailure {
-            sideTable.ending.hasReportedFailure = true
-            system.publishFailure(of: self, error, isThrown: isThrown)
-        }
-        // The search for overdue code cannot find a suspended hook, so it needs a timer.
-        guard sideTable.ending.timer == nil else { return }
+    /// Called while `stopping` is suspended. The search for overdue code cannot find that hook, so it needs a timer.
+    func watchStoppingHook() {
+        guard ensureSideTable().ending.timer == nil else { return }
         let now = system.timers.now
         // An order that is still unread starts the timer itself.
         guard let wait = codeDeadline.wait(at: now) ?? timeForStopping else { return }

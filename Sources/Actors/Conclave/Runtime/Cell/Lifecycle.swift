@@ -32,6 +32,16 @@ struct Lifecycle {
         case confirm
     }
 
+    /// What has happened to this incarnation. One byte, because a second one would enlarge each actor by 16.
+    private struct Marks: OptionSet {
+        let rawValue: UInt8
+
+        static var ignored: Marks { Marks(rawValue: 1) }
+        /// `ActorRef.stop` was called, so only a permanent actor restarts.
+        static var stopAsked: Marks { Marks(rawValue: 2) }
+        static var groupRestarts: Marks { Marks(rawValue: 4) }
+    }
+
     /// When the parent restarts the actor. The root of a system has no parent and is temporary.
     let restart: RestartType
     private(set) var phase = Phase.starting
@@ -43,10 +53,18 @@ struct Lifecycle {
     private(set) var incarnation: UInt32 = 1
     /// Why the incarnation or actor is ending. Nil until then.
     private(set) var endReason: ExitReason?
-    /// The incarnation stopped itself in `started`, like a process whose `init` returns `ignore` in OTP.
-    private(set) var isIgnored = false
+    private var marks: Marks = []
     /// No incarnation follows: the parent has ordered the end of the actor, or its first start failed.
     private(set) var isFinal = false
+
+    init(restart: RestartType) { self.restart = restart }
+
+    /// The incarnation stopped itself in `started`, like a process whose `init` returns `ignore` in OTP.
+    var isIgnored: Bool { marks.contains(.ignored) }
+    /// The incarnation ends while its group is about to restart, before the parent's order to stop has arrived.
+    var isGroupRestarting: Bool { marks.contains(.groupRestarts) }
+    /// The end counts as that order, because its reason is the same.
+    var awaitsGroupRestart: Bool { if case .shutdown = endReason { isGroupRestarting } else { false } }
 
     /// Whether an exit was requested but has not begun.
     var mustEnd: Bool { phase == .running && endReason != nil }
@@ -54,7 +72,8 @@ struct Lifecycle {
     /// Whether another incarnation follows one that ends for `reason`.
     func willRestart(after reason: ExitReason) -> Bool {
         if isFinal || isRestartRefused { return false }
-        return isEndOrdered ? restart != .temporary : restartsByType(after: reason)
+        if marks.contains(.stopAsked), restart != .permanent { return false }
+        return isEndOrdered || awaitsGroupRestart ? restart != .temporary : restartsByType(after: reason)
     }
 
     private func restartsByType(after reason: ExitReason) -> Bool {
@@ -70,15 +89,15 @@ struct Lifecycle {
     /// `started` has returned or is suspended. A stop may have cancelled it meanwhile.
     mutating func start() {
         if phase == .ending { return }
-        isIgnored = endReason?.isNormal == true
+        if endReason?.isNormal == true { marks.insert(.ignored) } else { marks.remove(.ignored) }
         phase = .running
     }
 
-    /// `stopping` threw. Returns false if an earlier failure stays the reason of the exit.
-    mutating func failStop(_ error: any Error) -> Bool {
-        guard endReason?.isNormal ?? true else { return false }
+    /// `stopping` threw. Unless the incarnation has failed before, this is a failure like any other, even after a stop.
+    mutating func failStop(_ error: any Error) {
+        guard endReason?.isNormal ?? true else { return }
         endReason = .failed(error)
-        return true
+        marks.remove(.stopAsked)
     }
 
     /// Ends the incarnation after the current handler. A failure overrides a normal exit.
@@ -88,6 +107,12 @@ struct Lifecycle {
     }
 
     mutating func refuseRestart() { isRestartRefused = true }
+
+    /// `ActorRef.stop` or `stopAfterMail` applies to this incarnation, even if that ends for another reason first.
+    mutating func recordStop() { if phase != .terminated { marks.insert(.stopAsked) } }
+
+    /// See `isGroupRestarting`.
+    mutating func joinGroupRestart() { marks.insert(.groupRestarts) }
 
     /// Pass nil for `reason` to keep the one that a handler set.
     mutating func beginEnding(_ reason: ExitReason? = nil, isFinal: Bool = false) {
@@ -137,7 +162,7 @@ struct Lifecycle {
         incarnation &+= 1
         endReason = nil
         isEndOrdered = false
-        isIgnored = false
+        marks = []
         phase = .starting
     }
 

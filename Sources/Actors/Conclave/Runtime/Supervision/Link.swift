@@ -28,6 +28,9 @@ final class Link: @unchecked Sendable {
     /// matters only beside a link to the sender's next incarnation, and system mail orders the two.
     var hasFatalExit: Bool { isExitFatal.load(ordering: .relaxed) }
 
+    /// Keeps the exit that is on its way from ending its receiver. A receiver that traps exits still gets it.
+    func disarmExit() { isExitFatal.store(false, ordering: .relaxed) }
+
     /// Notifies `receiver` that the other end has ended.
     ///
     /// The exit follows everything that the other end sent. A failure that the receiver does not trap overtakes it.
@@ -46,12 +49,15 @@ final class Link: @unchecked Sendable {
         let other = other(than: receiver)
         guard receiver.has(self), let sideTable = receiver.sideTable else { return false }
         if hasFatalExit, sideTable.exitTrap == nil {
+            // This exit has waited for the earlier messages, so it is the end of the mail.
+            if reason.isNormal { sideTable.ending.needsLastBatchEnd = true }
             // The link stays, so that `endLinks` finds it.
             receiver.requestEnd(reason)
             return false
         }
-        // Keeps an active link to the other actor's next incarnation.
-        sideTable.removeLinks(to: other) { !$0.isActive }
+        // Keeps a link to the other actor's next incarnation if it is active, or if its exit will end the receiver.
+        let trapsExits = sideTable.exitTrap != nil
+        sideTable.removeLinks(to: other) { !$0.isActive && (trapsExits || !$0.hasFatalExit) }
         guard let trap = sideTable.exitTrap else { return false }
         trap(Exit(cell: other, reason: reason), destination)
         return true
@@ -138,9 +144,22 @@ extension ActorCell {
 
     /// Ends this incarnation ahead of its waiting messages, unless it traps exits.
     func endWithFailedPartner(of link: Link, _ reason: ExitReason) {
-        guard life.phase == .running, sideTable?.exitTrap == nil, has(link) else { return }
-        life.requestEnd(reason)
-        beginEnding()
+        guard life.phase == .running, sideTable?.exitTrap == nil, has(link), link.hasFatalExit else { return }
+        beginEnding(reason)
+    }
+
+    /// Keeps the exits that have arrived since the last incarnation from ending the next one.
+    ///
+    /// Their senders have linked to this actor while it waited for its restart. The exit of a sender that does not
+    /// restart stays fatal, unless this actor restarts with a group, which may have stopped that sender.
+    func disarmStaleExits() {
+        guard let sideTable, sideTable.links.count > 0 else { return }
+        for link in sideTable.links.all.joined() where !link.isActive {
+            let sender = link.other(than: self)
+            // A remote exit does not say whether its sender restarts.
+            let isSenderRestarting = sender.proxy == nil && !sender.isKnownToHaveEnded
+            if isSenderRestarting || sideTable.starts.isAnswered { link.disarmExit() }
+        }
     }
 
     func accept(_ link: Link) {

@@ -13,7 +13,7 @@ public enum OnFailure: Hashable, Sendable {
     /// The actor keeps its state, including the handler's changes up to the error, and receives its next message.
     ///
     /// The failure is reported, and does not count toward the restart intensity. If the handler has dropped a `Reply`,
-    /// its ask fails with `AskError.unanswered`. For an error of `started`, this means `restart`.
+    /// its ask fails with `AskError.unanswered`. For an agent, and for an error of `started`, this means `restart`.
     case resume
     /// The incarnation ends, and the parent restarts the actor unless it is `temporary`.
     case restart

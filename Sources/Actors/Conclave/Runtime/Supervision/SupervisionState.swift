@@ -54,6 +54,8 @@ struct SupervisionState {
         var ended: Set<ChildNumber> = []
         /// Children in `starts` that have ended and cannot be restarted.
         var gone: Set<ChildNumber> = []
+        /// The child whose end has caused the restart.
+        var cause: ChildNumber?
         /// The earliest time for the first start.
         var notBefore: UInt64 = 0
 
@@ -96,6 +98,12 @@ struct SupervisionState {
 
     /// The children whose turn to start in the current group restart has not come.
     var childrenToStart: ArraySlice<ChildNumber> { group.starts }
+
+    /// The oldest child whose end has been reported, and whose group must still be stopped.
+    var firstCause: ChildNumber? {
+        let current: ChildNumber? = if case .stopping = progress { group.cause } else { nil }
+        return [current, waiting.lazy.map(\.child).min()].compactMap { $0 }.min()
+    }
 
     // MARK: Events
 
@@ -208,6 +216,7 @@ struct SupervisionState {
         group = Group(
             stops: affected.filter { !$0.hasEnded && $0.number != failure.child }.map(\.number),
             starts: affected.filter { $0.restart != .temporary }.map(\.number)[...],
+            cause: failure.child,
             notBefore: failure.notBefore
         )
         return advance(now, children)

@@ -7,9 +7,11 @@ extension Context {
     /// }
     /// ```
     ///
-    /// Only messages sent to the actor restart the wait, not timers, replies, DOWNs or this message. The actor is not
-    /// idle while a handler or hook runs or awaits, or while an ask holds its mailbox. A second call replaces the
-    /// first. The timeout ends with the incarnation.
+    /// Only messages sent to the actor restart the wait, not timers, replies, DOWNs, closures of `ActorRef.run` or
+    /// this message.
+    ///
+    /// The actor is not idle while a handler or hook runs or awaits, or while an ask holds its mailbox. A second call
+    /// replaces the first. The timeout ends with the incarnation.
     ///
     /// Bytes that arrive on a TCP connection do not restart the wait. To drop only idle clients, call this method again
     /// in `bytesReceived`.

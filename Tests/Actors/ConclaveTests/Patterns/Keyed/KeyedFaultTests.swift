@@ -181,7 +181,52 @@ import Testing
         }
     }
 
+    @Test("an asynchronous start that throws is retried with the key's mail", .proves("key-1", "restart-7"))
+    func awaitedLoads() async throws {
+        let starts = Counter()
+        let actors = try world.system.spawn { [journal] in
+            KeyedActors(idleTime: .seconds(10)) { (_: Int) in Loader(starts: starts, journal: journal) }
+        }
+        actors.send(7, to: 0)
+        world.settle()
+        #expect(journal.entries == ["7"] && starts.value == 5)
+        await world.shutdown()
+    }
+
+    /// Its first four starts fail.
+    private struct Loader: AsyncBehavior {
+        let starts: Counter
+        let journal: Journal<String>
+
+        mutating func started(_ context: borrowing Context<Int>) async throws {
+            await Task.yield()
+            starts.up()
+            if starts.value < 5 { throw Planned() }
+        }
+        mutating func receive(_ number: consuming Int, _ context: borrowing Context<Int>) { journal.note("\(number)") }
+    }
+
     #if os(Linux)
+        @Test("a start that always traps is tried twice for each message", .proves("worker-6", "key-1"))
+        func trappingStarts() async {
+            await #expect(processExitsWith: .success) {
+                let system = ActorSystem("trapped", workers: 2, trapIsolation: .upTo(8), failureOutput: .none)
+                let starts = Counter()
+                let actors = try system.spawn {
+                    KeyedActors(idleTime: .seconds(600)) { (key: Int) in
+                        starts.up()
+                        precondition(key > 0, "planned")
+                        return Puppet()
+                    }
+                }
+                for asks in 1...3 {
+                    let result = await askFailure { try await actors.ask(0, timeout: .seconds(45)) { .count($0) } }
+                    #expect(result.hasPrefix("stopped(failed") && starts.value == 2 * asks)
+                }
+                await system.shutdown()
+            }
+        }
+
         @Test("an actor whose first start traps does not keep its turn to start")
         func trappedStart() async {
             await #expect(processExitsWith: .success) {

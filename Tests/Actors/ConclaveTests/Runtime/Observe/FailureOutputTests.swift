@@ -36,6 +36,24 @@ import Testing
             #expect(!String(decoding: try #require(silent).standardErrorContent, as: UTF8.self).contains("conclave:"))
         }
 
+        @Test("a finished child's start is printed if it fails in a group restart", .proves("observe-2"))
+        func startInGroup() async throws {
+            let printed = try await #require(processExitsWith: .success, observing: [\.standardErrorContent]) {
+                let scheduler = SteppedScheduler()
+                let time = VirtualTime()
+                let system = ActorSystem("shop", scheduler: scheduler, time: time, failureOutput: .standardError)
+                let family = Family()
+                try system.spawn("parent") { family.parent(.oneForAll, [.init("a"), .init("job", .transient)]) }
+                family.ref("job").act { $0.stop() }
+                scheduler.settle()
+                family.failNextStart(of: "job")
+                family.ref("a").kill()
+                scheduler.settle()
+                Self.waitForOutput()
+            }
+            #expect(String(decoding: printed.standardErrorContent, as: UTF8.self).contains("/parent/job failed"))
+        }
+
         @Test("mail that children lose because their parent stops is printed", .proves("stop-10"))
         func mailOfChildren() async throws {
             let printed = await #expect(processExitsWith: .success, observing: [\.standardErrorContent]) {

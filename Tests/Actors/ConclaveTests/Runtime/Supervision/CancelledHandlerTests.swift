@@ -59,7 +59,7 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("an error of a handler that may finish is a failure, even after a stop", .proves("shape-14"))
+    @Test("an error of a handler that may finish is a failure, even after a stop", .proves("shape-14", "stop-18"))
     func notCancelled() async throws {
         let options = SpawnOptions(restart: .transient, onStop: .finishHandler)
         let actor = try system.spawn("actor", options: options) { AsyncPuppet() }
@@ -73,7 +73,8 @@ import Testing
         actor.stop()
         try await waitUntil { await system.snapshot()["/actor"]?.state == .ending }
         gate.open()
-        #expect(await journal.first(2) == ["waits", "restarted"])
+        #expect(await journal.first(2) == ["waits", "failed(Planned())"])
+        #expect(system.counts.failures == 1)
         await system.shutdown()
     }
 }
