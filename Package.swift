@@ -447,7 +447,8 @@ let package = Package(
         .testTarget(
             name: "ConclaveTests",
             dependencies: [
-                "ClockTestSupport", "Conclave", "ConclaveActorSimulation", "ConclaveSystem", "ConclaveTestSupport",
+                "ClockTestSupport", "Conclave", "ConclaveActorSimulation", "ConclaveNet", "ConclaveSystem",
+                "ConclaveTestSupport", "SocketTestSupport",
             ],
             path: "Tests/Actors/ConclaveTests"
         ),

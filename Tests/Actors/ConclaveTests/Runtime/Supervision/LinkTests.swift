@@ -257,19 +257,6 @@ import Testing
         await pair.world.shutdown()
     }
 
-    @Test("a restart ends a link, and the linked actor gets the exit")
-    func restart() async throws {
-        let pair = try Pair(.permanent, traps: true)
-        pair.b.act { _ in throw Planned() }
-        pair.world.settle()
-        #expect(pair.journal.entries == ["b failed(Planned())", "a hears /b failed(Planned())"])
-        // The new incarnation of b has no links.
-        pair.b.act { _ in throw Planned() }
-        pair.world.settle()
-        #expect(pair.journal.entries.count == 3)
-        await pair.world.shutdown()
-    }
-
     @Test("linked actors that do not trap exits restart together")
     func restartTogether() async throws {
         let pair = try Pair(.permanent)

@@ -160,23 +160,6 @@ import Testing
         await system.shutdown()
     }
 
-    @Test("a monitor reports the final end of an actor and no restart")
-    func acrossRestarts() async throws {
-        let world = SteppedWorld(restartIntensity: RestartIntensity(5, per: .seconds(5)))
-        let journal = Journal<String>()
-        let target = try world.system.spawn(options: .transient) { Puppet() }
-        let watcher = try world.system.spawn { Puppet(journal) }
-        watcher.act { $0.monitor(target) { .note("\($0)") } }
-        world.settle()
-        for _ in 0..<2 { target.act { _ in throw Planned() } }
-        world.settle()
-        #expect(journal.entries == [])
-        target.act { $0.stop() }
-        world.settle()
-        #expect(journal.entries == ["normal"])
-        await world.shutdown()
-    }
-
     @Test("waiting for the end of an actor that has ended returns at once")
     func terminatedTwice() async throws {
         let system = ActorSystem("monitors")

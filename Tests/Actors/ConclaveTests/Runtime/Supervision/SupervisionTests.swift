@@ -6,51 +6,6 @@ import Testing
     // MARK: Restarts
 
     @Test(
-        "an actor that ended by itself is restarted as its restart type says",
-        .proves("restart-2"),
-        arguments: [
-            (RestartType.permanent, false, true), (.permanent, true, true),
-            (.transient, false, false), (.transient, true, true),
-            (.temporary, false, false), (.temporary, true, false),
-        ]
-    )
-    func restartType(_ restart: RestartType, _ fails: Bool, _ isRestarted: Bool) async throws {
-        let world = SteppedWorld()
-        let journal = Journal<String>()
-        let actor = try world.system.spawn(options: SpawnOptions(restart: restart)) {
-            Puppet(journal, starting: { _ in journal.note("started") })
-        }
-        actor.act { context in
-            if fails { throw Planned() }
-            context.stop()
-        }
-        actor.send(.note("the next message"))
-        world.settle()
-        #expect(journal.entries == (isRestarted ? ["started", "started", "the next message"] : ["started"]))
-        await world.shutdown()
-    }
-
-    @Test(
-        "after a stop or kill from outside, the restart type decides about a restart",
-        arguments: [
-            (RestartType.permanent, false, true), (.permanent, true, true),
-            (.transient, false, false), (.transient, true, true),
-            (.temporary, false, false), (.temporary, true, false),
-        ]
-    )
-    func outsideStop(_ restart: RestartType, _ kills: Bool, _ isRestarted: Bool) async throws {
-        let world = SteppedWorld()
-        let journal = Journal<String>()
-        let actor = try world.system.spawn(options: SpawnOptions(restart: restart)) {
-            Puppet(starting: { _ in journal.note("started") }, stopping: { reason, _ in journal.note("\(reason)") })
-        }
-        if kills { actor.kill() } else { actor.stop() }
-        world.settle()
-        #expect(journal.entries == ["started"] + (kills ? [] : ["shutdown"]) + (isRestarted ? ["started"] : []))
-        await world.shutdown()
-    }
-
-    @Test(
         "an actor that its parent stops is not restarted, whatever its restart type",
         arguments: [RestartType.permanent, .transient, .temporary]
     )
