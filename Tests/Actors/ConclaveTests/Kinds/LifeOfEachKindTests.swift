@@ -26,7 +26,7 @@ import Testing
         }
     }
 
-    private func hooks(of specimen: Specimen) -> [String] {
+    private static func hooks(of specimen: Specimen) -> [String] {
         specimen.journal.entries.filter { $0.hasPrefix("stopping") }
     }
 
@@ -58,6 +58,8 @@ import Testing
             // A job's error goes to its caller (pool-3), and a temporary agent waits for `restart` (agent-4).
             if ending.isThrowing, kind == .poolWorker || (kind == .agent && wanted == .temporary) { continue }
             let specimen = try await Specimen.started(kind, SpawnOptions(restart: wanted, onStop: .finishHandler))
+            let hooksAtFailure = Journal<[String]>()
+            specimen.system.onEvent { if case .actorFailed = $0 { hooksAtFailure.note(Self.hooks(of: specimen)) } }
             let call = HungCall()
             try await specimen.begin { context in
                 call()
@@ -73,7 +75,9 @@ import Testing
             let expected = (ending.isThrowing ? ["failed"] : []) + [restarts ? "restarted" : "ended \(ending.reason)"]
             #expect(try await specimen.outcome() == expected, "\(wanted)")
             let stopping = kind.hasHooks && ending != .kill ? ["stopping \(ending.reason)"] : []
-            #expect(hooks(of: specimen) == stopping, "\(wanted)")
+            #expect(Self.hooks(of: specimen) == stopping, "\(wanted)")
+            // A subscriber may end the process at a failure, so that is published after a synchronous `stopping`.
+            if ending.isThrowing, kind != .asynchronous { #expect(await hooksAtFailure.first(1) == [stopping]) }
             // A key's successor gets the mail of an actor that has ended (key-1).
             if restarts || kind == .keyed {
                 try await waitUntil { specimen.journal.entries.contains("waiting") }
@@ -208,7 +212,7 @@ import Testing
         try await specimen.begin { _ in call() }
         await specimen.system.shutdown(within: .zero)
         #expect(try await specimen.outcome() == ["ended killed"])
-        #expect(hooks(of: specimen).isEmpty)
+        #expect(Self.hooks(of: specimen).isEmpty)
         #expect(await call.release())
     }
 }

@@ -95,7 +95,7 @@ extension ActorCell {
         case .running: requestEnd(reason)
         case .ending:
             life.beginEnding(reason)
-            reportIfFailed(reason)
+            recordIfFailed(reason)
         case .suspended, .terminated: break
         }
         // The caller's thread is not one of the scheduler's workers.

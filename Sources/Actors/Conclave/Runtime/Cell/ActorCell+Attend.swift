@@ -6,7 +6,7 @@ extension ActorCell {
         if case .failed(let error) = reason, isOwnCancellation(error) { return logCancellation(error) }
         life.requestEnd(reason)
         incarnation.pointee.needsAttention = true
-        reportIfFailed(reason)
+        recordIfFailed(reason)
     }
 
     /// Whether the error is no failure, because the runtime has cancelled the handler.
@@ -138,7 +138,6 @@ extension ActorCell {
     /// Handles system mail. While one item runs actor code, which may be abandoned, the rest waits in `unreadMail`.
     private func handleMail(in incarnation: IncarnationPointer) {
         if sideTable?.unreadMail.isEmpty == true, let mail = header.takeSingleMail() { return handle(mail) }
-        if let reason = sideTable?.ending.unreportedEnd.take() { reportIfFailed(reason) }
         var mail = header.takeSystemMail()[...]
         codeDeadline.receive(mail)
         if let sideTable, !sideTable.unreadMail.isEmpty {

@@ -15,15 +15,26 @@ extension ActorCell {
     /// Ends the incarnation, for `reason` or for the reason that a handler gave.
     func beginEnding(_ reason: ExitReason? = nil, isFinal: Bool = false) {
         life.beginEnding(reason, isFinal: isFinal)
-        if let reason { reportIfFailed(reason) }
+        if let reason { recordIfFailed(reason) }
         stopChildren()
     }
 
-    /// Called when the reason arises, because a kill may replace it, and the end may wait for children or a hook.
+    /// Keeps a failure for `reportFailures`, because a kill or another failure may still replace the reason.
+    ///
+    /// - Parameter isThrown: a caller gets the error, so it is not printed.
     @inline(__always)
-    func reportIfFailed(_ reason: ExitReason) {
+    func recordIfFailed(_ reason: ExitReason, isThrown: Bool = false) {
+        guard case .failed(let error) = reason else { return }
         // `ActorSystem.run` throws the root's error.
-        if case .failed(let error) = reason { system.publishFailure(of: self, error, isThrown: parent == nil) }
+        ensureSideTable().ending.failures.append((error, isThrown || parent == nil))
+    }
+
+    /// Called when `stopping` has run, so that a subscriber may end the process, or when that hook is suspended.
+    private func reportFailures() {
+        guard let sideTable, !sideTable.ending.failures.isEmpty else { return }
+        for (error, isThrown) in exchange(&sideTable.ending.failures, with: []) {
+            system.publishFailure(of: self, error, isThrown: isThrown)
+        }
     }
 
     func stopChildren() {
@@ -101,7 +112,10 @@ extension ActorCell {
             sideTable.clearTimers(system.timers)
         }
         if incarnation.pointee.isAbandoned { return }
-        if incarnation.pointee.isAwaiting { return watchStoppingHook() }
+        if incarnation.pointee.isAwaiting {
+            reportFailures()  // the hook may never return
+            return watchStoppingHook()
+        }
         // Relaxed: see `start`.
         if isStarting.load(ordering: .relaxed) { startIsOver() }
         sideTable?.ending.hasBegunStopping = false
@@ -112,6 +126,7 @@ extension ActorCell {
             reason = .failed(error)
             isSuspended = life.willRestart(after: reason)
         }
+        reportFailures()
         if isSuspended, let parent { suspend(reason, under: parent, trapsExits: trapsExits) } else { terminate(reason) }
     }
 
@@ -167,8 +182,8 @@ struct CellEnding {
     var timer: TimerEntry?
     /// This incarnation's `stopping` hook was suspended, and may have returned since.
     var hasBegunStopping = false
-    /// The reason for which `cancelBusyHandler` has begun the end. Its thread must not call subscribers.
-    var unreportedEnd: ExitReason?
+    /// This incarnation's failures that have not been reported yet, oldest first.
+    var failures: [(error: any Error, isThrown: Bool)] = []
     /// The actor has just reached the end of its mail, and must call `batchEnded` before it stops.
     var needsLastBatchEnd = false
     /// This incarnation has reached a signal that `ActorCell.endsOfMail` counts.

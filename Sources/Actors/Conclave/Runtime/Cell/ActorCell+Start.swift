@@ -39,7 +39,7 @@ extension ActorCell {
             withdrawReservedNames()
             // `StartLimit` reports its own error.
             let hasTimedOut = error is StartTimeout && sideTable?.starts.limit?.missed != nil
-            if !hasTimedOut { system.publishFailure(of: self, error, isThrown: hasCaller) }
+            if !hasTimedOut { recordIfFailed(.failed(error), isThrown: hasCaller) }
             stopChildren()
             if attendInPassing() {
                 precondition(life.phase == .terminated, "\(path) failed to start and yet is running")

@@ -142,7 +142,7 @@ extension ActorCell {
                 if try owner.resource?.drain(until: owner.drainDeadline) == false { return false }
             } catch {
                 life.requestEnd(.failed(error))
-                system.publishFailure(of: self, error)
+                recordIfFailed(.failed(error))
             }
         }
         owner.resource.take()?.close()

@@ -32,9 +32,10 @@ extension ActorCell {
         var newLinks: [Link] = []
         for mail in sideTable.unreadMail + header.peekSystemMail().reversed() {
             if case .link(let link) = mail { newLinks.append(link) }
-            guard mail.mayCancelHandler, let ending = lifecycle(endedBy: mail, newLinks) else { continue }
+            guard mail.mayCancelHandler, let ending = lifecycle(endedBy: mail, newLinks), let reason = ending.endReason
+            else { continue }
             life = ending
-            sideTable.ending.unreportedEnd = ending.endReason
+            recordIfFailed(reason)
             // So that the actor reads its system mail before it ends. That may have a kill, a deadline or a monitor.
             incarnation.pointee.needsAttention = true
             sideTable.children?.close()  // see `stopChildren`

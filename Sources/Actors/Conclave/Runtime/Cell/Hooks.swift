@@ -142,7 +142,7 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
     func failStop(_ error: any Error) {
         call { cell in
             cell.life.failStop(error)
-            cell.system.publishFailure(of: cell, error)
+            cell.recordIfFailed(.failed(error))
         }
     }
 }
