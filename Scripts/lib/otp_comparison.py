@@ -2,7 +2,7 @@
 
 OTP has races too, so it runs a scenario several times. Each fact of a step must occur in one of the runs of OTP that
 have matched Conclave so far, unless those runs disagree on it: that is a race. Which actors are alive, and how often
-each has started, must be among OTP's outcomes even then, unless those are too many.
+each has started, must be among OTP's outcomes even then, except for the starts in a restart loop.
 """
 
 import re
@@ -20,8 +20,6 @@ OTP_RUNS = (2, 8, 30, 200)
 RUNS_FOR_EXCUSES = 30
 # If fewer runs of OTP have taken Conclave's path through earlier races, they cannot show a difference.
 ENOUGH_RUNS = 10
-# If the number of starts varies this much, the runs of OTP cannot show each possible number.
-MANY_OUTCOMES = 10
 RARE_PATH = "a path that OTP rarely takes"
 
 
@@ -55,7 +53,7 @@ def compare(scenario: Scenario, mine: list[Step], runs: list[list[Step]]) -> Agr
         for key in unmatched(own, theirs):
             outcomes = sorted({other[key] for other in theirs})
             found = Mismatch(scenario, event, key[0], scenario.node(key[1]), own, theirs)
-            if len(outcomes) >= (MANY_OUTCOMES if key[0] in STATE else 2):
+            if is_restart_loop(found) or (len(outcomes) > 1 and key[0] not in STATE):
                 agreement.uses[f"a race in OTP: {key[0]}"] = 1
             elif is_thorough and (name := excuse(found)):
                 agreement.uses[name] = 1
@@ -75,6 +73,15 @@ def unmatched(own: Step, theirs: list[Step]) -> list[Key]:
     for other in theirs:
         keys = [key for key in keys if own.facts[key] != other.facts[key]]
     return keys
+
+
+def is_restart_loop(found: Mismatch) -> bool:
+    """On both sides a worker keeps linking to an actor that has ended. The scheduler decides how often it restarts."""
+    for name in found.scenario.subtree(found.subject.name) if found.kind == "starts" else ():
+        own, *theirs = (step["reasons", name].count("noproc") for step in (found.own, *found.theirs))
+        if own > 1 and max(theirs) > 1 and min(theirs) < max(theirs):
+            return True
+    return False
 
 
 def leads_to_same_state(own: Step, other: Step) -> bool:

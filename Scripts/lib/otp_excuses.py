@@ -6,6 +6,7 @@ interpreter translates them, or the drawing avoids them, and a comment there has
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from itertools import takewhile
 
 from otp_facts import ORDERS, Step
 from otp_scenarios import Event, Node, Scenario
@@ -86,16 +87,27 @@ def overtakes_exit(found: Mismatch) -> bool:
 
 
 def interrupts_restart(found: Mismatch) -> bool:
-    """A link has stopped a supervisor during the restart of its group, so a child has started less often."""
-    if found.kind in ("alive", "reference") or found.is_worse():
-        return False
-    for group in found.scenario.nodes:
+    """Through a link, a supervisor was stopped during its group's restart, and has started fewer children."""
+    scenario = found.scenario
+    for group in scenario.nodes:
+        members = scenario.subtree(group.name)
         is_group = group.settings.get("strategy", "one_for_one") != "one_for_one"
-        members = found.scenario.subtree(group.name) - {group.name}
-        was_stopped = is_group and "shutdown" in found.own["reasons", group.name]
-        if was_stopped and members & found.scenario.linked() and any(map(found.has_fewer_starts, members)):
+        if not (is_group and "shutdown" in found.own["reasons", group.name] and members & scenario.linked()):
+            continue
+        if found.kind == "alive" or found.is_worse():
+            # A start fails by its number, so one start less moves that failure to the supervisor's next incarnation.
+            own, *theirs = (starts_before_end(scenario, step, group.name) for step in (found.own, *found.theirs))
+            if own < min(theirs) and any("starts" in scenario.node(name).settings for name in members):
+                return True
+        elif found.kind != "reference" and any(map(found.has_fewer_starts, members)):
             return True
     return False
+
+
+def starts_before_end(scenario: Scenario, step: Step, supervisor: str) -> int:
+    starts = {f"{name} start" for name in scenario.subtree(supervisor)}
+    order = takewhile(lambda entry: entry != f"{supervisor} end", step["tree order", scenario.nodes[0].name])
+    return sum(entry in starts for entry in order)
 
 
 def ends_later(found: Mismatch) -> bool:

@@ -79,6 +79,12 @@ class ComparisonTests(unittest.TestCase):
     def test_a_race_excuses_no_start(self):
         self.assert_differs(verdict(f"{RESTART},{RESTART}", RESTART, "w1 end failed,w1 start"), "starts")
 
+    def test_a_race_excuses_the_starts_of_a_loop_that_both_sides_have(self):
+        turn = "w1 end noproc,w1 start"
+        mine = ",".join([turn] * 4)
+        self.assertIn("a race in OTP: starts", verdict(mine, turn, f"{turn},{turn}").uses)
+        self.assert_differs(verdict(mine, turn, ""), "starts")
+
     def test_later_steps_are_compared_only_with_runs_that_took_the_same_path(self):
         lost, scenario = "w1 end failed,w2 end shutdown,w1 start", PAIR + "\nfail w1\nkill w2"
         theirs = [f"{RESTART}|w2 end killed", f"{lost}|"]
