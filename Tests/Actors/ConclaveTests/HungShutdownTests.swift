@@ -81,7 +81,16 @@ import Testing
         for name in ["a", "b", "c"] { try world.system.spawn(name) { Puppet() } }
         let shutdown = Task { await world.system.shutdown(within: .seconds(1)) }
         _ = await world.scheduler.becameReady.first(1)
-        world.advance(by: .seconds(1))
+        // Each actor takes longer to end than a check does to come.
+        world.time.advance(by: .seconds(1))
+        while ended.count < 3 {
+            let before = ended.count
+            while ended.count == before || world.system.root?.children.all.count != 2 - before {
+                world.scheduler.stepNewest()
+            }
+            world.time.advance(by: .milliseconds(500))
+        }
+        world.settle()
         await shutdown.value
         #expect(ended.entries == ["/c killed", "/b killed", "/a killed", "/ killed"])
     }

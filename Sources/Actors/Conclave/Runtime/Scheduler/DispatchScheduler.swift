@@ -256,8 +256,12 @@ package final class DispatchScheduler: Scheduler, @unchecked Sendable {
     ///
     /// If no code hangs, the runtime's own work is finite, and the shutdown waits for all of it.
     var isShutdownHopeless: Bool {
-        MonotonicClock.now >= shutdownDeadline.addingWithoutOverflow(Self.shutdownPatience.nanoseconds)
-            && (workerStates.abandonedCount > 0 || ThreadBudget.isExhausted)
+        MonotonicClock.now >= shutdownDeadline.addingWithoutOverflow(Self.shutdownPatience.nanoseconds) && hasHungCode
+    }
+
+    /// Whether a handler or task keeps a thread of this system, or no thread is left for one. Read under the lock.
+    var hasHungCode: Bool {
+        workerStates.abandonedCount > 0 || !workerStates.reserving.isEmpty || ThreadBudget.isExhausted
     }
 
     package func shutdown() async {

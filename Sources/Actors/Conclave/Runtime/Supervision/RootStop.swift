@@ -1,18 +1,14 @@
-/// Stops the root of a system and waits for its end. After the shutdown's time limit, it takes a step every half second.
+/// Stops the root of a system and waits for its end.
 ///
-///     stopping ──► killingInOrder ──► killingAll ──► gives up if code hangs, or checks again
+/// At the shutdown's time limit, it kills the root. Each parent then kills its children one by one, so that they are
+/// still destroyed in reverse order. That is too slow if many children hang, and stalls if hung handlers hold all
+/// workers. So a check follows every half second, which may kill all actors at once, or give up.
 final class RootStop: TimerEntry, @unchecked Sendable {
     // SAFETY: constant or guarded.
-    private enum Stage {
-        case stopping
-        /// Each parent kills its children one by one, so that they are still destroyed in reverse order.
-        case killingInOrder
-        /// That is too slow if many children hang, and does not begin if hung handlers hold all workers.
-        case killingAll
-    }
-
     private struct State {
-        var stage = Stage.stopping
+        /// How many actors the last check has found. Nil before the time limit.
+        var actorsLeft: Int?
+        var hasKilledAll = false
         /// Nil once the wait is over.
         var waiter: CheckedContinuation<Void, Never>?
     }
@@ -26,7 +22,7 @@ final class RootStop: TimerEntry, @unchecked Sendable {
 
     /// - Parameter deadline: nanoseconds on the system's clock. Nil means never.
     func run(killingAt deadline: UInt64?) async {
-        if isHopeless { return }  // an earlier shutdown has given up
+        if check(\.isShutdownHopeless) { return }  // an earlier shutdown has given up
         await withCheckedContinuation { waiter in
             state.withLock { $0.waiter = waiter }
             if let deadline { root.system.timers.add(self, deadline: deadline) }
@@ -36,40 +32,48 @@ final class RootStop: TimerEntry, @unchecked Sendable {
     }
 
     override func fire() {
-        let stage = state.withLock { exchange(&$0.stage, with: $0.stage == .stopping ? .killingInOrder : .killingAll) }
-        switch stage {
-        case .stopping: root.kill()
-        case .killingInOrder: for actor in descendants { actor.orderEnd(isFinal: true, kills: true) }
-        case .killingAll: if isHopeless { return giveUp() }
+        let actors = descendants
+        if let before = state.withLock({ exchange(&$0.actorsLeft, with: actors.count) }) {
+            let isStalled = actors.count >= before || check(\.hasHungCode)
+            if isStalled, !state.withLock({ exchange(&$0.hasKilledAll, with: true) }) {
+                for actor in actors { actor.orderEnd(isFinal: true, kills: true) }
+            } else if check(\.isShutdownHopeless) {
+                return giveUp(on: actors.count)
+            }
+        } else {
+            root.kill()
         }
         let timers = root.system.timers
         // Under the lock, so that `finish` finds the timer.
         state.withLock { if $0.waiter != nil { timers.add(self, deadline: timers.deadline(after: Self.interval)) } }
     }
 
-    private var isHopeless: Bool {
+    /// False in a simulation, whose code never keeps a thread.
+    private func check(_ condition: (DispatchScheduler) -> Bool) -> Bool {
         guard let scheduler = root.system.scheduler as? DispatchScheduler else { return false }
-        return scheduler.lock.withLock { scheduler.isShutdownHopeless }
+        return scheduler.lock.withLock { condition(scheduler) }
     }
 
-    /// Parents come first, so that none replaces a killed child. Not recursive: a tree may be deeper than the stack.
+    /// Parents come first, so that none replaces a killed child, and then the youngest sibling does.
+    ///
+    /// Not recursive: a tree may be deeper than the stack.
     private var descendants: ArraySlice<ActorCell> {
         var actors = [root]
         var next = 0
         while next < actors.count {
-            actors += actors[next].childTable?.takeUnretainedValue().all ?? []
+            actors += actors[next].childTable?.takeUnretainedValue().all.reversed() ?? []
             next += 1
         }
         return actors.dropFirst()
     }
 
-    private func giveUp() {
-        let count = descendants.count
+    private func giveUp(on count: Int) {
+        defer { finish() }
+        guard count > 0 else { return }
         let text =
-            "the shutdown stops waiting for \(count) killed \(count == 1 ? "actor" : "actors"), because handlers hang. "
+            "the shutdown stops waiting for \(count) killed \(count == 1 ? "actor" : "actors"), because code hangs. "
             + "Give blocking calls a timeout."
         root.system.publishAndPrintLast(LogLine(.warning, text, event: "shutdownIncomplete", ["count": "\(count)"]))
-        finish()
     }
 
     private func finish() {
