@@ -39,7 +39,7 @@ extension ActorRef {
     ///
     /// For `KeyedActors` and durable actors, it also waits for room at the key. A cancellation ends that second wait
     /// without an error, because the message stays on its way. A cancelled task can leave one mailbox of messages on
-    /// their way to a key of `KeyedActors`. Beyond that, and for durable actors, its next call throws.
+    /// their way to a key of `KeyedActors`. Without that room, and for durable actors, its next call throws.
     ///
     /// - Throws: `SendError.ended` if the actor has ended, ends before there is free space, or is finishing its mail
     ///   before it ends; the message becomes a dead letter. `CancellationError` if the mailbox is bounded and the task

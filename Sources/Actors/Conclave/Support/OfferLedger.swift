@@ -1,6 +1,6 @@
 internal import Synchronization
 
-/// Counts, for each key, the messages that `offer` has accepted and that are still on their way.
+/// Counts, for each key, the messages that are still on their way, and whose senders do not wait for them.
 final class OfferLedger<Key: Hashable & Sendable>: Sendable {
     /// The capacity that one message takes, which is free again when this object is released.
     private final class Reservation: Sendable {
@@ -23,10 +23,12 @@ final class OfferLedger<Key: Hashable & Sendable>: Sendable {
     init(capacity: Int) { self.capacity = capacity }
 
     /// Returns nil if the key has no capacity. Otherwise the capacity stays taken until the result is released.
-    func reserve(for key: Key) -> (any AnyObject & Sendable)? {
+    ///
+    /// - Parameter keyLimit: a further key has no capacity while this many keys have messages on their way.
+    func reserve(for key: Key, keyLimit: Int = .max) -> (any AnyObject & Sendable)? {
         let isReserved = counts.withLock { counts in
             let count = counts[key, default: 0]
-            guard count < capacity else { return false }
+            guard count < capacity, count > 0 || counts.count < keyLimit else { return false }
             counts[key] = count + 1
             return true
         }

@@ -167,7 +167,9 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         // The messages of `offer` and of cancelled tasks wait in line for their key's mailbox, but their senders do not.
         // So each key takes at most one more mailbox of them.
         let unawaited = OfferLedger<Key>(capacity: capacity)
-        context.myself.checkCancelledSends { key, _ in unawaited.reserve(for: key) }
+        // Otherwise a cancelled loop over new keys could flood this actor's own mailbox.
+        let keyLimit = 16_384
+        context.myself.checkCancelledSends { key, _ in unawaited.reserve(for: key, keyLimit: keyLimit) }
         guard overflow == .rejectNewest || overflow == .dropNewest else { return }
         context.myself.checkOffers { key, _ in unawaited.reserve(for: key) }
     }

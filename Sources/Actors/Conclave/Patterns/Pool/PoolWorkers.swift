@@ -36,15 +36,18 @@ struct PoolSlot: Sendable {
     ///
     /// The next start then waits for a backoff, and does not count toward the intensity, unless the pool is to end.
     func makeWorker<Worker>(_ make: () throws -> Worker) throws -> Worker {
+        let incarnation = ThreadState.current.pointee.current
+        // Only a start that throws gets the backoff back. A trap costs a thread, so it must count.
+        var earlier: BackoffHistory?
+        incarnation?.call { earlier = $0.sideTable?.starts.backoff.take() }
         do { return try make() } catch {
-            ThreadState.current.pointee.current?.call { cell in
+            incarnation?.call { cell in
                 let (lost, isLast): (UInt64?, Bool) = sharedQueue.withLock { state in
                     state.hasEnded ? (nil, true) : (state.queue.leave(number), state.queue.areAllWorkersAbsent)
                 }
                 if let lost { pool.send(.passed(worker: number, assignment: lost)) }
-                let sideTable = cell.ensureSideTable()
-                let backoff = sideTable.starts.backoff ?? BackoffHistory(Self.backoff, isUnlimited: true)
-                sideTable.starts.backoff = isLast && !waitsForWorkers ? nil : backoff
+                guard !isLast || waitsForWorkers else { return }
+                cell.ensureSideTable().starts.backoff = earlier ?? BackoffHistory(Self.backoff, isUnlimited: true)
             }
             throw error
         }
@@ -52,10 +55,7 @@ struct PoolSlot: Sendable {
 
     /// The worker has started or restarted.
     mutating func join(_ context: borrowing Context<PoolWorkerMessage>) {
-        context.call { [number, sharedQueue] cell in
-            cell.sideTable?.starts.backoff = nil
-            lastPassed = sharedQueue.withLock { $0.queue.rejoin(number) }
-        }
+        context.call { [number, sharedQueue] _ in lastPassed = sharedQueue.withLock { $0.queue.rejoin(number) } }
         pool.send(.started(worker: number))
     }
 

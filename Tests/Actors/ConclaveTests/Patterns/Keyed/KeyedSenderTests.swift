@@ -104,6 +104,21 @@ import Testing
         await world.shutdown()
     }
 
+    @Test("a cancelled loop over new keys does not flood their parent", .proves("key-7"))
+    func cancelledLoopOverKeys() async throws {
+        let keyed = try spawn(own: .unbounded)
+        let accepted = Counter()
+        try startCancelled {
+            defer { keyed.kill() }
+            for key in 0..<20_000 {
+                try await keyed.sendWhenRoom(.to(key, .act { _ in }))
+                accepted.up()
+            }
+        }
+        #expect(results.entries == ["CancellationError"] && accepted.value == 16_384)
+        await world.shutdown()
+    }
+
     @Test("sendWhenRoom returns for a message that dropOldest discards", .proves("mail-8"), arguments: [false, true])
     func droppedOnPurpose(isAtParent: Bool) async throws {
         let mailbox = Mailbox.bounded(1, overflow: .dropOldest)
