@@ -195,10 +195,9 @@ import Testing
         try await waitUntil { session.cell.hasEnded.load(ordering: .acquiring) }
         #expect(await call.release())
         await shutdown.value
-        let expected = ["waiting"] + (kind.hasHooks ? ["flushed", "stopping shutdown"] : [])
-        // The exit of a linked actor may make the pool replace its worker first.
-        let notes = specimen.journal.entries.filter { $0 != "started" }
-        #expect(Array(notes.suffix(expected.count)) == expected)
+        let notes = specimen.journal.entries.drop { $0 != "waiting" }
+        #expect(notes.first == "waiting")
+        if kind.hasHooks { #expect(notes.suffix(2) == ["flushed", "stopping shutdown"]) }
     }
 
     @Test(

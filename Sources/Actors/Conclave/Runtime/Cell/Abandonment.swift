@@ -94,8 +94,8 @@ extension ActorCell {
             beginEnding(reason, isFinal: isFirstStart)
         case .running: requestEnd(reason)
         case .ending:
+            reportFailure()
             life.beginEnding(reason)
-            recordIfFailed(reason)
         case .suspended, .terminated: break
         }
         // The caller's thread is not one of the scheduler's workers.

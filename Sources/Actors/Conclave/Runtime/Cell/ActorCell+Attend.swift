@@ -4,9 +4,9 @@ extension ActorCell {
     /// Ends the incarnation after the current handler. A failure takes precedence over a stop.
     func requestEnd(_ reason: ExitReason) {
         if case .failed(let error) = reason, isOwnCancellation(error) { return logCancellation(error) }
+        if !reason.isNormal { reportFailure() }
         life.requestEnd(reason)
         incarnation.pointee.needsAttention = true
-        recordIfFailed(reason)
     }
 
     /// Whether the error is no failure, because the runtime has cancelled the handler.
@@ -177,15 +177,21 @@ extension ActorCell {
         case .stop:
             life.recordStop()
             take(finishesHold ? .finishHold : life.receiveExit(.shutdown))
-        case .kill: take(life.receiveExit(.killed))
+        case .kill:
+            reportFailure()
+            take(life.receiveExit(.killed))
         case .end(var order):
+            if order.kills { reportFailure() }
             if awaitsRestart { order.finishesMail = false }
             if let children = sideTable?.children {
                 if children.areAwaitedWithoutTimeout { order.deadline = nil }
                 if let deadline = order.deadline { children.limitDraining(from: order.time, to: deadline) }
             }
             take(life.receiveOrder(order, finishesHold: finishesHold), deadline: order.deadline)
-        case .endTimeOver(let entry): if sideTable?.ending.timer === entry { take(life.receiveTimeout()) }
+        case .endTimeOver(let entry):
+            guard sideTable?.ending.timer === entry else { break }
+            reportFailure()
+            take(life.receiveTimeout())
         case .watch(let watch):
             if exitReason != nil { watch.deliverDown(.noProcess) } else { ensureSideTable().add(watch) }
         case .unwatch(let watch): sideTable?.remove(watch)

@@ -14,27 +14,22 @@ extension ActorCell {
 
     /// Ends the incarnation, for `reason` or for the reason that a handler gave.
     func beginEnding(_ reason: ExitReason? = nil, isFinal: Bool = false) {
+        if reason != nil { reportFailure() }
         life.beginEnding(reason, isFinal: isFinal)
-        if let reason { recordIfFailed(reason) }
         stopChildren()
     }
 
-    /// Keeps a failure for `reportFailures`, because a kill or another failure may still replace the reason.
+    /// Reports the failure that ends this incarnation, unless that has been done.
+    ///
+    /// That waits for `stopping`, because a subscriber may end the process. But call this before a kill or another
+    /// failure replaces the reason.
     ///
     /// - Parameter isThrown: a caller gets the error, so it is not printed.
     @inline(__always)
-    func recordIfFailed(_ reason: ExitReason, isThrown: Bool = false) {
-        guard case .failed(let error) = reason else { return }
+    func reportFailure(isThrown: Bool = false) {
+        guard life.hasFailed, let error = life.takeFailure() else { return }
         // `ActorSystem.run` throws the root's error.
-        ensureSideTable().ending.failures.append((error, isThrown || parent == nil))
-    }
-
-    /// Called when `stopping` has run, so that a subscriber may end the process, or when that hook is suspended.
-    private func reportFailures() {
-        guard let sideTable, !sideTable.ending.failures.isEmpty else { return }
-        for (error, isThrown) in exchange(&sideTable.ending.failures, with: []) {
-            system.publishFailure(of: self, error, isThrown: isThrown)
-        }
+        system.publishFailure(of: self, error, isThrown: isThrown || parent == nil)
     }
 
     func stopChildren() {
@@ -113,7 +108,7 @@ extension ActorCell {
         }
         if incarnation.pointee.isAbandoned { return }
         if incarnation.pointee.isAwaiting {
-            reportFailures()  // the hook may never return
+            reportFailure()  // the hook may never return
             return watchStoppingHook()
         }
         // Relaxed: see `start`.
@@ -126,7 +121,7 @@ extension ActorCell {
             reason = .failed(error)
             isSuspended = life.willRestart(after: reason)
         }
-        reportFailures()
+        reportFailure()
         if isSuspended, let parent { suspend(reason, under: parent, trapsExits: trapsExits) } else { terminate(reason) }
     }
 
@@ -182,8 +177,6 @@ struct CellEnding {
     var timer: TimerEntry?
     /// This incarnation's `stopping` hook was suspended, and may have returned since.
     var hasBegunStopping = false
-    /// This incarnation's failures that have not been reported yet, oldest first.
-    var failures: [(error: any Error, isThrown: Bool)] = []
     /// The actor has just reached the end of its mail, and must call `batchEnded` before it stops.
     var needsLastBatchEnd = false
     /// This incarnation has reached a signal that `ActorCell.endsOfMail` counts.

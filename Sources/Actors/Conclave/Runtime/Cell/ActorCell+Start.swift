@@ -38,8 +38,8 @@ extension ActorCell {
             releasePlace()
             withdrawReservedNames()
             // `StartLimit` reports its own error.
-            let hasTimedOut = error is StartTimeout && sideTable?.starts.limit?.missed != nil
-            if !hasTimedOut { recordIfFailed(.failed(error), isThrown: hasCaller) }
+            if error is StartTimeout, sideTable?.starts.limit?.missed != nil { _ = life.takeFailure() }
+            reportFailure(isThrown: hasCaller)
             stopChildren()
             if attendInPassing() {
                 precondition(life.phase == .terminated, "\(path) failed to start and yet is running")

@@ -142,7 +142,6 @@ extension ActorCell {
                 if try owner.resource?.drain(until: owner.drainDeadline) == false { return false }
             } catch {
                 life.requestEnd(.failed(error))
-                recordIfFailed(.failed(error))
             }
         }
         owner.resource.take()?.close()

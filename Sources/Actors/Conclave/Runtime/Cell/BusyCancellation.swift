@@ -28,14 +28,13 @@ extension ActorCell {
         let thread = ThreadState.current
         guard handlerLock.tryAcquire(thread) else { return false }
         defer { handlerLock.release(thread) }
-        guard life.phase != .ending, let sideTable else { return true }
+        // A handler that has failed has returned.
+        guard life.phase != .ending, !life.hasFailed, let sideTable else { return true }
         var newLinks: [Link] = []
         for mail in sideTable.unreadMail + header.peekSystemMail().reversed() {
             if case .link(let link) = mail { newLinks.append(link) }
-            guard mail.mayCancelHandler, let ending = lifecycle(endedBy: mail, newLinks), let reason = ending.endReason
-            else { continue }
+            guard mail.mayCancelHandler, let ending = lifecycle(endedBy: mail, newLinks) else { continue }
             life = ending
-            recordIfFailed(reason)
             // So that the actor reads its system mail before it ends. That may have a kill, a deadline or a monitor.
             incarnation.pointee.needsAttention = true
             sideTable.children?.close()  // see `stopChildren`

@@ -181,8 +181,8 @@ final class ChildTable: @unchecked Sendable {
     /// Shows the children what `supervision` has decided. The parent calls it before it acts on a decision.
     func shareSupervision() {
         guard supervision.rules.strategy != .oneForOne else { return }
-        let firstCause = supervision.firstCause
-        lock.withLock { group?.firstCause = firstCause }
+        let pending = supervision.pending
+        lock.withLock { group?.pending = pending }
     }
 
     /// Whether the child is a member of a group that is about to restart. Any thread may call this.

@@ -140,10 +140,7 @@ extension UnsafeMutablePointer where Pointee == Incarnation {
     /// `stopping` threw an error.
     @usableFromInline
     func failStop(_ error: any Error) {
-        call { cell in
-            cell.life.failStop(error)
-            cell.recordIfFailed(.failed(error))
-        }
+        call { if !$0.life.failStop(error) { $0.system.publishFailure(of: $0, error) } }
     }
 }
 

@@ -40,6 +40,8 @@ struct Lifecycle {
         /// `ActorRef.stop` was called, so only a permanent actor restarts.
         static var stopAsked: Marks { Marks(rawValue: 2) }
         static var groupRestarts: Marks { Marks(rawValue: 4) }
+        /// `takeFailure` has returned the error of the current `endReason`.
+        static var failureTaken: Marks { Marks(rawValue: 8) }
     }
 
     /// When the parent restarts the actor. The root of a system has no parent and is temporary.
@@ -65,6 +67,8 @@ struct Lifecycle {
     var isGroupRestarting: Bool { marks.contains(.groupRestarts) }
     /// The end counts as that order, because its reason is the same.
     var awaitsGroupRestart: Bool { if case .shutdown = endReason { isGroupRestarting } else { false } }
+
+    var hasFailed: Bool { if case .failed = endReason { true } else { false } }
 
     /// Whether an exit was requested but has not begun.
     var mustEnd: Bool { phase == .running && endReason != nil }
@@ -93,17 +97,31 @@ struct Lifecycle {
         phase = .running
     }
 
-    /// `stopping` threw. Unless the incarnation has failed before, this is a failure like any other, even after a stop.
-    mutating func failStop(_ error: any Error) {
-        guard endReason?.isNormal ?? true else { return }
-        endReason = .failed(error)
+    /// `stopping` threw. Returns false if an earlier failure stays the reason of the exit.
+    ///
+    /// Otherwise this is a failure like any other, even after a stop.
+    mutating func failStop(_ error: any Error) -> Bool {
+        guard endReason?.isNormal ?? true else { return false }
+        setReason(.failed(error))
         marks.remove(.stopAsked)
+        return true
+    }
+
+    /// Returns the error that ends the incarnation, but each error only once.
+    mutating func takeFailure() -> (any Error)? {
+        guard case .failed(let error) = endReason, marks.insert(.failureTaken).inserted else { return nil }
+        return error
+    }
+
+    private mutating func setReason(_ reason: ExitReason) {
+        endReason = reason
+        marks.remove(.failureTaken)
     }
 
     /// Ends the incarnation after the current handler. A failure overrides a normal exit.
     mutating func requestEnd(_ reason: ExitReason) {
         if phase == .terminated { return }
-        if endReason == nil || !reason.isNormal { endReason = reason }
+        if endReason == nil || !reason.isNormal { setReason(reason) }
     }
 
     mutating func refuseRestart() { isRestartRefused = true }
@@ -116,7 +134,7 @@ struct Lifecycle {
 
     /// Pass nil for `reason` to keep the one that a handler set.
     mutating func beginEnding(_ reason: ExitReason? = nil, isFinal: Bool = false) {
-        if let reason { endReason = reason }
+        if let reason { setReason(reason) }
         if isFinal { self.isFinal = true }
         phase = .ending
     }

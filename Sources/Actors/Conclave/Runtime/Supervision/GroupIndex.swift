@@ -10,15 +10,16 @@ struct GroupIndex {
     var moved: Unmanaged<ActorCell>?
     /// Children that wait for a restart, and whose report the parent has not handled yet.
     var reporting: [ObjectIdentifier: ChildNumber] = [:]
-    /// A copy of `SupervisionState.firstCause`.
-    var firstCause: ChildNumber?
+    /// A copy of `SupervisionState.pending`.
+    var pending = SupervisionState.Pending()
 
     init(_ strategy: SupervisionStrategy) { self.strategy = strategy }
 
     /// Whether a sibling's end is about to make the parent stop this child and start it again.
     func isRestarting(_ child: ChildNumber) -> Bool {
         func includesChild(_ cause: ChildNumber) -> Bool { strategy == .oneForAll || cause < child }
-        return firstCause.map(includesChild) == true || reporting.values.contains(where: includesChild)
+        return pending.stopping?.contains(child) == true || pending.firstWaiting.map(includesChild) == true
+            || reporting.values.contains(where: includesChild)
     }
 
     mutating func add(_ child: EndedChild) {

@@ -38,6 +38,14 @@ struct SupervisionState {
         var restartsLeft: Int
     }
 
+    /// The group restarts that must still stop children.
+    struct Pending {
+        /// The members of the group that is being stopped.
+        var stopping: ClosedRange<ChildNumber>?
+        /// The oldest child whose failure has not been handled.
+        var firstWaiting: ChildNumber?
+    }
+
     private struct Failure {
         var child: ChildNumber
         var notBefore: UInt64
@@ -54,8 +62,8 @@ struct SupervisionState {
         var ended: Set<ChildNumber> = []
         /// Children in `starts` that have ended and cannot be restarted.
         var gone: Set<ChildNumber> = []
-        /// The child whose end has caused the restart.
-        var cause: ChildNumber?
+        /// From the oldest to the youngest child of the group.
+        var members: ClosedRange<ChildNumber>?
         /// The earliest time for the first start.
         var notBefore: UInt64 = 0
 
@@ -91,6 +99,8 @@ struct SupervisionState {
     private var group = Group()
     /// Unhandled failures, oldest first. Invariant: empty between events, except during a group restart.
     private var waiting: [Failure] = []
+    /// The lowest number in `waiting`. A search for each event would take quadratic time.
+    private var firstWaiting: ChildNumber?
     /// Significant children that were running when all children were last read. Others may have started since.
     private var significant: Set<ChildNumber> = []
 
@@ -99,10 +109,9 @@ struct SupervisionState {
     /// The children whose turn to start in the current group restart has not come.
     var childrenToStart: ArraySlice<ChildNumber> { group.starts }
 
-    /// The oldest child whose end has been reported, and whose group must still be stopped.
-    var firstCause: ChildNumber? {
-        let current: ChildNumber? = if case .stopping = progress { group.cause } else { nil }
-        return [current, waiting.lazy.map(\.child).min()].compactMap { $0 }.min()
+    var pending: Pending {
+        let stopping: ClosedRange<ChildNumber>? = if case .stopping = progress { group.members } else { nil }
+        return Pending(stopping: stopping, firstWaiting: firstWaiting)
     }
 
     // MARK: Events
@@ -138,6 +147,7 @@ struct SupervisionState {
             }
         }
         waiting.append(Failure(child: child, notBefore: notBefore, isCounted: isCounted))
+        firstWaiting = min(firstWaiting ?? child, child)
         return next(now, children)
     }
 
@@ -160,6 +170,7 @@ struct SupervisionState {
     ///   - byItself: this parent did not order the end.
     mutating func childGone(_ child: Child, byItself: Bool, now: UInt64, children: () -> [Child]) -> Action? {
         waiting.removeAll { $0.child == child.number }
+        if firstWaiting == child.number { findFirstWaiting() }
         significant.remove(child.number)
         switch progress {
         case .none: break
@@ -198,6 +209,7 @@ struct SupervisionState {
     private mutating func next(_ now: UInt64, _ children: () -> [Child]) -> Action? {
         guard case .none = progress, !waiting.isEmpty else { return nil }
         let failure = waiting.removeFirst()
+        defer { findFirstWaiting() }
         if failure.isCounted {
             let left = budget.restartsLeft(after: failure.child, at: now, rules)
             if left < 0 { return rules.endsChildrenAlone ? .endChild(failure.child) : .giveUp(failure.child) }
@@ -216,11 +228,13 @@ struct SupervisionState {
         group = Group(
             stops: affected.filter { !$0.hasEnded && $0.number != failure.child }.map(\.number),
             starts: affected.filter { $0.restart != .temporary }.map(\.number)[...],
-            cause: failure.child,
+            members: affected.first.flatMap { first in affected.last.map { first.number...$0.number } },
             notBefore: failure.notBefore
         )
         return advance(now, children)
     }
+
+    private mutating func findFirstWaiting() { firstWaiting = waiting.lazy.map(\.child).min() }
 
     private mutating func advance(_ now: UInt64, _ children: () -> [Child]) -> Action? {
         if let child = group.nextToStop() {

@@ -125,6 +125,27 @@ import Testing
         }
     }
 
+    @Test("a significant child that starts during a group restart ends its parent", .proves("restart-12"))
+    func lateChild() async throws {
+        let service = Service()
+        let parent = try service.world.system.spawn {
+            Puppet(starting: { context in
+                context.supervise(.oneForAll, autoShutdown: .anySignificant)
+                try context.spawn(options: .permanent, service.part("first"))
+                let patient = SpawnOptions(restart: .permanent, onStop: .finishHandler)
+                try context.spawn(options: patient) { AsyncPuppet() }.act { try await $0.sleep(for: .seconds(1)) }
+            })
+        }
+        service.world.settle()
+        try service.latest("first").kill()
+        service.world.settle()
+        parent.act { try $0.spawn(options: SpawnOptions(isSignificant: true)) { Puppet() }.stop() }
+        service.world.settle()
+        service.world.advance(by: .seconds(1))
+        #expect(parent.cell.isKnownToHaveEnded)
+        await service.world.shutdown()
+    }
+
     @Test("after a group restart, a linked exit ends a transient child for good", .proves("restart-2"))
     func afterRestart() async throws {
         try await forEachOrder { service, settle, seed in
