@@ -164,7 +164,7 @@ public struct KeyedActors<Key: Hashable & Sendable, Child: ActorBehavior>: Behav
         let pace = StopLimiter(width: Self.stopsAtOnce.shutdown, places: schedule.limit)
         context.call { $0.children.pace = pace }
         guard case .bounded(let capacity, let overflow) = options.mailbox, capacity < .max else { return }
-        // The messages of `offer` and of cancelled tasks wait in line for their key's mailbox, but their senders do not.
+        // Messages of `offer` and of cancelled tasks wait in line for their key's mailbox, but their senders do not.
         // So each key takes at most one more mailbox of them.
         let unawaited = OfferLedger<Key>(capacity: capacity)
         // Otherwise a cancelled loop over new keys could flood this actor's own mailbox.

@@ -70,7 +70,8 @@ import Testing
         for key in 0..<200 { actors.send(.act(work), to: key) }
         actors.stopAfterMail()
         for _ in 0..<100 { world.advance(by: .milliseconds(10)) }
-        var (running, most) = (0, 0)
+        var running = 0
+        var most = 0
         for entry in journal.entries {
             running += entry == "+" ? 1 : -1
             most = max(most, running)
