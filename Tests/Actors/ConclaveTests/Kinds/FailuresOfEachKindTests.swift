@@ -66,7 +66,7 @@ import Testing
         /// The kinds whose first start does not run in a call of the program.
         private static let startedElsewhere: [ActorKind] = [.asynchronous, .keyed, .connection]
 
-        @Test("the error of a first start is either thrown or printed", .proves("start-1", "observe-2"))
+        @Test("the error of a first start is either thrown or printed", .proves("start-1", "start-8", "observe-2"))
         func printedStart() async throws {
             let output = try await #require(processExitsWith: .success, observing: [\.standardErrorContent]) {
                 for kind in ActorKind.allCases {

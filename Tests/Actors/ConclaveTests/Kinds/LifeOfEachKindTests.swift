@@ -49,7 +49,7 @@ import Testing
 
     @Test(
         "the exit reason and the restart type decide whether an actor restarts",
-        .proves("restart-1", "restart-2", "restart-5", "shape-8", "stop-18", "observe-1", "pool-4", "key-1"),
+        .proves("restart-1", "restart-2", "restart-5", "restart-19", "shape-8", "stop-18", "observe-1", "pool-4"),
         arguments: ActorKind.allCases,
         Ending.allCases
     )
