@@ -76,6 +76,8 @@ class Drawing:
         self.nodes.append(Node("worker", f"w{len(self.nodes)}", parent.name, settings))
 
     def connect(self, workers: list[Node]) -> None:
+        # RESTARTS_OVERLAP: through these links, it changes about one scenario in 5,000. It has no excuse, because that
+        # could hide a lost supervisor.
         link_chance = self.random.choice([0, 0.15, 0.4])
         for index, worker in enumerate(workers):
             for verb, chance in ("link", link_chance), ("monitor", 0.2):

@@ -29,7 +29,8 @@ struct Node: Sendable {
         switch settings["shutdown"] {
         case "kill": .brutalKill
         case "infinity": .infinite
-        default: time(of: "shutdown").map(Shutdown.timeout)
+        // TIMEOUT_HAS_GRACE: many kills in one step would add up to a second.
+        default: kind == "worker" ? .timeout((time(of: "shutdown") ?? .seconds(5)) - .milliseconds(100)) : nil
         }
     }
 
