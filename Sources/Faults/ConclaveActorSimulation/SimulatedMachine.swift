@@ -131,10 +131,18 @@ public final class SimulatedMachine: Sendable {
         world.changeClock(of: number) { $0.jump(by: duration.nanoseconds, at: $1) }
     }
 
-    /// Simulates a slow disk by delaying each batch of actors that have their own thread; zero removes the delay.
+    /// Simulates a slow disk; zero removes the delay.
+    ///
+    /// Each sync of a server's log takes this long, and the writes that arrive meanwhile share the next one. Each batch
+    /// of another actor that has its own thread is delayed by this time.
     public func slowDisk(by delay: Duration) {
         world.record(.disk, machine: number, "slower by \(delay)")
         world.slowDisk(of: number, by: delay.nanoseconds)
+    }
+
+    /// Calls `done` after the disk's delay, but after `least` at the earliest. Returns false instead if both are zero.
+    package func beginSync(by writer: ActorHandle, least: Duration, done: @escaping @Sendable () -> Void) -> Bool {
+        world.locked { $0.beginSync(on: number, by: writer, least: least.nanoseconds, done: done) }
     }
 
     /// Simulates a hung disk: actors on their own threads do not run for this long.

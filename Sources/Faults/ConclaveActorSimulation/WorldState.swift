@@ -42,7 +42,7 @@ struct WorldState: ~Copyable {
     struct Event {
         fileprivate enum What {
             case call(@Sendable () -> Void)
-            /// Wakes the actor in `waitingForDisk` that has this event's `order`.
+            /// Wakes the actor in `waitingForDisk`, or ends the one of `syncs`, that has this event's `order`.
             case diskDone
         }
         fileprivate let deadline: UInt64
@@ -62,8 +62,10 @@ struct WorldState: ~Copyable {
         var handler: (@Sendable () -> Void)?
         var pausedUntil: UInt64?
         var clock: MachineClock?
-        /// Delay of each batch of an actor that uses the disk.
+        /// The time of a sync, and the delay of each batch of another actor that uses the disk.
         var diskDelay: UInt64 = 0
+        /// The path of the actor that waits for its syncs instead.
+        var logWriter: String?
         var diskHangsUntil: UInt64 = 0
         /// Until then, only actors with a standby or a thread of their own run.
         var workersBusyUntil: UInt64 = 0
@@ -104,6 +106,7 @@ struct WorldState: ~Copyable {
     private var events: [Event] = []
     /// Actors that wait for a disk or for busy workers, each with the `order` of the event that ends its wait.
     private var waitingForDisk: [(order: Int, Runnable)] = []
+    private var syncs: [(order: Int, machine: Int, done: @Sendable () -> Void)] = []
     private var nextOrder = 0
     private(set) var clock: UInt64
     private(set) var stepCount = 0
@@ -164,8 +167,8 @@ extension WorldState {
         let busyUntil = machines[runnable.machine].workersBusyUntil
         let moment =
             switch runnable {
-            case .actor(_, _, usesDisk: true):
-                max(clock.addingWithoutOverflow(machines[machine].diskDelay), machines[machine].diskHangsUntil)
+            case .actor(let cell, _, usesDisk: true):
+                max(clock.addingWithoutOverflow(diskDelay(of: cell, on: machine)), machines[machine].diskHangsUntil)
             case .actor(let cell, _, _) where busyUntil > clock && cell.hasStandby:
                 min(busyUntil, clock + Self.standbyDelay)
             case .actor, .job, .interrupted: busyUntil
@@ -173,6 +176,27 @@ extension WorldState {
         guard moment > clock else { return makeReady(runnable) }
         waitingForDisk.append((nextOrder + 1, runnable))
         addEvent(at: moment, .diskDone)
+    }
+
+    private func diskDelay(of actor: RunnableCell, on machine: Int) -> UInt64 {
+        machines[machine].diskDelay == 0 || machines[machine].logWriter == actor.path ? 0 : machines[machine].diskDelay
+    }
+
+    /// See `SimulatedMachine.beginSync`.
+    mutating func beginSync(
+        on machine: Int,
+        by writer: ActorHandle,
+        least: UInt64,
+        done: @escaping @Sendable () -> Void
+    )
+        -> Bool
+    {
+        if machines[machine].logWriter == nil { machines[machine].logWriter = writer.path }
+        let time = max(least, machines[machine].diskDelay)
+        guard time > 0 else { return false }
+        syncs.append((nextOrder + 1, machine, done))
+        addEvent(at: clock.addingWithoutOverflow(time), .diskDone)
+        return true
     }
 
     private mutating func makeReady(_ runnable: Runnable) {
@@ -308,7 +332,10 @@ extension WorldState {
         switch event.what {
         case .call(let handler): return .call(handler)
         case .diskDone:
-            // The actor is no longer in the list if its machine has crashed.
+            // Neither list has the event if its machine has crashed.
+            if let index = syncs.firstIndex(where: { $0.order == event.order }) {
+                return .call(syncs.remove(at: index).done)
+            }
             if let index = waitingForDisk.firstIndex(where: { $0.order == event.order }) {
                 makeReady(waitingForDisk.remove(at: index).1)
             }
@@ -381,7 +408,7 @@ extension WorldState {
 
     /// Whether no machine waits for the end of a fault, and no fault has happened for this many nanoseconds.
     func isUndisturbed(for time: UInt64) -> Bool {
-        clock >= max(faultsEnd, disturbedAt).addingWithoutOverflow(time) && waitingForDisk.isEmpty
+        clock >= max(faultsEnd, disturbedAt).addingWithoutOverflow(time) && waitingForDisk.isEmpty && syncs.isEmpty
             && machines.allSatisfy { $0.pausedUntil == nil }
     }
 
@@ -392,6 +419,9 @@ extension WorldState {
         resume(machine)
         for (_, runnable) in waitingForDisk where runnable.machine == machine { addOnEnd(runnable) }
         waitingForDisk.removeAll { $0.1.machine == machine }
+        // The writer has other references until its machine has ended.
+        syncs.removeAll { $0.machine == machine }
+        machines[machine].logWriter = nil
     }
 
     /// Removes and returns the machine's first ready actor or job, ignoring the schedule policy.
@@ -442,7 +472,7 @@ extension WorldState {
 
     /// The nanoseconds until pauses, busy workers and disks release the work that waits now, or that arrives now.
     var remainingDelay: UInt64 {
-        let waiting = Set(waitingForDisk.map { $0.0 })
+        let waiting = Set(waitingForDisk.map { $0.0 } + syncs.map(\.order))
         var end = max(clock, events.first { waiting.contains($0.order) }?.deadline ?? 0)
         for machine in machines {
             end = max(end, machine.pausedUntil ?? 0, machine.workersBusyUntil)
@@ -459,6 +489,7 @@ extension WorldState {
             resume(machine)
         }
         for (_, runnable) in exchange(&waitingForDisk, with: []) { makeReady(runnable) }
+        for sync in exchange(&syncs, with: []) { addEvent(at: clock, .call(sync.done)) }
     }
 
     // MARK: The trace

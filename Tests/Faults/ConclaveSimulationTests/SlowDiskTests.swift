@@ -69,6 +69,22 @@ import Testing
         #expect(total == 5)
     }
 
+    @Test("on a slow disk, the writes that arrive during a sync share the next one", arguments: [1, 3])
+    func groupCommit(nodes: Int) throws {
+        let simulation = Simulation(seed: 1)
+        let cluster = try SimulatedCluster(simulation, nodes: nodes) { _ in Sum() }
+        _ = try simulation.run { try await cluster.submit(0, to: one) }
+        for id in 1...UInt64(nodes) { cluster.machine(of: NodeID(id)).slowDisk(by: .milliseconds(100)) }
+        let start = simulation.time
+        try simulation.run {
+            try await withThrowingTaskGroup(of: Int.self) { writes in
+                for _ in 0..<20 { writes.addTask { try await cluster.submit(1, to: one) } }
+                try await writes.waitForAll()
+            }
+        }
+        #expect((.milliseconds(200) ... .milliseconds(220)).contains(simulation.time - start))
+    }
+
     @Test("P45: with the store's options, the request timeout also ends a session's command")
     func onlyStore() throws {
         let simulation = Simulation(seed: 1)

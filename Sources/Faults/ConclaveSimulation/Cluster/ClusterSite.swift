@@ -53,13 +53,10 @@ final class ClusterSite: Sendable {
     /// `body` runs under a lock.
     func withRecord<Value: Sendable>(_ body: (inout FaultRecord) -> Value) -> Value { record.withLock { body(&$0) } }
 
-    /// Sets how long each sync of a server's log takes, from its next start on.
-    ///
-    /// `SimulatedMachine.slowDisk` waits before a batch, so a late write still joins it. This time passes after a batch
-    /// has begun, as on a real disk.
+    /// Sets the least time for each sync of a server's log, from its next start on. No repair shortens it.
     func setSyncTime(_ time: Duration, of id: NodeID) { syncTimes.withLock { $0[id] = time } }
 
-    func syncTime(of id: NodeID) -> Duration? { syncTimes.withLock { $0[id] } }
+    func syncTime(of id: NodeID) -> Duration { syncTimes.withLock { $0[id] } ?? .zero }
 
     /// Random decisions about servers and their faults. `body` runs under a lock.
     func draw<Value: Sendable>(_ body: (inout SimulationRandom) -> Value) -> Value { random.withLock { body(&$0) } }

@@ -131,11 +131,12 @@ final class SimulatedServer<Machine: StateMachine>: Sendable {
         configuration.founders = site.watch.faultInjection.firstConfiguration(id, founders)
         configuration.newIncarnation = incarnation
         configuration.logOptions = Self.logOptions
-        let syncTime = site.syncTime(of: id)
         // So that a cluster tests both background and blocking syncs.
-        let syncsInBackground = syncTime == nil && !id.rawValue.isMultiple(of: 2) && !site.isScripted
+        let syncsInBackground = !id.rawValue.isMultiple(of: 2) && !site.isScripted
         var hooks = ServerHooks(probe: watch.probe(of: id, syncsInBackground: syncsInBackground))
-        hooks.syncTime = syncTime
+        hooks.slowSync = { [weak self, least = site.syncTime(of: id)] writer, done in
+            self?.state.withLock { $0.machine }?.beginSync(by: writer, least: least, done: done) ?? false
+        }
         hooks.writesSnapshotsInline = true
         if !site.isScripted { hooks.snapshotDelay = { [delays = site.snapshotDelays] in delays.next() } }
         configuration.hooks = hooks

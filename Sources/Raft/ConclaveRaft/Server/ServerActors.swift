@@ -129,9 +129,9 @@ struct ServerActors<Machine: StateMachine>: Sendable {
         guard let probe = configuration.hooks?.probe else {
             return try node.spawn("log", options: options) { writer.take() }
         }
-        let syncTime = configuration.hooks?.syncTime
+        let slowSync = configuration.hooks?.slowSync
         return try node.spawn("log", options: options) {
-            ProbedLogWriter(writer.take(), outbox, probe, syncTime: syncTime)
+            ProbedLogWriter(writer.take(), outbox, probe, slowSync: slowSync)
         }
     }
 

@@ -1,3 +1,4 @@
+package import Conclave
 package import RaftCore
 
 /// All that simulations and tests add to a server.
@@ -16,11 +17,14 @@ package struct ServerHooks: Sendable {
     package var writesSnapshotsInline = false
     /// Draws the time between preparing a snapshot and writing it, because a simulated handler takes no time.
     package var snapshotDelay: (@Sendable () -> Duration)?
-    /// How long each sync of the log takes. It needs a probe that does not sync in the background.
-    package var syncTime: Duration?
+    /// Lets the syncs of the log take time. It needs a probe.
+    package var slowSync: SlowSync?
 
     package init(probe: (any ServerProbe)? = nil) { self.probe = probe }
 }
+
+/// Begins a sync for the log's writer, and calls `done` at its end. Returns false instead if it takes no time.
+package typealias SlowSync = @Sendable (_ writer: ActorHandle, _ done: @escaping @Sendable () -> Void) -> Bool
 
 /// Receives an encoded response and its entry. Returns false to lose the response, so that the client repeats.
 package typealias ResponseObserver = @Sendable ([UInt8], LogIndex, _ isAwaited: Bool) -> Bool

@@ -88,16 +88,16 @@ struct ProbedLogWriter: Behavior {
     private var inner: LogWriter
     private let outbox: Outbox
     private let probe: any ServerProbe
-    private let syncTime: Duration?
-    /// With `syncTime`: the messages that the current sync covers, and those that have arrived since it began.
+    private let slowSync: SlowSync?
+    /// The messages that a slow sync covers, and those that have arrived since it began.
     private var syncing: [LogWriterMessage] = []
     private var waiting: [LogWriterMessage] = []
 
-    init(_ inner: LogWriter, _ outbox: Outbox, _ probe: any ServerProbe, syncTime: Duration?) {
+    init(_ inner: LogWriter, _ outbox: Outbox, _ probe: any ServerProbe, slowSync: SlowSync?) {
         self.inner = inner
         self.outbox = outbox
         self.probe = probe
-        self.syncTime = syncTime
+        self.slowSync = slowSync
     }
 
     mutating func started(_ context: borrowing Context<LogWriterMessage>) throws {
@@ -109,19 +109,26 @@ struct ProbedLogWriter: Behavior {
     mutating func receive(_ message: consuming LogWriterMessage, _ context: borrowing Context<LogWriterMessage>) throws
     {
         guard !probe.isOver else { return }
-        guard let syncTime else { return try pass(message, context) }
         switch consume message {
+        // The end of a sync in the background, which takes no time.
+        case .synced where inner.log.isSyncing: return try pass(.synced, context)
         case .synced: for held in exchange(&syncing, with: []) { try pass(held, context) }
+        // It follows the messages that `inner` has stashed.
+        case let other where syncing.isEmpty && inner.log.isSyncing: return try pass(other, context)
         case let other: waiting.append(other)
         }
         guard syncing.isEmpty else { return }
         let batch = exchange(&waiting, with: [])
-        if batch.contains(where: Self.needsSync) {
+        if batch.contains(where: Self.needsSync), beginsSlowSync(context.myself) {
             syncing = batch
-            context.after(syncTime, send: .synced)
         } else {
             for held in batch { try pass(held, context) }
         }
+    }
+
+    private func beginsSlowSync(_ myself: ActorRef<LogWriterMessage>) -> Bool {
+        let writer = ActorHandle(myself)
+        return slowSync?(writer) { if !writer.isKnownToHaveEnded { myself.send(.synced) } } ?? false
     }
 
     private static func needsSync(_ message: LogWriterMessage) -> Bool {
